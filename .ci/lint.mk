@@ -21,12 +21,19 @@ PYTHON_FILES = $(filter-out tests/released/%,$(filter %.py,$(shell $(LIST_FILES)
 
 check-format:
 	$(CARGO) fmt --all --check
+	$(CARGO) fmt --check --manifest-path fuzz/Cargo.toml
+	$(CARGO) fmt --check --manifest-path tests/dropin/loom/Cargo.toml
+
+# $(call lint_outside,DIRECTORY,CFG) checks a crate that is not in the workspace, because it needs a
+# cfg. Nothing is linked, so libFuzzer need not be compiled.
+lint_outside = RUSTFLAGS='--cfg $(2)' CUSTOM_LIBFUZZER_PATH=/unused/libfuzzer.a $(CARGO) clippy --locked \
+	--all-targets --manifest-path $(1)/Cargo.toml --target-dir $(TARGET_DIR)/$(2) -- -D warnings
 
 # With --examples, cargo doc gives the dependencies the features with which clippy has checked them.
 lint: check-format cargo-deny $(VENV) ## check format, lints, headers, documentation and licenses
 	shellcheck $(SCRIPTS)
 	$(VENV)/bin/ruff check $(PYTHON_FILES)
-	$(VENV)/bin/ruff format --check python examples/ncs_locks tests/suites.py
+	$(VENV)/bin/ruff format --check python tests/ncs_guarantees tests/suites.py
 	$(VENV)/bin/mypy
 	$(DENY) check licenses bans sources
 	rm -rf $(BUILD)/include && cp -r include $(BUILD)/include
@@ -35,6 +42,8 @@ lint: check-format cargo-deny $(VENV) ## check format, lints, headers, documenta
 	$(CARGO) clippy --workspace --all-targets -- -D warnings
 	@# With --all-targets, cargo ignores --test, and leaves out the suites that have `test = false`.
 	$(CARGO) clippy --workspace --test '*' -- -D warnings
+	$(call lint_outside,fuzz,fuzzing)
+	$(call lint_outside,tests/dropin/loom,loom)
 	RUSTDOCFLAGS=-Dwarnings $(CARGO) doc --workspace --lib --examples --no-deps --quiet
 
 # Look for published vulnerabilities of the dependencies.

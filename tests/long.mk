@@ -31,7 +31,7 @@ check-outside: command
 	tests/simulator/outside/run.py $(QUORATE)
 
 NCS_LIBRARY ?= $(BUILD)/lib
-NCS_CAMPAIGN = examples/ncs_locks/campaign.py --quorate $(QUORATE) --library $(NCS_LIBRARY)
+NCS_CAMPAIGN = tests/ncs_guarantees/campaign.py --quorate $(QUORATE) --library $(NCS_LIBRARY)
 
 # Check the guarantees of the libncssdk in NCS_LIBRARY in 3,000 simulated histories.
 check-ncs-search: $(NCSSDK) command
@@ -73,8 +73,6 @@ check-long-crates:
 
 TESTS_both := conformance/both/
 TESTS_timed := conformance/timed/
-# These tests mostly wait for real timeouts.
-OPTIONS_timed := --test-threads=14
 TESTS_edits := _edits/
 TESTS_rows := conformance/check_rows/
 TESTS_virtual-time := virtual_time/
@@ -91,7 +89,7 @@ TESTS_bindings := bindings/
 TESTS_suites := $(foreach group,$(LONG_GROUPS),$(TESTS_$(group):%=--skip %))
 
 $(LONG_GROUPS:%=check-long-%) check-long-suites: check-long-%: test-programs
-	QUORATE_LONG=1 QUORATE_UNDER_TEST=$(abspath $(QUORATE)) tests/suites.py $(TESTS_$*) $(OPTIONS_$*)
+	QUORATE_LONG=1 QUORATE_UNDER_TEST=$(abspath $(QUORATE)) tests/suites.py $(TESTS_$*)
 
 check-long-random check-long-histories: export QUORATE_UNDER_TEST = $(abspath $(QUORATE))
 

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use quorate_cluster::{Cluster, ViolationKind};
 use quorate_conf::ClusterConfig;
 use quorate_engine::{Compat, NodeId, Request, RingId};
 use quorate_scenario::{DaemonState, DeviceAction};
-use quorate_cluster::{Cluster, ViolationKind};
 
 use crate::input::Input;
 

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use quorate_conf::ClusterConfig;
-use quorate_scenario::Scenario;
 use quorate_cluster::Cluster;
+use quorate_conf::ClusterConfig;
 use quorate_player::{Due, ScenarioPlayer};
+use quorate_scenario::Scenario;
 
 const FILE: &str = "fuzz";
 

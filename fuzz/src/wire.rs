@@ -4,13 +4,13 @@ use std::io::{Read, Write};
 use std::os::unix::fs::FileExt;
 use std::time::Duration;
 
+use quorate_cluster::Cluster;
+use quorate_cluster::daemon::SimDaemons;
 use quorate_conf::ClusterConfig;
 use quorate_engine::{Compat, NodeId};
 use quorate_ipc::Service;
 use quorate_ipc::handshake::{ConnectionRequest, ConnectionResponse};
 use quorate_proto::votequorum::GetInfo;
-use quorate_cluster::Cluster;
-use quorate_cluster::daemon::SimDaemons;
 use zerocopy::{FromBytes, IntoBytes};
 
 use crate::decoders::{decode_all_requests, decode_everything_else};

@@ -43,7 +43,7 @@ fn example() -> Shell {
         .flatten()
     {
         if file.path().is_file() {
-            fs::copy(file.path(), shell.0.path().join(file.file_name()))
+            fs::copy(file.path(), shell.directory().join(file.file_name()))
                 .expect("the directory is writable");
         }
     }

@@ -3,11 +3,11 @@
 mod callbacks;
 mod commands;
 mod conformance;
+mod daemons;
 mod debugging;
+mod disk_and_clock;
 mod libquorate;
 mod limits;
-mod lives;
-mod machines;
 mod programs;
 mod races;
 mod scenarios;

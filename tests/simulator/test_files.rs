@@ -14,7 +14,7 @@
 
 use std::fs;
 
-use quorate_testkit::{Requirements, Shell, Suite, source_root};
+use quorate_testkit::{Requirements, Shell, source_root};
 
 /// What `functions.sh` and most scripts use.
 const SCRIPTS_NEED: &str = "user-namespaces addr2line cc corosync python3 corosync/quorum.h";

@@ -265,12 +265,16 @@ mod tests {
     fn panic_ends_only_the_started_thread() {
         let (sender, receiver) = std::sync::mpsc::channel::<()>();
         let code = move || {
-            let _dropped_with_thread = sender;
+            sender.send(()).unwrap();
             // This unwinds as `panic!` does, but skips the hook that prints a backtrace. The test
             // harness captures only the output of threads that `std::thread` has started.
             std::panic::resume_unwind(Box::new("on purpose"));
         };
         start_thread(c"of-a-test", 256 << 10, Signals::Inherited, code).unwrap();
-        assert!(receiver.recv().is_err());
+        assert!(receiver.recv().is_ok(), "the thread has run");
+        assert!(
+            receiver.recv().is_err(),
+            "the unwinding has dropped the sender"
+        );
     }
 }

@@ -21,8 +21,8 @@ static void *ask(void *argument)
 	return NULL;
 }
 
-TEST(getinfo_from_two_threads_answers_each,
-     .original = "wrong answers\n", .ours = "right answers\n")
+/* The original does not run, because only a race makes it give a thread the other's answer. */
+TEST(getinfo_from_two_threads_answers_each, .ours = "right answers\n")
 {
 	pthread_t threads[2];
 	unsigned nodes[2] = {0, 99};

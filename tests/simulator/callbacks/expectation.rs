@@ -1,5 +1,7 @@
 //! The key `callbacks`, and the warning about a `received` that is weaker than it looks.
 
+use indoc::formatdoc;
+
 use super::{DAEMON, inputs};
 
 const RUN: &str = "quorate run -q --libraries quorate --stop-at-end --scenario";
@@ -24,10 +26,11 @@ fn each_callback_counts_only_if_it_has_printed() {
     });
     shell.write(
         "all.toml",
-        format!(
-            "cluster.nodes = 3\n[[step]]\nat = '2s'\nexpect = [{}]",
-            tables.join(",")
-        ),
+        formatdoc! {"
+            cluster.nodes = 3
+            [[step]]
+            at = '2s'
+            expect = [{}]", tables.join(",")},
     );
     for (service, event) in callbacks {
         let script = format!("{RUN} all.toml -- ./all {service}_{event}");

@@ -1,5 +1,7 @@
 //! Every complete line of a program survives the program's end.
 
+use indoc::indoc;
+
 use super::{DAEMON, inputs};
 
 const NEEDS: &str = "cc python3 corosync-quorumtool corosync/votequorum.h";
@@ -22,7 +24,9 @@ fn lines_of_terminated_program_reach_pipe_and_file() {
     }
     shell.write(
         "term.toml",
-        "cluster.nodes = 3\nstep = [{ at = '1s', signal = { node = 1, signal = 'TERM' } }]",
+        indoc! {"
+            cluster.nodes = 3
+            step = [{ at = '1s', signal = { node = 1, signal = 'TERM' } }]"},
     );
     shell.expect(
         "quorate run -q --libraries quorate --scenario term.toml -- ./daemon | cat",

@@ -1,5 +1,6 @@
 //! `[[fault]]` and `on_call` for the functions of Novell's SDK.
 
+use indoc::{formatdoc, indoc};
 use quorate_proto::ncs_report::ERRORS;
 use quorate_testkit::Shell;
 
@@ -51,7 +52,12 @@ fn step_runs_before_its_call_returns() {
     for (file, status) in [("sdk.toml", 137), ("seeded.toml", 0)] {
         shell.write(
             file,
-            shell.read(file) + "[[step]]\non_call.function = 'NCS_Lock'\npower_off = 1\n",
+            shell.read(file)
+                + indoc! {"
+                    [[step]]
+                    on_call.function = 'NCS_Lock'
+                    power_off = 1
+                "},
         );
         let output = shell.expect(
             &format!("quorate run -q --scenario {file} -- ./program"),
@@ -98,7 +104,9 @@ fn impossible_fault_is_refused() {
     ] {
         shell.write(
             "bad.toml",
-            format!("cluster.nodes = 3\nfault = [{{ {fault} }}]"),
+            formatdoc! {"
+                cluster.nodes = 3
+                fault = [{{ {fault} }}]"},
         );
         shell.expect(
             "quorate run --scenario bad.toml",

@@ -1,8 +1,8 @@
 //! `LD_PRELOAD` and `QUORATE_SCENARIO` make a test.
 
-use quorate_testkit::Shell;
-
 use super::{DAEMON, inputs};
+use indoc::indoc;
+use quorate_testkit::Shell;
 
 /// The command is not on `PATH`.
 const VARIABLES: &str = "export PATH=/usr/bin:/bin:/usr/sbin LD_PRELOAD=$PWD/sdk/lib/libquorate_preload.so \
@@ -194,7 +194,12 @@ fn real_node_starts_no_further_cluster() {
     let shell = exported();
     shell.write(
         "loss.toml",
-        "cluster.nodes = 1\nsettle = '1s'\n[[step]]\nconnected = 1\n",
+        indoc! {"
+            cluster.nodes = 1
+            settle = '1s'
+            [[step]]
+            connected = 1
+        "},
     );
     for start in [
         "QUORATE_OPTIONS+=' --real'",

@@ -3,13 +3,13 @@
 use std::fs;
 use std::process::Output;
 
-use quorate_testkit::Scratch;
+use quorate_testkit::Shell;
 use quorate_testkit::command::{config_with, printed, quorate_command};
 
 /// Runs the command on a cluster of equal nodes.
 fn check(nodes: usize, quorum: &str, options: &[&str]) -> Output {
-    let scratch = Scratch::new("check");
-    let file = config_with(&scratch, nodes, quorum);
+    let shell = Shell::new("check");
+    let file = config_with(&shell, nodes, quorum);
     let file = file.to_str().expect("a scratch directory is UTF-8");
     quorate_command("check", &[options, &[file]].concat())
 }
@@ -32,8 +32,8 @@ const FFSPLIT: &str =
 
 #[quorate_testkit::test]
 fn file_with_errors_lists_all_of_them() {
-    let scratch = Scratch::new("check");
-    let file = scratch.path().join("corosync.conf");
+    let shell = Shell::new("check");
+    let file = shell.path("corosync.conf");
     let config = "totem {\n    version: 3\n    token: 5s\n}\nnodelist {\n    node {\n        \
                   ring0_addr: 10.0.0.1\n        nodeid: 1\n    }\n}\nquorum {\n    \
                   provider: corosync_votequorum\n    two_node: 1\n    device {\n        \

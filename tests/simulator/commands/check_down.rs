@@ -5,7 +5,7 @@ use std::fs;
 use quorate_testkit::check_files::{DEVICE, File, LMS, check, texts};
 use quorate_testkit::command::{errors, printed, quorate};
 
-use super::check_edit::Files;
+use super::check_edit::{assert_procedure, edit_json, with_edit};
 
 #[quorate_testkit::test]
 fn table_starts_from_failures() {
@@ -52,11 +52,11 @@ fn table_starts_from_failures() {
             "the cluster has no quorum now",
         ),
     ] {
-        let files = Files::new(&file, &file);
-        let verdict = files.json(&["--down", down, "--scenarios", "rows"]);
+        let shell = with_edit(&file, &file);
+        let verdict = edit_json(&shell, &["--down", down, "--scenarios", "rows"]);
         let summary = texts(&verdict["summary"], "text");
         assert!(summary.contains(&statement), "{down}: {summary:#?}");
-        let rows = fs::read_dir(files.scratch.path().join("rows")).unwrap();
+        let rows = fs::read_dir(shell.path("rows")).unwrap();
         for row in rows
             .map(|row| row.unwrap().path())
             .filter(|row| row.extension().unwrap() == "toml")
@@ -125,8 +125,8 @@ fn procedure_starts_from_failures() {
             false,
         ),
     ] {
-        let files = Files::new(&old, &old.clone().with(change));
-        files.assert_procedure(&["--down", down], procedure, Some(keeps_quorum));
+        let shell = with_edit(&old, &old.clone().with(change));
+        assert_procedure(&shell, &["--down", down], procedure, Some(keeps_quorum));
     }
 }
 
@@ -153,7 +153,7 @@ fn steps_give_proxmox_the_file() {
         ),
     ] {
         let [old, new] = [old, File::of(1)].map(|file| file.with("totem.config_version=1"));
-        let verdict = Files::new(&old, &new).json(&["--down", "n2"]);
+        let verdict = edit_json(&with_edit(&old, &new), &["--down", "n2"]);
         let steps = verdict["edit"]["steps"].to_string();
         assert!(
             words
@@ -171,11 +171,11 @@ fn steps_give_proxmox_the_file() {
 
 #[quorate_testkit::test]
 fn moved_node_is_brought_back() {
-    let files = Files::new(
+    let shell = with_edit(
         &File::of(3),
         &File::of(3).with("nodelist.node.2.ring0_addr=10.0.0.13"),
     );
-    let summary = files.json(&["--down", "n3"])["edit"]["summary"].to_string();
+    let summary = edit_json(&shell, &["--down", "n3"])["edit"]["summary"].to_string();
     for words in ["start corosync on n3", "stonith_admin --confirm"] {
         assert!(summary.contains(words), "{summary}");
     }

@@ -3,90 +3,79 @@
 use std::fs;
 use std::process::{Command, Output};
 
-use quorate_testkit::Scratch;
+use quorate_testkit::Shell;
 use quorate_testkit::check_files::{DEVICE, File, list, texts};
 use quorate_testkit::command::{errors, executable, printed, quorate};
 use serde_json::{Value, json};
 
 /// `old.conf` and `new.conf` in a directory.
-pub(crate) struct Files {
-    pub(crate) scratch: Scratch,
+pub(crate) fn with_edit(old: &File, new: &File) -> Shell {
+    let shell = Shell::new("edit");
+    for (name, file) in [("old.conf", old), ("new.conf", new)] {
+        shell.write(name, file.text());
+    }
+    shell
 }
 
-impl Files {
-    pub(crate) fn new(old: &File, new: &File) -> Self {
-        let scratch = Scratch::new("edit");
-        for (name, file) in [("old.conf", old), ("new.conf", new)] {
-            fs::write(scratch.path().join(name), file.text()).expect("the file can be written");
-        }
-        Self { scratch }
-    }
+pub(crate) fn check_edit(shell: &Shell, options: &[&str]) -> Output {
+    let mut command = Command::new(executable());
+    command
+        .args(["check", "--other-machine", "new.conf", "--from", "old.conf"])
+        .args(options);
+    command
+        .current_dir(shell.directory())
+        .output()
+        .expect("quorate starts")
+}
 
-    pub(crate) fn check(&self, options: &[&str]) -> Output {
-        let mut command = Command::new(executable());
-        command
-            .args(["check", "--other-machine", "new.conf", "--from", "old.conf"])
-            .args(options);
-        command
-            .current_dir(self.scratch.path())
-            .output()
-            .expect("quorate starts")
-    }
+pub(crate) fn edit_json(shell: &Shell, options: &[&str]) -> Value {
+    let output = check_edit(shell, &[options, &["--json"]].concat());
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", errors(&output)))
+}
 
-    pub(crate) fn json(&self, options: &[&str]) -> Value {
-        let output = self.check(&[options, &["--json"]].concat());
-        serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", errors(&output)))
-    }
+/// Also requires that the text, the JSON and the scenario have the same steps, and that the scenario passes.
+pub(crate) fn assert_procedure(
+    shell: &Shell,
+    options: &[&str],
+    procedure: &str,
+    keeps_quorum: Option<bool>,
+) {
+    let verdict = edit_json(shell, &[options, &["--scenarios", "rows"]].concat());
+    let edit = &verdict["edit"];
+    assert_eq!(
+        (&edit["procedure"], &edit["keeps_quorum"]),
+        (&json!(procedure), &json!(keeps_quorum)),
+        "{edit:#}"
+    );
+    let is_safe =
+        verdict["advice"] == json!([]) && (keeps_quorum == Some(true) || procedure == "nothing");
+    let strict = check_edit(shell, &[options, &["--strict"]].concat());
+    assert_eq!(strict.status.code(), Some(i32::from(!is_safe)), "{edit:#}");
 
-    /// Also requires that the text, the JSON and the scenario have the same steps, and that the scenario passes.
-    pub(crate) fn assert_procedure(
-        &self,
-        options: &[&str],
-        procedure: &str,
-        keeps_quorum: Option<bool>,
-    ) {
-        let verdict = self.json(&[options, &["--scenarios", "rows"]].concat());
-        let edit = &verdict["edit"];
-        assert_eq!(
-            (&edit["procedure"], &edit["keeps_quorum"]),
-            (&json!(procedure), &json!(keeps_quorum)),
-            "{edit:#}"
-        );
-        let is_safe = verdict["advice"] == json!([])
-            && (keeps_quorum == Some(true) || procedure == "nothing");
-        let strict = self.check(&[options, &["--strict"]].concat());
-        assert_eq!(strict.status.code(), Some(i32::from(!is_safe)), "{edit:#}");
-
-        let scenario = self.scratch.path().join("rows/00-edit.toml");
-        let written = fs::read_to_string(&scenario).unwrap_or_default();
-        let comments = Vec::from_iter(written.lines().filter_map(|line| line.strip_prefix("# ")));
-        let steps = (1..).zip(list(&edit["steps"]));
-        assert_eq!(
-            comments,
-            Vec::from_iter(
-                steps.map(|(number, step)| format!(
-                    "{number}. {}",
-                    one_line(step.as_str().unwrap())
-                ))
-            )
-        );
-        assert_eq!(
-            comments.is_empty(),
-            ["nothing", "repair", "unknown"].contains(&procedure)
-        );
-        if let Some(last) = comments.last() {
-            assert!(last.contains("corosync-quorumtool -s"), "{last}");
-            assert!(
-                one_line(&String::from_utf8_lossy(&strict.stdout)).contains(&comments.join(" "))
-            );
-            printed(&quorate(&["--scenario".as_ref(), scenario.as_os_str()]));
-        }
+    let scenario = shell.path("rows/00-edit.toml");
+    let written = fs::read_to_string(&scenario).unwrap_or_default();
+    let comments = Vec::from_iter(written.lines().filter_map(|line| line.strip_prefix("# ")));
+    let steps = (1..).zip(list(&edit["steps"]));
+    assert_eq!(
+        comments,
+        Vec::from_iter(
+            steps.map(|(number, step)| format!("{number}. {}", one_line(step.as_str().unwrap())))
+        )
+    );
+    assert_eq!(
+        comments.is_empty(),
+        ["nothing", "repair", "unknown"].contains(&procedure)
+    );
+    if let Some(last) = comments.last() {
+        assert!(last.contains("corosync-quorumtool -s"), "{last}");
+        assert!(one_line(&String::from_utf8_lossy(&strict.stdout)).contains(&comments.join(" ")));
+        printed(&quorate(&["--scenario".as_ref(), scenario.as_os_str()]));
     }
+}
 
-    /// The text in one line.
-    fn words(&self) -> String {
-        one_line(&printed(&self.check(&[])))
-    }
+/// The text in one line.
+fn edit_text(shell: &Shell) -> String {
+    one_line(&printed(&check_edit(shell, &[])))
 }
 
 fn one_line(text: &str) -> String {
@@ -155,7 +144,7 @@ fn procedure_and_quorum_follow_from_changes() {
             Some(false),
         ),
     ] {
-        Files::new(&old, &new).assert_procedure(&[], procedure, keeps_quorum);
+        assert_procedure(&with_edit(&old, &new), &[], procedure, keeps_quorum);
     }
 }
 
@@ -172,7 +161,12 @@ fn common_edits_get_procedure() {
         ("totem.cluster_name=other", "stages"),
         ("totem.cluster_name=other quorum.device=", "restart"),
     ] {
-        Files::new(&old, &old.clone().with(change)).assert_procedure(&[], procedure, Some(true));
+        assert_procedure(
+            &with_edit(&old, &old.clone().with(change)),
+            &[],
+            procedure,
+            Some(true),
+        );
     }
 }
 
@@ -187,19 +181,19 @@ fn intermediate_file_keeps_layout_and_gets_own_version() {
             "nodelist.node.1.ring0_addr=10.0.0.12 totem.config_version={version}"
         ))
     };
-    let files = Files::new(&old, &old);
-    fs::write(files.scratch.path().join("old.conf"), text(&old)).unwrap();
-    fs::write(files.scratch.path().join("new.conf"), text(&moved(9))).unwrap();
-    files.assert_procedure(&[], "stages", Some(true));
+    let shell = with_edit(&old, &old);
+    shell.write("old.conf", text(&old));
+    shell.write("new.conf", text(&moved(9)));
+    assert_procedure(&shell, &[], "stages", Some(true));
     let without = old
         .clone()
         .with("nodelist.node.1= totem.config_version=8 quorum.expected_votes=2");
     assert_eq!(
-        fs::read(files.scratch.path().join("rows/stage-1.conf")).unwrap(),
+        fs::read(shell.path("rows/stage-1.conf")).unwrap(),
         text(&without)
     );
 
-    let verdict = Files::new(&old, &moved(8)).json(&[]);
+    let verdict = edit_json(&with_edit(&old, &moved(8)), &[]);
     assert!(
         texts(&verdict["advice"], "change").contains(&"set it to 9"),
         "{verdict}"
@@ -227,31 +221,27 @@ fn made_up_address_is_neither_shown_nor_compared() {
             "What to do: reload",
         ),
     ] {
-        let files = Files::new(&old, &new);
-        let all = format!("{} {}", files.words(), files.json(&[]));
+        let shell = with_edit(&old, &new);
+        let all = format!("{} {}", edit_text(&shell,), edit_json(&shell, &[]));
         assert!(
             all.contains(says) && !all.contains("198.1") && !all.contains("is refused"),
             "{all}"
         );
     }
-    let files = Files::new(
+    let shell = with_edit(
         &old,
         &pair("10.0.0.1", "10.0.0.2").with("totem.config_version=2"),
     );
-    fs::write(
-        files.scratch.path().join("hosts"),
-        "10.0.0.1 n1.invalid\n10.0.0.2 n2.invalid\n",
-    )
-    .unwrap();
-    files.assert_procedure(&["--hosts", "hosts"], "reload", Some(true));
+    shell.write("hosts", "10.0.0.1 n1.invalid\n10.0.0.2 n2.invalid\n");
+    assert_procedure(&shell, &["--hosts", "hosts"], "reload", Some(true));
 }
 
 #[quorate_testkit::test]
 fn key_that_was_not_compared_is_unknown() {
     let old = File::of(4).with(DEVICE);
     for change in ["totem.netmtu=1400", "totem.new=1"] {
-        let files = Files::new(&old, &old.clone().with(change).with("totem.token=2000"));
-        let edit = &files.json(&[])["edit"];
+        let shell = with_edit(&old, &old.clone().with(change).with("totem.token=2000"));
+        let edit = &edit_json(&shell, &[])["edit"];
         let mut effects = texts(&edit["changes"], "reload");
         effects.sort_unstable();
         assert_eq!(
@@ -259,7 +249,10 @@ fn key_that_was_not_compared_is_unknown() {
             (vec!["applied", "unknown"], &json!("unknown")),
             "{change}"
         );
-        assert!(files.words().contains("What to do: unknown"), "{change}");
+        assert!(
+            edit_text(&shell,).contains("What to do: unknown"),
+            "{change}"
+        );
     }
 }
 
@@ -267,7 +260,10 @@ fn key_that_was_not_compared_is_unknown() {
 fn version_that_has_not_risen_gets_advice() {
     let file = |version| File::of(3).with(&format!("totem.config_version={version}"));
     for (version, has_risen) in [(8, true), (7, false), (6, false)] {
-        let verdict = Files::new(&file(7), &file(version).with("totem.token=2000")).json(&[]);
+        let verdict = edit_json(
+            &with_edit(&file(7), &file(version).with("totem.token=2000")),
+            &[],
+        );
         assert_eq!(
             verdict["edit"]["config_version"],
             json!({"old": 7, "new": version, "has_risen": has_risen})
@@ -278,16 +274,16 @@ fn version_that_has_not_risen_gets_advice() {
         );
     }
     // A node that restarted with the lower version would not stay.
-    let lower = Files::new(
+    let lower = with_edit(
         &file(7),
         &file(6).with("nodelist.node.2.ring0_addr=10.0.0.13"),
     );
-    assert_eq!(lower.json(&[])["edit"]["procedure"], "stages");
+    assert_eq!(edit_json(&lower, &[])["edit"]["procedure"], "stages");
 }
 
 #[quorate_testkit::test]
 fn restart_warns_of_fencing() {
-    let words = |change| Files::new(&File::of(3), &File::of(3).with(change)).words();
+    let words = |change| edit_text(&with_edit(&File::of(3), &File::of(3).with(change)));
     let restart = words("quorum.wait_for_all=1");
     for part in [
         "quorum.wait_for_all is set to 1: a reload ignores it",
@@ -304,10 +300,10 @@ fn restart_warns_of_fencing() {
 #[quorate_testkit::test]
 fn refused_files_are_named() {
     let (good, bad) = (File::of(3), File::of(3).with("totem.token=soon"));
-    let output = Files::new(&bad, &good).check(&[]);
+    let output = check_edit(&with_edit(&bad, &good), &[]);
     assert_eq!(output.status.code(), Some(64));
     assert!(errors(&output).contains("old.conf:"), "{}", errors(&output));
-    let files = Files::new(&good, &bad);
-    assert_eq!(files.check(&[]).status.code(), Some(2));
-    assert_eq!(files.json(&[]).get("edit"), None);
+    let shell = with_edit(&good, &bad);
+    assert_eq!(check_edit(&shell, &[]).status.code(), Some(2));
+    assert_eq!(edit_json(&shell, &[]).get("edit"), None);
 }

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
 
+use indoc::indoc;
 use quorate_scenario::{Nodes, Operation, Scenario};
 use quorate_testkit::check_files::{DEVICE, File, LMS, check, incidents, list, texts};
 use quorate_testkit::command::{errors, printed, quorate};
 use quorate_testkit::random::rounds;
-use quorate_testkit::{Random, Scratch};
+use quorate_testkit::{Random, Shell};
 use serde_json::json;
 
 /// Loses every set of nodes or links in a scenario of its own.
@@ -53,7 +54,12 @@ fn every_number_of_summary_is_the_true_one() {
 /// The most nodes or links whose loss leaves a quorate node, whichever they are.
 fn survived(file: &File, lacks_device: bool, is_link: bool, at_once: bool) -> u32 {
     let text = file.text();
-    let base = "[cluster]\nconfig = 'file'\nother_machine = true\ncompat = ['corosync-3.1']\n";
+    let base = indoc! {"
+        [cluster]
+        config = 'file'
+        other_machine = true
+        compat = ['corosync-3.1']
+    "};
     let scenario = Scenario::parse("base", base, &|_| Ok(text.clone().into_bytes()))
         .expect("the file is valid");
     let mut whole = quorate_player::start(&scenario).expect("the cluster starts");
@@ -142,8 +148,8 @@ fn scenarios_pass_in_simulation() {
     files.extend((0..rounds(30)).map(|_| File::random(&mut random)));
     let mut count = 0;
     for file in files {
-        let scratch = Scratch::new("check");
-        for scenario in file.scenarios(&scratch) {
+        let shell = Shell::new("check");
+        for scenario in file.scenarios(&shell) {
             println!("{file:?}: {}", scenario.display());
             printed(&quorate(&[
                 OsStr::new("-q"),
@@ -158,13 +164,20 @@ fn scenarios_pass_in_simulation() {
 
 #[quorate_testkit::test]
 fn scenarios_replace_no_file() {
-    let (scratch, file) = (Scratch::new("check"), File::of(3));
-    file.scenarios(&scratch);
-    let directory = scratch.path().join("rows");
+    let (shell, file) = (Shell::new("check"), File::of(3));
+    let written = file.scenarios(&shell);
+    assert!(!written.is_empty());
+    for path in &written {
+        std::fs::write(path, "edited by its user").expect("the file is ours");
+    }
+    let list = "find rows -type f -exec cksum {} + | sort";
+    let before = shell.expect(list, 0, &[]);
+    let directory = shell.path("rows");
     let output = check(
         &file.text(),
         &["--scenarios", directory.to_str().expect("UTF-8")],
     );
     assert_eq!(output.status.code(), Some(64));
     assert!(errors(&output).contains("not empty"));
+    assert_eq!(shell.expect(list, 0, &[]), before);
 }

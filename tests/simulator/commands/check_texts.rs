@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use quorate_testkit::Scratch;
+use quorate_testkit::Shell;
 use quorate_testkit::check_files::{DEVICE, File, json, texts};
 use quorate_testkit::command::{errors, executable, printed, quorate};
 use serde_json::json;
@@ -14,8 +14,8 @@ fn with_address(address: &str) -> String {
 
 #[quorate_testkit::test("cluster")]
 fn text_that_is_no_host_name_is_refused_as_by_corosync() {
-    let scratch = Scratch::new("address");
-    let file = scratch.path().join("corosync.conf");
+    let shell = Shell::new("address");
+    let file = shell.path("corosync.conf");
     for address in [
         "192.0.2.313",
         "192.0.2.13/24",
@@ -104,8 +104,8 @@ fn link_local_addresses_share_first_interface() {
 
 #[quorate_testkit::test("cluster")]
 fn link_local_cluster_forms_on_real_daemons() {
-    let scratch = Scratch::new("link-local");
-    let file = scratch.path().join("corosync.conf");
+    let shell = Shell::new("link-local");
+    let file = shell.path("corosync.conf");
     fs::write(
         &file,
         link_local(&File::of(3).with("nodelist.node.ring1_addr=")),
@@ -201,8 +201,8 @@ fn remark_after_value_gets_hint() {
 fn sync_timeout_gets_advice_if_sbd_refuses_it() {
     const SBD: &str = "SBD_SYNC_RESOURCE_STARTUP=no SBD_PACEMAKER=no SBD_MOVE_TO_ROOT_CGROUP=no \
         timeout $0 sbd -R -w /dev/null -Z -Z -P -P -c -1 25 -n n1 -p $QUORATE_NODE_DIR/pid watch > /dev/null 2>&1; echo sbd: $?";
-    let scratch = Scratch::new("sbd");
-    let path = scratch.path().join("corosync.conf");
+    let shell = Shell::new("sbd");
+    let path = shell.path("corosync.conf");
     let verdicts = ["", "26000", "25999"].map(|timeout| {
         let file = File::of(2)
             .with(DEVICE)
@@ -258,13 +258,13 @@ fn proxmox_file_gets_no_word_of_sbd() {
 /// The command sees an `/etc` of the test's own.
 #[quorate_testkit::test("cluster")]
 fn without_file_the_installed_one_is_checked() {
-    let etc = Scratch::new("etc");
+    let etc = Shell::new("etc");
     let check = || {
         let mut command = Command::new("unshare");
         let script = "mount --bind \"$0\" /etc && exec \"$1\" check --json --other-machine";
         command
             .args(["--mount", "sh", "-c", script])
-            .arg(etc.path())
+            .arg(etc.directory())
             .arg(executable());
         command.output().expect("unshare starts")
     };
@@ -276,9 +276,9 @@ fn without_file_the_installed_one_is_checked() {
         errors(&output)
     );
     for directory in ["corosync", "pve"] {
-        fs::create_dir(etc.path().join(directory)).expect("the directory can be created");
+        fs::create_dir(etc.path(directory)).expect("the directory can be created");
         fs::write(
-            etc.path().join(directory).join("corosync.conf"),
+            etc.path(directory).join("corosync.conf"),
             File::of(3).text(),
         )
         .expect("the file can be written");

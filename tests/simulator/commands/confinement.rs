@@ -6,6 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
+use indoc::indoc;
 use quorate_testkit::command::{errors, executable, printed, quorate};
 use quorate_testkit::{CProgram, Cluster};
 
@@ -168,7 +169,11 @@ fn commands_in_an_ended_cluster_address_no_other() {
 #[quorate_testkit::test("cluster corosync-cmapctl")]
 fn static_program_is_refused_and_reported() {
     let (machine, program) = (Machine::new(), abstract_socket("-static"));
-    let scenario = "cluster.nodes = 1\n[[step]]\ncheck = \"! $PROGRAM connect cmap\"\n";
+    let scenario = indoc! {r#"
+        cluster.nodes = 1
+        [[step]]
+        check = "! $PROGRAM connect cmap"
+    "#};
     fs::write(machine.0.scratch().path().join("check.toml"), scenario).unwrap();
     for command in [
         r#""$quorate" run -q -- "$1" connect cmap"#,

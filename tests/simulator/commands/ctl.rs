@@ -1,17 +1,18 @@
 //! `quorate ctl`: all commands and their errors.
 
 use std::fs;
+use std::os::unix::process::ExitStatusExt as _;
 use std::process::Command;
 
 use quorate_testkit::command::{errors, executable, printed, spawn};
-use quorate_testkit::{Library, Load, Process, Scratch, Signal};
+use quorate_testkit::{Library, Load, Process, Shell, Signal};
 
 use crate::commands::serve::{ServedCluster, quorate};
 
 #[quorate_testkit::test("corosync-cmapctl")]
 fn commands_change_cluster() {
-    let scratch = Scratch::new("verbs");
-    let file = scratch.path().join("new.conf");
+    let shell = Shell::new("verbs");
+    let file = shell.path("new.conf");
     let node =
         |n: u32| format!("node {{\nnodeid: {n}\nring0_addr: 10.0.0.{n}\nquorum_votes: 2\n}}\n");
     let list: String = (1..=3).map(node).collect();
@@ -162,9 +163,19 @@ fn signal_ends_call_while_time_stands() {
     Library::Ours.apply(&mut command, Load::Path);
     command.args(["exec", "--name", &cluster.name, "--node", "1", "--"]);
     let program = Process::new(spawn(command.args(["corosync-quorumtool", "-s"])));
-    std::thread::sleep(std::time::Duration::from_millis(500));
+    quorate_testkit::wait_until("the program to wait for the paused node", || {
+        let status = std::fs::read_to_string(format!("/proc/{}/stat", program.id())).unwrap();
+        if status.contains("(corosync-quorum) S") {
+            Ok(())
+        } else {
+            Err(status)
+        }
+    });
     program.signal(Signal::SIGTERM);
-    assert!(!program.output().status.success());
+    assert_eq!(
+        program.output().status.signal(),
+        Some(Signal::SIGTERM as i32)
+    );
 }
 
 /// Output that is closed or full causes an error, not a panic.

@@ -3,6 +3,7 @@
 use std::fs;
 use std::io::Read as _;
 use std::os::unix::fs::{MetadataExt as _, chown};
+use std::os::unix::process::ExitStatusExt as _;
 use std::process::Command;
 use std::thread;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use std::time::Duration;
 use nix::fcntl::{FcntlArg, fcntl};
 use nix::sys::signal::kill;
 use quorate_testkit::command::{as_nobody, errors, executable, finish, printed, spawn};
-use quorate_testkit::{CProgram, Library, Outcome, Process, Scratch, Signal, wait_until};
+use quorate_testkit::{CProgram, Library, Outcome, Process, Shell, Signal, wait_until};
 
 use crate::commands::serve::{ServedCluster, quorate};
 
@@ -39,8 +40,8 @@ fn programs_work_with_pages_of_any_size() {
     }
 }
 
-fn fifo(scratch: &Scratch) -> String {
-    let fifo = scratch.path().join("fifo");
+fn fifo(shell: &Shell) -> String {
+    let fifo = shell.path("fifo");
     let made = Command::new("mkfifo").arg(&fifo).status();
     assert!(made.expect("it runs").success());
     fifo.to_str().expect("text").to_owned()
@@ -49,8 +50,8 @@ fn fifo(scratch: &Scratch) -> String {
 /// Neither opening the FIFO nor writing to a full one ignores the signal.
 #[quorate_testkit::test("mkfifo")]
 fn log_fifo_without_reader_ends_by_sigterm() {
-    let scratch = Scratch::new("fifo");
-    let fifo = &*fifo(&scratch);
+    let shell = Shell::new("fifo");
+    let fifo = &*fifo(&shell);
     let start = || {
         let mut run = Command::new(executable());
         run.args([
@@ -61,13 +62,13 @@ fn log_fifo_without_reader_ends_by_sigterm() {
     let run = start();
     thread::sleep(Duration::from_millis(300));
     run.signal(Signal::SIGTERM);
-    assert!(!run.output().status.success());
+    assert_eq!(run.output().status.signal(), Some(Signal::SIGTERM as i32));
     let run = start();
     let mut reader = fs::File::open(fifo).expect("a FIFO");
     reader.read_exact(&mut [0]).expect("the log has begun");
     run.signal(Signal::SIGTERM);
     let output = run.output();
-    assert!(!output.status.success());
+    assert_eq!(output.status.code(), Some(143), "{output:?}");
     let message = "the event log is incomplete";
     assert!(errors(&output).contains(message), "{}", errors(&output));
 }
@@ -75,9 +76,9 @@ fn log_fifo_without_reader_ends_by_sigterm() {
 /// The report is written after the program has ended. A signal before that ends the run, but not the report.
 #[quorate_testkit::test("mkfifo")]
 fn report_fifo_without_reader_ends_by_sigterm() {
-    let scratch = Scratch::new("report");
-    let fifo = fifo(&scratch);
-    let begun = scratch.path().join("begun");
+    let shell = Shell::new("report");
+    let fifo = fifo(&shell);
+    let begun = shell.path("begun");
     let mut run = Command::new(executable());
     run.args(["run", "--quiet", "--junit", &fifo, "--", "touch"]);
     let mut run = Process::new(spawn(run.arg(&begun)));

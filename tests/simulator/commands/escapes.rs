@@ -4,8 +4,9 @@ use std::fs;
 use std::path::Path;
 use std::process::Output;
 
+use indoc::formatdoc;
 use quorate_client::{Endpoint, Options, VoteQuorum};
-use quorate_testkit::Scratch;
+use quorate_testkit::Shell;
 use quorate_testkit::command::{errors, executable};
 use serde_json::json;
 
@@ -37,8 +38,8 @@ fn read(file: &Path) -> String {
 
 #[quorate_testkit::test]
 fn timeline_escapes_control_characters() {
-    let scratch = Scratch::new("escapes");
-    let [log, svg] = ["log.jsonl", "log.svg"].map(|name| scratch.path().join(name));
+    let shell = Shell::new("escapes");
+    let [log, svg] = ["log.jsonl", "log.svg"].map(|name| shell.path(name));
     let lines = [
         json!({"time_us": 0, "node": 1, "event": "started"}),
         json!({"time_us": 0, "event": "ring", "ring": HOSTILE, "members": [1]}),
@@ -63,16 +64,21 @@ fn timeline_escapes_control_characters() {
 
 #[quorate_testkit::test]
 fn run_reports_escape_control_characters() {
-    let scratch = Scratch::new("escapes");
-    let files = ["s.toml", "run.tap", "run.xml", "run.jsonl"].map(|name| scratch.path().join(name));
+    let shell = Shell::new("escapes");
+    let files = ["s.toml", "run.tap", "run.xml", "run.jsonl"].map(|name| shell.path(name));
     let [scenario, tap, junit, log] = files.each_ref().map(|file| file.to_str().expect("text"));
     // A JSON string is a TOML string.
     let hostile = json!(HOSTILE);
-    let text = format!(
-        "name = {hostile}\ncluster.nodes = 1\n[[step]]\nat = \"1s\"\n\
-         set_key = {{ node = 1, key = \"a.key\", value = {hostile} }}\n\
-         [[step]]\nat = \"2s\"\nexpect = {{ quorate = false }}\n"
-    );
+    let text = formatdoc! {r#"
+        name = {hostile}
+        cluster.nodes = 1
+        [[step]]
+        at = "1s"
+        set_key = {{ node = 1, key = "a.key", value = {hostile} }}
+        [[step]]
+        at = "2s"
+        expect = {{ quorate = false }}
+    "#};
     fs::write(scenario, text.replace('\u{7f}', "\\u007f")).expect("a file");
     let reports = ["--tap", tap, "--junit", junit, "--log", log];
     assert_shown(&quorate(
@@ -117,8 +123,8 @@ fn status_escapes_control_characters() {
 
 #[quorate_testkit::test]
 fn file_errors_escape_control_characters() {
-    let scratch = Scratch::new("escapes");
-    let file = scratch.path().join("file");
+    let shell = Shell::new("escapes");
+    let file = shell.path("file");
     let path = file.to_str().expect("text");
     for (text, words) in [
         (
@@ -126,7 +132,10 @@ fn file_errors_escape_control_characters() {
             &["run", "--config"][..],
         ),
         (
-            format!("[cluster]\n{HOSTILE} = 1\n"),
+            formatdoc! {"
+                [cluster]
+                {HOSTILE} = 1
+            "},
             &["run", "--scenario"],
         ),
         (

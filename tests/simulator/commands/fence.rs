@@ -40,7 +40,7 @@ fn status_in_any_spelling_leaves_power() {
 #[quorate_testkit::test("setpriv")]
 fn name_precedes_id() {
     let shell = Shell::new("fence");
-    config(&shell.0, 3);
+    config(&shell, 3);
     let script = "sed -i 's/name: node1/name: 3/' corosync.conf
         quorate run --config corosync.conf --node 2 -- quorate fence -o off -n 3";
     let text = shell.expect(script, 0, &["node 1     powered off"]);

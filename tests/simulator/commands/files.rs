@@ -1,28 +1,32 @@
 //! Files as people save them, nodes and times as they type them, and the limits of both.
 
+use indoc::{formatdoc, indoc};
 use quorate_scenario::Scenario;
 use quorate_testkit::Shell;
 use quorate_testkit::command::{config, errors, printed};
 
-const SCENARIO: &str = "# ü\n[cluster]\nnodes = 3\n[[step]]\nat = \"1m30s\"\nkill = 3\n[[step]]\nexpect = { node = 1, votes = 2 }\n";
+const SCENARIO: &str = indoc! {r#"
+    # ü
+    [cluster]
+    nodes = 3
+    [[step]]
+    at = "1m30s"
+    kill = 3
+    [[step]]
+    expect = { node = 1, votes = 2 }
+"#};
 
 /// A directory with `s.toml` and `corosync.conf`.
 fn directory() -> Shell {
     let directory = Shell::new("files");
     directory.write("s.toml", SCENARIO);
-    config(&directory.0, 4);
+    config(&directory, 4);
     directory
 }
 
 #[track_caller]
-fn assert_refused(directory: &Shell, script: &str, part: &str) {
-    let output = directory.run(script);
-    let text = String::from_utf8_lossy(&output.stdout).into_owned() + &errors(&output);
-    assert!(
-        matches!(output.status.code(), Some(1 | 2 | 64)),
-        "{script}: {text}"
-    );
-    assert!(text.contains(part), "{script}: {text}");
+fn assert_refused(directory: &Shell, script: &str, status: i32, part: &str) {
+    let text = directory.expect(script, status, &[part]);
     assert!(text.len() < 50_000, "{script}: {} bytes", text.len());
 }
 
@@ -56,7 +60,7 @@ fn encodings_give_same_result() {
     }
     for words in ["run --scenario", "run --replay", "timeline", "check"] {
         let script = format!("gzip < s.toml > packed; quorate {words} packed");
-        assert_refused(&directory, &script, "packed: is compressed with gzip");
+        assert_refused(&directory, &script, 64, "packed: is compressed with gzip");
     }
 }
 
@@ -76,6 +80,7 @@ fn cut_log_is_read_with_warning() {
     assert_refused(
         &directory,
         "quorate timeline log",
+        64,
         "a second recording or log begins",
     );
 }
@@ -113,7 +118,7 @@ fn invisible_cause_is_named() {
         (spaced, "a no-break space"),
     ] {
         directory.write("bad.conf", text);
-        assert_refused(&directory, "quorate check bad.conf", cause);
+        assert_refused(&directory, "quorate check bad.conf", 1, cause);
     }
     directory.write("nul.conf", [clean.as_bytes(), &[0; 3000]].concat());
     printed(&directory.run("quorate check nul.conf"));
@@ -121,8 +126,15 @@ fn invisible_cause_is_named() {
         ("kill = 2-4", "a list such as [2, 3, 4]"),
         ("at = “10s”", "typographic quotes"),
     ] {
-        directory.write("s.toml", format!("cluster.nodes = 4\n[[step]]\n{step}\n"));
-        assert_refused(&directory, "quorate run --scenario s.toml", cause);
+        directory.write(
+            "s.toml",
+            formatdoc! {"
+                cluster.nodes = 4
+                [[step]]
+                {step}
+            "},
+        );
+        assert_refused(&directory, "quorate run --scenario s.toml", 64, cause);
     }
 }
 
@@ -134,7 +146,11 @@ fn pipes_work_as_files() {
     printed(&directory.run("quorate check <(cat corosync.conf)"));
     directory.write(
         "s.toml",
-        "cluster.config = 'corosync.conf'\n[[setup]]\nreload = 'corosync.conf'\n",
+        indoc! {"
+            cluster.config = 'corosync.conf'
+            [[setup]]
+            reload = 'corosync.conf'
+        "},
     );
     for scenario in ["<(cat s.toml)", "s.toml"] {
         let output = directory.run(&format!(
@@ -192,11 +208,13 @@ fn nodes_have_lists_ranges_and_names() {
     assert_refused(
         &directory,
         "quorate run -q -- quorate ctl kill 3-1",
+        64,
         "as in 1,2 or 2-4",
     );
     assert_refused(
         &directory,
         "quorate run --node gamma -- true",
+        64,
         "'gamma': expected ids or names of nodes",
     );
 }
@@ -237,6 +255,7 @@ fn excess_is_refused_briefly() {
         assert_refused(
             &directory,
             &format!("quorate {words} /dev/zero"),
+            64,
             "the limit of 16 MiB",
         );
     }
@@ -250,13 +269,15 @@ fn excess_is_refused_briefly() {
     assert_refused(
         &directory,
         "quorate check deep.conf",
+        1,
         "128:1: the names of the open sections",
     );
     directory.write("s.toml", format!("cluster.nodes = {}", "[".repeat(100_000)));
-    assert_refused(&directory, "quorate run --scenario s.toml", "s.toml:1:");
+    assert_refused(&directory, "quorate run --scenario s.toml", 64, "s.toml:1:");
     assert_refused(
         &directory,
         "quorate run --timeout 18446744073709551615 -- true",
+        64,
         "at most",
     );
 }
@@ -278,6 +299,7 @@ fn large_log_is_drawn_or_refused_in_bounded_memory() {
     assert_refused(
         &directory,
         &replay,
+        64,
         "-:336: the recording exceeds the limit",
     );
 }
@@ -312,8 +334,13 @@ fn prove_accepts_report() {
 #[quorate_testkit::test("prove")]
 fn crlf_in_command_means_lf() {
     let directory = directory();
-    let scenario =
-        "invariant = \"\"\"\n! test -e s.toml\n\"\"\"\ncluster.nodes = 3\n".replace('\n', "\r\n");
+    let scenario = indoc! {r#"
+        invariant = """
+        ! test -e s.toml
+        """
+        cluster.nodes = 3
+    "#}
+    .replace('\n', "\r\n");
     let parsed = Scenario::parse("s.toml", &scenario, &|name| Err(name.to_owned()))
         .expect("the scenario is valid");
     assert_eq!(
@@ -353,11 +380,36 @@ fn doubtful_values_are_read_as_meant_or_refused() {
             "date: expected a date",
         ),
         ("settle = '5M'", 64, "settle: expected a time"),
-        ("[[step]]\nkill = 3\ninvariant = 'false'", 64, hint),
-        ("[cluster.quorum]\ninvariant = 'false'", 64, hint),
-        ("[files]\ninvariant = 'false'", 64, hint),
+        (
+            indoc! {"
+                [[step]]
+                kill = 3
+                invariant = 'false'"},
+            64,
+            hint,
+        ),
+        (
+            indoc! {"
+                [cluster.quorum]
+                invariant = 'false'"},
+            64,
+            hint,
+        ),
+        (
+            indoc! {"
+                [files]
+                invariant = 'false'"},
+            64,
+            hint,
+        ),
     ] {
-        directory.write("s.toml", format!("cluster.nodes = 3\n{line}\n"));
+        directory.write(
+            "s.toml",
+            formatdoc! {"
+                cluster.nodes = 3
+                {line}
+            "},
+        );
         directory.expect(run, status, &[part]);
     }
 }

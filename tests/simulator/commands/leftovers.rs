@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use indoc::{formatdoc, indoc};
 use quorate_testkit::command::{as_nobody, executable, finish, printed, spawn};
 use quorate_testkit::{Shell, wait_until};
 
@@ -24,11 +25,17 @@ fn commands_keep_end_of_output() {
     let shell = Shell::new("leftovers");
     shell.write(
         "invariant.toml",
-        format!("invariant = '{command}'\ncluster.nodes = 1\n"),
+        formatdoc! {"
+            invariant = '{command}'
+            cluster.nodes = 1
+        "},
     );
     shell.write(
         "check.toml",
-        format!("cluster.nodes = 1\nstep = [{{ check = '{command}', within = '0s' }}]\n"),
+        formatdoc! {"
+            cluster.nodes = 1
+            step = [{{ check = '{command}', within = '0s' }}]
+        "},
     );
     for options in ["invariant.toml", "check.toml", "check.toml --pace real"] {
         let run = format!("quorate run -q --scenario {options}");
@@ -49,7 +56,10 @@ fn sigkill_to_process_group_leaves_nothing() {
     );
     shell.write(
         "s.toml",
-        "cluster.nodes = 1\nprogram = [{ command = 'setsid sh daemon & sleep 600' }]\n",
+        indoc! {"
+            cluster.nodes = 1
+            program = [{ command = 'setsid sh daemon & sleep 600' }]
+        "},
     );
     for command in [
         "run -q -- sh -c 'setsid sh daemon & sleep 600'",

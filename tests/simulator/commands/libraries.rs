@@ -3,6 +3,7 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 
+use indoc::indoc;
 use quorate_testkit::command::{errors, executable, printed};
 use quorate_testkit::{CProgram, Library, Shell, source_root};
 
@@ -36,7 +37,13 @@ fn without_corosync(shell: &Shell, script: &str) -> String {
 #[quorate_testkit::test("dropin cc corosync/votequorum.h")]
 fn option_and_key_replace_installed_libraries() {
     let shell = shell();
-    shell.write("ours.toml", "libraries = 'quorate'\ncluster.nodes = 3\n");
+    shell.write(
+        "ours.toml",
+        indoc! {"
+            libraries = 'quorate'
+            cluster.nodes = 3
+        "},
+    );
     let served = "quorate serve --detach --owner $$ --name libraries-$$ --log log >&2";
     let exec = "quorate exec --name libraries-$$";
     for (command, expected) in [
@@ -125,7 +132,14 @@ fn program_on_real_node_gets_warning() {
     let shell = Shell::new("libraries");
     shell.write(
         "one.toml",
-        "cluster.nodes = 1\n[[step]]\nconnected = 1\n[[step]]\nafter = '1s'\nheal = true\n",
+        indoc! {"
+            cluster.nodes = 1
+            [[step]]
+            connected = 1
+            [[step]]
+            after = '1s'
+            heal = true
+        "},
     );
     let script = "quorate run -q --real --libraries quorate --scenario one.toml --stop-at-end -- \
         env -u LD_LIBRARY_PATH corosync-quorumtool -m";

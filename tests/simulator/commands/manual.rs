@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
+use indoc::{formatdoc, indoc};
 use quorate_scenario::Scenario;
 use quorate_testkit::command::{printed, quorate, quorate_command};
-use quorate_testkit::{Scratch, source_root};
+use quorate_testkit::{Shell, source_root};
 
 fn page(name: &str) -> String {
     let text = fs::read_to_string(source_root().join("man").join(name));
@@ -80,13 +81,48 @@ fn lists_every_command_and_option() {
 /// Each table of a scenario, with `?` in place of a key, and the section that describes its keys.
 const TABLES: [(&str, &str); 8] = [
     ("?", "FILE"),
-    ("[cluster]\n?", "CLUSTER"),
-    ("[main]\n?", "MAIN PROGRAM"),
-    ("[[program]]\n?", "PROGRAMS"),
-    ("[[fault]]\n?", "FAULTS"),
-    ("[[step]]\n?", "STEPS"),
-    ("[[step]]\nexpect = { ? }", "EXPECTATIONS"),
-    ("[expect]\n?", "FINAL EXPECTATIONS"),
+    (
+        indoc! {"
+            [cluster]
+            ?"},
+        "CLUSTER",
+    ),
+    (
+        indoc! {"
+            [main]
+            ?"},
+        "MAIN PROGRAM",
+    ),
+    (
+        indoc! {"
+            [[program]]
+            ?"},
+        "PROGRAMS",
+    ),
+    (
+        indoc! {"
+            [[fault]]
+            ?"},
+        "FAULTS",
+    ),
+    (
+        indoc! {"
+            [[step]]
+            ?"},
+        "STEPS",
+    ),
+    (
+        indoc! {"
+            [[step]]
+            expect = { ? }"},
+        "EXPECTATIONS",
+    ),
+    (
+        indoc! {"
+            [expect]
+            ?"},
+        "FINAL EXPECTATIONS",
+    ),
 ];
 
 /// The keys that the parser offers in place of an unknown one; none if no table is expected there.
@@ -113,10 +149,18 @@ fn lists_every_scenario_key() {
     for (table, heading) in TABLES {
         let mut keys = offered(table);
         assert!(keys.len() > 1, "{table}: {keys:?}");
-        if table == "[[step]]\n?" {
+        if table
+            == indoc! {"
+                [[step]]
+                ?"}
+        {
             let inner = keys.iter().filter(|key| *key != "expect");
             let inner: Vec<_> = inner
-                .flat_map(|key| offered(&format!("[[step]]\n{key} = {{ ? }}")))
+                .flat_map(|key| {
+                    offered(&formatdoc! {"
+                        [[step]]
+                        {key} = {{ ? }}"})
+                })
                 .collect();
             assert!(inner.iter().any(|key| key == "master_wins"), "{inner:?}");
             keys.extend(inner);
@@ -145,8 +189,8 @@ fn example_scenario_passes() {
     let page = page("quorate-scenario.5");
     let (_, example) = page.split_once(".EX\n").expect("it has an example");
     let (example, _) = example.split_once(".EE").expect("it ends");
-    let scratch = Scratch::new("manual");
-    let file = scratch.path().join("scenario.toml");
+    let shell = Shell::new("manual");
+    let file = shell.path("scenario.toml");
     fs::write(&file, example).expect("a file can be written");
     let file = file.to_str().expect("text");
     printed(&quorate(&["--scenario", file, "--check-determinism"]));

@@ -9,7 +9,7 @@ use quorate_client::{Cfg, Cmap, CsError, Error, Options, Quorum, TrackFlags, Vot
 use quorate_ipc::Service;
 use quorate_testkit::command::{executable, printed};
 use quorate_testkit::daemon::{OlderDaemon, Release};
-use quorate_testkit::{CProgram, Library, Load, Process, Scratch, Signal, wait_until};
+use quorate_testkit::{CProgram, Library, Load, Process, Shell, Signal, wait_until};
 
 const RELEASES: [Release; 3] = [Release::V2_4_6, Release::V3_0_4, Release::V3_1_0];
 
@@ -98,8 +98,8 @@ fn status_and_watch_show_quorum() {
 #[quorate_testkit::test]
 fn record_writes_notifications() {
     with_each(|_, older| {
-        let scratch = Scratch::new("older-record");
-        let log = scratch.path().join("recording.jsonl");
+        let shell = Shell::new("older-record");
+        let log = shell.path("recording.jsonl");
         let mut command = quorate(older, &["record", "--log", log.to_str().unwrap()]);
         let record = Process::new(command.stderr(Stdio::null()).spawn().unwrap());
         wait_until("a notification of libquorum", || {

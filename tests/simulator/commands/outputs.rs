@@ -1,12 +1,13 @@
 //! No output replaces an input or a file of the user, and no result is lost.
 
+use indoc::indoc;
 use quorate_testkit::Shell;
 use quorate_testkit::command::config;
 
 #[quorate_testkit::test]
 fn output_that_is_an_input_is_refused() {
     let shell = Shell::new("outputs");
-    config(&shell.0, 3);
+    config(&shell, 3);
     shell.write("s.toml", "cluster.config = 'corosync.conf'\n");
     let prepare = "cp /bin/true program; echo true > script; ln s.toml hard; ln -s corosync.conf soft; quorate run --scenario s.toml --log log";
     shell.expect(prepare, 0, &[]);
@@ -124,8 +125,10 @@ fn find_is_printed_if_writing_fails() {
 #[quorate_testkit::test("user-namespaces corosync ip")]
 fn keep_leaves_files_of_user() {
     let shell = Shell::new("outputs");
-    let scenario =
-        "cluster.nodes = 3\nprogram = [{ command = 'quorate status', private = ['/run'] }]\n";
+    let scenario = indoc! {"
+        cluster.nodes = 3
+        program = [{ command = 'quorate status', private = ['/run'] }]
+    "};
     shell.write("private.toml", scenario);
     let prepare = "mkdir -p a/node1/run b/shared; ln -s a link; echo mine | tee a/node1/run/notes b/shared/notes";
     shell.expect(prepare, 0, &[]);

@@ -3,26 +3,27 @@
 use std::fs;
 use std::process::Child;
 
+use indoc::indoc;
 use nix::sys::signal::kill;
 use nix::unistd::Pid;
 use quorate_testkit::command::{
     errors, executable, finish, printed, quorate, quorate_command, spawn, start,
 };
-use quorate_testkit::{Scratch, Signal, wait_until};
+use quorate_testkit::{Shell, Signal, wait_until};
 
 use crate::commands::serve::ServedCluster;
 
 /// A daemon that has forked away: its parent has ended, and it has a session of its own.
-struct Daemon(Scratch);
+struct Daemon(Shell);
 
 impl Daemon {
     fn new(name: &str) -> Self {
-        Self(Scratch::new(name))
+        Self(Shell::new(name))
     }
 
     /// A shell command that starts it, does `on_sigterm` and waits until it runs.
     fn script(&self, on_sigterm: &str) -> String {
-        let directory = self.0.path().display();
+        let directory = self.0.directory().display();
         format!(
             "cd {directory}; (setsid sh -c 'trap \"{on_sigterm}\" TERM; echo $$ >started; mv started pid; \
              while :; do sleep 0.05; done' >/dev/null 2>&1 &); until test -e pid; do sleep 0.01; done"
@@ -30,7 +31,7 @@ impl Daemon {
     }
 
     fn process(&self) -> Option<String> {
-        let text = fs::read_to_string(self.0.path().join("pid")).ok()?;
+        let text = fs::read_to_string(self.0.path("pid")).ok()?;
         Some(format!("/proc/{}", text.trim()))
     }
 
@@ -45,7 +46,7 @@ impl Daemon {
     }
 
     fn received_sigterm(&self) -> bool {
-        self.0.path().join("terminated").exists()
+        self.0.path("terminated").exists()
     }
 }
 
@@ -126,9 +127,16 @@ fn daemon_ignoring_sigterm_is_killed() {
 
 #[quorate_testkit::test("setsid corosync-quorumtool")]
 fn sigterm_goes_to_program_not_wrapper_or_helper() {
-    let scratch = Scratch::new("order");
-    let scenario = scratch.path().join("scenario.toml");
-    fs::write(&scenario, "[cluster]\nnodes = 3\n").expect("a file can be written");
+    let shell = Shell::new("order");
+    let scenario = shell.path("scenario.toml");
+    fs::write(
+        &scenario,
+        indoc! {"
+            [cluster]
+            nodes = 3
+        "},
+    )
+    .expect("a file can be written");
     let scenario = scenario.to_str().expect("text");
     let script =
         "trap 'echo wrapper' TERM; corosync-quorumtool -m >/dev/null; echo program $?; exit 5";

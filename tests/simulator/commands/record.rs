@@ -4,8 +4,9 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use indoc::indoc;
 use quorate_testkit::command::{errors, executable, printed, quorate, spawn};
-use quorate_testkit::{Process, Scratch, Signal, source_root, wait_until};
+use quorate_testkit::{Process, Shell, Signal, source_root, wait_until};
 
 fn read(file: &Path) -> String {
     fs::read_to_string(file).expect("it was written")
@@ -14,8 +15,8 @@ fn read(file: &Path) -> String {
 /// All events of the node are recorded in order, until its daemon ends.
 #[quorate_testkit::test]
 fn simulated_node_is_recorded() {
-    let scratch = Scratch::new("record");
-    let log = scratch.path().join("log.jsonl");
+    let shell = Shell::new("record");
+    let log = shell.path("log.jsonl");
     let log_name = log.to_str().expect("text");
     let scenario = source_root().join("examples/split-brain.toml");
     let scenario = scenario.to_str().expect("text");
@@ -57,8 +58,8 @@ fn simulated_node_is_recorded() {
 
 #[quorate_testkit::test]
 fn existing_log_is_not_overwritten() {
-    let scratch = Scratch::new("record");
-    let log = scratch.path().join("log.jsonl");
+    let shell = Shell::new("record");
+    let log = shell.path("log.jsonl");
     fs::write(&log, "an incident").expect("it can be written");
     let mut command = Command::new(executable());
     let output = command
@@ -78,13 +79,13 @@ fn existing_log_is_not_overwritten() {
 #[quorate_testkit::test]
 fn signal_ends_wait_for_corosync() {
     for signal in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP] {
-        let scratch = Scratch::new("record");
-        let log = scratch.path().join("log.jsonl");
+        let shell = Shell::new("record");
+        let log = shell.path("log.jsonl");
         let mut command = Command::new(executable());
         command
             .args(["record", "--log"])
             .arg(&log)
-            .env("QUORATE_RUN_DIR", scratch.path());
+            .env("QUORATE_RUN_DIR", shell.directory());
         let recorder = Process::new(spawn(&mut command));
         wait_until("the recorder to say so", || {
             let text = fs::read_to_string(&log).unwrap_or_default();
@@ -108,10 +109,18 @@ fn signal_ends_wait_for_corosync() {
 
 #[quorate_testkit::test]
 fn paused_daemon_is_not_disconnected() {
-    let scratch = Scratch::new("record");
-    let [log, scenario] = ["log.jsonl", "scenario.toml"].map(|name| scratch.path().join(name));
-    let steps = "[cluster]\nnodes = 1\n[[step]]\nat = \"1s\"\npause = 1\n\
-        [[step]]\nat = \"3s\"\nresume = 1\n";
+    let shell = Shell::new("record");
+    let [log, scenario] = ["log.jsonl", "scenario.toml"].map(|name| shell.path(name));
+    let steps = indoc! {r#"
+        [cluster]
+        nodes = 1
+        [[step]]
+        at = "1s"
+        pause = 1
+        [[step]]
+        at = "3s"
+        resume = 1
+    "#};
     fs::write(&scenario, steps).expect("it can be written");
     // Ends after the daemon has resumed.
     let script = format!(

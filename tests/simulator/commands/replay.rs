@@ -7,7 +7,7 @@ use quorate_testkit::command::{errors, executable, printed, quorate};
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::wait::LIMIT;
 use quorate_testkit::{
-    CProgram, Cluster, Library, Load, Node, Process, Scratch, Signal, source_root, wait_until,
+    CProgram, Cluster, Library, Load, Node, Process, Shell, Signal, source_root, wait_until,
 };
 
 /// The recorder, and a program of `tests/dropin/votequorum` that prints every callback, on one real node.
@@ -127,8 +127,8 @@ fn recorded_node_causes_same_callbacks() {
     assert_same("the replay", &events, &printed(&output));
 }
 
-fn recording(scratch: &Scratch, lines: &[&str]) -> PathBuf {
-    let file = scratch.path().join("log.jsonl");
+fn recording(shell: &Shell, lines: &[&str]) -> PathBuf {
+    let file = shell.path("log.jsonl");
     let began = "{\"time_us\":0,\"event\":\"recording\",\"version\":1,\"began\":\"\"}";
     let keys = "{\"time_us\":1,\"node\":1,\"event\":\"configured\",\"keys\":{\
         \"quorum.provider\":\"corosync_votequorum\",\"nodelist.node.0.nodeid\":\"1\"}}";
@@ -141,7 +141,7 @@ fn recording(scratch: &Scratch, lines: &[&str]) -> PathBuf {
 /// A node with one vote of one is quorate; any other recording deviates.
 #[quorate_testkit::test]
 fn deviation_from_recording_is_reported() {
-    let scratch = Scratch::new("replay");
+    let shell = Shell::new("replay");
     let view = |votes: u32| {
         format!(
             "{{\"time_us\":3,\"node\":1,\"event\":\"view\",\"ring\":\"1.5\",\"members\":[1],\
@@ -176,7 +176,7 @@ fn deviation_from_recording_is_reported() {
             ),
         ),
     ] {
-        let file = recording(&scratch, &[&nodes, &events(quorum), &view(votes)]);
+        let file = recording(&shell, &[&nodes, &events(quorum), &view(votes)]);
         let file = file.to_str().expect("text");
         let connects = format!(
             "until {quorate} status; do sleep 0.01; done",
@@ -206,9 +206,9 @@ fn clocks_show_recorded_date() {
 
 #[quorate_testkit::test]
 fn invalid_recording_is_rejected() {
-    let scratch = Scratch::new("replay");
-    let file = recording(&scratch, &["{\"time_us\":0,\"event\":\"healed\"}"]);
-    let log = scratch.path().join("run.jsonl");
+    let shell = Shell::new("replay");
+    let file = recording(&shell, &["{\"time_us\":0,\"event\":\"healed\"}"]);
+    let log = shell.path("run.jsonl");
     let log = log.to_str().expect("text");
     printed(&quorate(&["--quiet", "--log", log, "--", "true"]));
     for (file, expected) in [

@@ -4,11 +4,12 @@ use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 
+use indoc::indoc;
 use quorate_schedule::process::with_descendants;
 use quorate_testkit::command::{
     errors, executable, finish, printed, quorate, spawn, start, unprivileged,
 };
-use quorate_testkit::{Process, Scratch, Signal, wait_until};
+use quorate_testkit::{Process, Shell, Signal, wait_until};
 
 #[quorate_testkit::test("setpriv")]
 fn exit_status_is_that_of_program() {
@@ -30,51 +31,61 @@ fn exit_status_is_that_of_program() {
 }
 
 /// A scenario and the reports of its run.
-struct Fixture(Scratch);
+fn with_scenario(name: &str, scenario: &str) -> Shell {
+    let shell = Shell::new(name);
+    shell.write("scenario.toml", scenario);
+    shell
+}
 
-impl Fixture {
-    fn new(name: &str, scenario: &str) -> Self {
-        let scratch = Scratch::new(name);
-        fs::write(scratch.path().join("scenario.toml"), scenario).expect("a file can be written");
-        Self(scratch)
-    }
-
-    fn text(&self, name: &str) -> String {
-        fs::read_to_string(self.0.path().join(name)).expect("it is written")
-    }
-
-    /// Returns exit status and standard error.
-    fn run(&self, pace: &str, words: &[&str]) -> (Option<i32>, String) {
-        let paths = ["scenario.toml", "tap", "junit"].map(|name| self.0.path().join(name));
-        let [file, tap, junit] = paths.each_ref().map(|path| path.to_str().expect("text"));
-        let start = ["--quiet", "--pace", pace, "--scenario", file];
-        let output = quorate(&[&start[..], &["--tap", tap, "--junit", junit], words].concat());
-        (output.status.code(), errors(&output))
-    }
+/// Returns exit status and standard error.
+fn run_with_reports(shell: &Shell, pace: &str, words: &[&str]) -> (Option<i32>, String) {
+    let paths = ["scenario.toml", "tap", "junit"].map(|name| shell.path(name));
+    let [file, tap, junit] = paths.each_ref().map(|path| path.to_str().expect("text"));
+    let start = ["--quiet", "--pace", pace, "--scenario", file];
+    let output = quorate(&[&start[..], &["--tap", tap, "--junit", junit], words].concat());
+    (output.status.code(), errors(&output))
 }
 
 /// Two steps; the first is so late that a program exits before it unless it waits.
-const STEPS: &str = "[cluster]\nnodes = 3\n[[step]]\nat = \"600s\"\nkill = 3\n\
-    [[step]]\npace = \"idle\"\nup = 3\nexpect = { quorate = true }\n\
-    [expect]\nallow = [\"no-connection\"]\n";
+const STEPS: &str = indoc! {r#"
+    [cluster]
+    nodes = 3
+    [[step]]
+    at = "600s"
+    kill = 3
+    [[step]]
+    pace = "idle"
+    up = 3
+    expect = { quorate = true }
+    [expect]
+    allow = ["no-connection"]
+"#};
 
-const QUIET: &str = "[cluster]\nnodes = 3\n[expect]\nallow = [\"no-connection\"]\n";
+const QUIET: &str = indoc! {r#"
+    [cluster]
+    nodes = 3
+    [expect]
+    allow = ["no-connection"]
+"#};
 
 #[quorate_testkit::test("setpriv")]
 fn failed_program_is_reported() {
-    let fixture = Fixture::new("named", QUIET);
+    let shell = with_scenario("named", QUIET);
     for (script, code, with) in [
         ("kill -9 $$", 137, "ended with 137 (SIGKILL)"),
         ("exit 4", 4, "ended with 4"),
     ] {
         for stop in [&["--stop-at-end"][..], &[]] {
-            let (status, shown) =
-                fixture.run("real", &[stop, &["--", "sh", "-c", script]].concat());
+            let (status, shown) = run_with_reports(
+                &shell,
+                "real",
+                &[stop, &["--", "sh", "-c", script]].concat(),
+            );
             assert_eq!(status, Some(code), "{shown}");
             let line = format!("quorate: node 1: sh: {with} at ");
             assert!(shown.starts_with(&line), "{shown}");
             assert_eq!(shown.lines().count(), 1, "{shown}");
-            let (tap, junit) = (fixture.text("tap"), fixture.text("junit"));
+            let (tap, junit) = (shell.read("tap"), shell.read("junit"));
             let failed = format!(
                 "not ok 1 - node 1: sh: exits successfully\n  ---\n  message: \"it {with}\""
             );
@@ -89,8 +100,8 @@ fn failed_program_is_reported() {
 /// It is forwarded as well.
 #[quorate_testkit::test("setpriv")]
 fn reports_have_output_of_failed_program() {
-    let scratch = Scratch::new("output");
-    let [tap, junit] = ["tap", "junit"].map(|name| scratch.path().join(name));
+    let shell = Shell::new("output");
+    let [tap, junit] = ["tap", "junit"].map(|name| shell.path(name));
     let [tap, junit] = [&tap, &junit].map(|path| path.to_str().expect("text"));
     let script = "seq 5000; echo '<last>' >&2; exit 4";
     let run = ["--quiet", "--tap", tap, "--junit", junit, "--", "sh", "-c"];
@@ -123,11 +134,15 @@ fn expected_exit_is_not_reported() {
         (STEPS, sleeps, "node 1: sh: exits successfully"),
         (&expects, "exit 4", "the program ends with 4"),
     ] {
-        let fixture = Fixture::new("meant", scenario);
+        let shell = with_scenario("meant", scenario);
         let words = ["--stop-at-end", "--on", "2", "--", "sh", "-c", sleeps];
-        let ended = fixture.run("idle", &[&words[..], &["--", "sh", "-c", script]].concat());
+        let ended = run_with_reports(
+            &shell,
+            "idle",
+            &[&words[..], &["--", "sh", "-c", script]].concat(),
+        );
         assert_eq!(ended, (Some(0), String::new()), "{script}");
-        let tap = fixture.text("tap");
+        let tap = shell.read("tap");
         assert!(!tap.contains("not ok"), "{tap}");
         assert!(tap.contains(&format!(" - {case}\n")), "{tap}");
         assert!(
@@ -146,24 +161,35 @@ fn early_exit_is_a_failure() {
     // A step that runs in two parts counts once.
     let received = STEPS.replace("true", "true, received_exactly = []");
     for scenario in [STEPS, &received] {
-        let fixture = Fixture::new("soon", scenario);
+        let shell = with_scenario("soon", scenario);
         let exits = ["--", "sh", "-c", "exit 0"];
-        let (status, shown) = fixture.run("real", &[&["--stop-at-end"], &exits[..]].concat());
+        let (status, shown) =
+            run_with_reports(&shell, "real", &[&["--stop-at-end"], &exits[..]].concat());
         assert_eq!(status, Some(123), "{shown}");
         let why = "node 1: sh: runs until the scenario is over: it ended with 0, and 2 steps ran without it";
         assert!(shown.contains(why), "{shown}");
-        let (tap, junit) = (fixture.text("tap"), fixture.text("junit"));
+        let (tap, junit) = (shell.read("tap"), shell.read("junit"));
         let failed = " - node 1: sh: runs until the scenario is over\n";
         assert!(tap.contains(failed), "{tap}");
         assert!(junit.contains("failures=\"1\""), "{junit}");
         // Without --stop-at-end an early exit is expected.
-        assert_eq!(fixture.run("real", &exits), (Some(0), String::new()));
+        assert_eq!(
+            run_with_reports(&shell, "real", &exits),
+            (Some(0), String::new())
+        );
     }
-    let fixture = Fixture::new("soon", &format!("{STEPS}exit_code = 5\n"));
+    let shell = with_scenario("soon", &format!("{STEPS}exit_code = 5\n"));
     let options = ["--stop-at-end", "--", "sh", "-c", "exit 5"];
-    assert_eq!(fixture.run("real", &options), (Some(0), String::new()));
-    let fixture = Fixture::new("soon", STEPS);
-    let (status, shown) = fixture.run("real", &["--stop-at-end", "--", "sh", "-c", "kill -9 $$"]);
+    assert_eq!(
+        run_with_reports(&shell, "real", &options),
+        (Some(0), String::new())
+    );
+    let shell = with_scenario("soon", STEPS);
+    let (status, shown) = run_with_reports(
+        &shell,
+        "real",
+        &["--stop-at-end", "--", "sh", "-c", "kill -9 $$"],
+    );
     assert_eq!(status, Some(137));
     assert!(
         shown.starts_with("quorate: node 1: sh: ended with 137 (SIGKILL) at "),
@@ -177,8 +203,8 @@ const UNTIL_THE_OTHER_ENDS: &str = "until test -s $0; do sleep 0.01; done; while
 
 #[quorate_testkit::test("setpriv")]
 fn failed_other_program_sets_exit_status() {
-    let scratch = Scratch::new("others");
-    let path = |name: &str| scratch.path().join(name).to_str().expect("text").to_owned();
+    let shell = Shell::new("others");
+    let path = |name: &str| shell.path(name).to_str().expect("text").to_owned();
     let (pid, junit) = (path("pid"), path("report.xml"));
     let run = |other: &[&str], main: &str| {
         let options = ["--quiet", "--junit", &junit, "--on", "2", "--"];
@@ -223,10 +249,17 @@ fn failed_other_program_sets_exit_status() {
 /// node has not failed.
 #[quorate_testkit::test("setpriv")]
 fn other_programs_receive_sigterm() {
-    let scratch = Scratch::new("asked");
-    let file = scratch.path().join("off.toml");
-    let text = "[cluster]\nnodes = 3\n[[step]]\npace = \"idle\"\npower_off = 3\n\
-        [expect]\nallow = [\"no-connection\"]\n";
+    let shell = Shell::new("asked");
+    let file = shell.path("off.toml");
+    let text = indoc! {r#"
+        [cluster]
+        nodes = 3
+        [[step]]
+        pace = "idle"
+        power_off = 3
+        [expect]
+        allow = ["no-connection"]
+    "#};
     std::fs::write(&file, text).expect("a file can be written");
     let scenario = file.to_str().expect("text");
     let sleeps = "exec sleep 1000";

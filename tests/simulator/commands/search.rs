@@ -4,11 +4,12 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
+use indoc::indoc;
 use nix::sys::signal::Signal;
 use quorate_scenario::{Operation, Scenario};
 use quorate_testkit::command::{config, errors, executable, quorate, quorate_command, spawn};
 use quorate_testkit::random::rounds;
-use quorate_testkit::{CProgram, Library, Process, Scratch, wait_until};
+use quorate_testkit::{CProgram, Library, Process, Shell, wait_until};
 
 fn search(more: &[&str]) -> Output {
     quorate_command("search", more)
@@ -58,9 +59,9 @@ fn replay(found: &Path, words: &[String]) -> Output {
 #[quorate_testkit::test("dropin cc corosync/votequorum.h")]
 fn faulty_example_shrinks_to_one_step() {
     for library in Library::BOTH {
-        let scratch = Scratch::new("search");
-        let config = config(&scratch, 3);
-        let found = scratch.path().join("found.toml");
+        let shell = Shell::new("search");
+        let config = config(&shell, 3);
+        let found = shell.path("found.toml");
         let words = guard(library, &[]);
         let [config, output] = [&config, &found].map(|path| path.to_str().expect("text"));
         let options = ["--seed", "7", "--config", config, "--output", output];
@@ -157,11 +158,21 @@ fn program_failing_without_steps_is_reported() {
 /// Files are relative to the scenario.
 #[quorate_testkit::test]
 fn scenario_steps_run_first() {
-    let scratch = Scratch::new("search");
-    config(&scratch, 2);
-    let file = scratch.path().join("start.toml");
-    let text = "[cluster]\nconfig = \"corosync.conf\"\n[[step]]\nat = \"1s\"\nkill = 2\n\
-        [[step]]\npace = \"idle\"\nexpect = { node = 1, quorate = false }\n[expect]\nexit_code = 3\n";
+    let shell = Shell::new("search");
+    config(&shell, 2);
+    let file = shell.path("start.toml");
+    let text = indoc! {r#"
+        [cluster]
+        config = "corosync.conf"
+        [[step]]
+        at = "1s"
+        kill = 2
+        [[step]]
+        pace = "idle"
+        expect = { node = 1, quorate = false }
+        [expect]
+        exit_code = 3
+    "#};
     fs::write(&file, text).expect("a file can be written");
     let options = [
         "--scenario",
@@ -190,21 +201,23 @@ fn scenario_steps_run_first() {
 const COUNTS_STARTS: &str = "echo >> $QUORATE_NODE_DIR/starts; cp $QUORATE_NODE_DIR/starts $QUORATE_SHARED_DIR/$QUORATE_NODE; exec sleep 999999";
 
 /// A base scenario whose programs need not use corosync.
-fn without_corosync(scratch: &Scratch) -> String {
-    let file = scratch.path().join("base.toml");
-    let text = "cluster.nodes = 3\nexpect.allow = ['no-connection']\n";
+fn without_corosync(shell: &Shell) -> String {
+    let file = shell.path("base.toml");
+    let text = indoc! {"
+        cluster.nodes = 3
+        expect.allow = ['no-connection']
+    "};
     fs::write(&file, text).expect("a file can be written");
     format!("--scenario={}", file.display())
 }
 
 #[quorate_testkit::test]
 fn programs_and_properties_are_in_find() {
-    let scratch = Scratch::new("search");
-    let [found, kept] =
-        ["found.toml", "kept"].map(|name| scratch.path().join(name).display().to_string());
+    let shell = Shell::new("search");
+    let [found, kept] = ["found.toml", "kept"].map(|name| shell.path(name).display().to_string());
     let starts_once =
         "! test -f $QUORATE_SHARED_DIR/3 || test $(wc -l < $QUORATE_SHARED_DIR/3) -lt 2";
-    let base = without_corosync(&scratch);
+    let base = without_corosync(&shell);
     let options = [
         &base,
         "--seed=1",
@@ -255,11 +268,11 @@ fn programs_and_properties_are_in_find() {
 /// No step waits in vain for an event of these programs, which use no corosync.
 #[quorate_testkit::test]
 fn history_ends_with_all_programs_up() {
-    let scratch = Scratch::new("search");
+    let shell = Shell::new("search");
     let all_run = "for n in 1 2 3; do grep -q 'State:.[SR]' /proc/$(cat $QUORATE_SHARED_DIR/$n)/status || exit; done; \
         quorate ctl status --json | grep -c '\"quorate\": true' | grep -x 3";
     let program = "echo $$ > $QUORATE_SHARED_DIR/$QUORATE_NODE; exec sleep 999999";
-    let (base, runs) = (without_corosync(&scratch), rounds(60).to_string());
+    let (base, runs) = (without_corosync(&shell), rounds(60).to_string());
     let options = [
         &base,
         "--seed=1",
@@ -275,9 +288,9 @@ fn history_ends_with_all_programs_up() {
 
 #[quorate_testkit::test]
 fn flaky_failure_is_called_so() {
-    let scratch = Scratch::new("search");
+    let shell = Shell::new("search");
     let script = "rm \"$0\" 2>/dev/null || ! touch \"$0\"";
-    let file = scratch.path().join("toggle").display().to_string();
+    let file = shell.path("toggle").display().to_string();
     let shown = errors(&search(&["--jobs=1", "--", "sh", "-c", script, &file]));
     assert!(shown.contains("5 of 10 replays failed\n"), "{shown}");
     assert!(shown.contains("not deterministic"), "{shown}");
@@ -286,14 +299,14 @@ fn flaky_failure_is_called_so() {
 /// The run that the signal ends is no failure.
 #[quorate_testkit::test]
 fn interrupt_writes_summary_and_report() {
-    let scratch = Scratch::new("search");
-    let [lines, report] = ["lines", "report.xml"].map(|name| scratch.path().join(name));
+    let shell = Shell::new("search");
+    let [lines, report] = ["lines", "report.xml"].map(|name| shell.path(name));
     let script = "echo >> \"$0\"; test $(wc -l < \"$0\") -lt 4 || while :; do :; done";
     let mut command = Command::new(executable());
     command
         .args([
             "search",
-            &without_corosync(&scratch),
+            &without_corosync(&shell),
             "--jobs=1",
             "--timeout=1h",
             "--junit",

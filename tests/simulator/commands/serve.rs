@@ -5,13 +5,14 @@ use std::io::{BufRead as _, BufReader};
 use std::path::PathBuf;
 use std::process::{Command, Output};
 
+use indoc::indoc;
 use nix::sys::signal::kill;
 use nix::unistd::Pid;
 use quorate_client::raw::{Event, EventBuffer};
 use quorate_client::{Endpoint, Options, VoteQuorum};
 use quorate_remote::ClusterName;
 use quorate_testkit::command::{errors, executable, finish, printed, spawn};
-use quorate_testkit::{Outcome, Process, Scratch, Signal, wait_until};
+use quorate_testkit::{Outcome, Process, Shell, Signal, wait_until};
 use serde_json::Value;
 
 /// A cluster served in the background, until this is dropped or the test ends.
@@ -185,11 +186,23 @@ fn time_advances_at_given_pace() {
 
 #[quorate_testkit::test]
 fn scenario_failures_set_exit_status() {
-    let scratch = Scratch::new("scenario");
-    let file = scratch.path().join("s.toml");
-    let text = "[cluster]\nnodes = 3\n[[fault]]\nname = \"busy\"\non = false\n\
-        function = \"votequorum_getinfo\"\nerror = \"CS_ERR_ACCESS\"\n[[step]]\nat = \"5s\"\nkill = 3\n\
-        [[step]]\nat = \"60s\"\nexpect = { members = [1, 2, 3] }\n";
+    let shell = Shell::new("scenario");
+    let file = shell.path("s.toml");
+    let text = indoc! {r#"
+        [cluster]
+        nodes = 3
+        [[fault]]
+        name = "busy"
+        on = false
+        function = "votequorum_getinfo"
+        error = "CS_ERR_ACCESS"
+        [[step]]
+        at = "5s"
+        kill = 3
+        [[step]]
+        at = "60s"
+        expect = { members = [1, 2, 3] }
+    "#};
     fs::write(&file, text).expect("it can be written");
     let file = file.to_str().expect("text");
     let name = format!("scenario-{}", std::process::id());

@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use quorate_testkit::command::{errors, executable, printed, quorate};
-use quorate_testkit::{Scratch, source_root};
+use quorate_testkit::{Shell, source_root};
 
 fn timeline(arguments: &[&str]) -> std::process::Output {
     let mut command = Command::new(executable());
@@ -19,8 +19,8 @@ fn timeline(arguments: &[&str]) -> std::process::Output {
 /// The log of a run is drawn as text, without colors if it is redirected, and as SVG.
 #[quorate_testkit::test]
 fn run_log_is_drawn() {
-    let scratch = Scratch::new("timeline");
-    let path = |name: &str| scratch.path().join(name).to_str().expect("text").to_owned();
+    let shell = Shell::new("timeline");
+    let path = |name: &str| shell.path(name).to_str().expect("text").to_owned();
     let [log, svg] = ["run.jsonl", "run.svg"].map(path);
     let scenario = source_root().join("examples/split-brain.toml");
     let scenario = scenario.to_str().expect("text");
@@ -47,9 +47,9 @@ fn run_log_is_drawn() {
 /// The error names file and line, and no file is written.
 #[quorate_testkit::test]
 fn invalid_log_is_rejected() {
-    let scratch = Scratch::new("timeline");
-    let log = scratch.path().join("bad.jsonl");
-    let svg = scratch.path().join("bad.svg");
+    let shell = Shell::new("timeline");
+    let log = shell.path("bad.jsonl");
+    let svg = shell.path("bad.svg");
     let [log_name, svg_name] = [&log, &svg].map(|path| path.to_str().expect("text"));
     for (text, expected) in [
         ("", "bad.jsonl:1: the log is empty"),

@@ -11,13 +11,14 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::PathBuf;
 
+use indoc::{formatdoc, indoc};
 use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::{DaemonState, Nodes, Scenario};
 use quorate_search::histories::{BaseScenario, Generator, StepKind};
 use quorate_testkit::command::{as_nobody, config, errors, executable, finish, spawn};
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::random::is_long;
-use quorate_testkit::{CProgram, Library, Requirements, Scratch, Shell, Suite, source_root};
+use quorate_testkit::{CProgram, Library, Requirements, Shell, Suite, source_root};
 
 use super::votequorum::without_rings;
 
@@ -85,9 +86,9 @@ fn files() -> impl Iterator<Item = PathBuf> {
 }
 
 /// The working directory of a scenario: a copy of `both`, the programs, and our libraries as `ours`.
-fn directory() -> Scratch {
-    let scratch = Scratch::new("both");
-    let path = scratch.path();
+fn directory() -> Shell {
+    let shell = Shell::new("both");
+    let path = shell.directory();
     fs::set_permissions(path, Permissions::from_mode(0o777)).expect("it is ours");
     for file in files() {
         fs::copy(&file, path.join(file.file_name().unwrap_or_default())).expect("a copy");
@@ -99,21 +100,21 @@ fn directory() -> Scratch {
     }
     let ours = Library::Ours.find().expect("it is required");
     symlink(ours, path.join("ours")).expect("a link");
-    scratch
+    shell
 }
 
-fn agrees(directory: &Scratch, scenario: &str, libraries: &[&str]) {
+fn agrees(directory: &Shell, scenario: &str, libraries: &[&str]) {
     let has_programs = scenario.contains("[[program]]");
     let scenario = match has_programs {
         true => scenario.to_owned(),
         false => witness::added_to(scenario),
     };
-    let run = |directory: &Scratch, daemons: &str, libraries: &str| {
-        fs::write(directory.path().join("test.toml"), &scenario).expect("it can be written");
+    let run = |directory: &Shell, daemons: &str, libraries: &str| {
+        fs::write(directory.path("test.toml"), &scenario).expect("it can be written");
         let mut command = as_nobody(executable());
-        command.env("LD_LIBRARY_PATH", directory.path().join(libraries));
+        command.env("LD_LIBRARY_PATH", directory.path(libraries));
         command.args(["run", daemons, "--scenario=test.toml", "--log=log.jsonl"]);
-        let output = finish(spawn(command.current_dir(directory.path())));
+        let output = finish(spawn(command.current_dir(directory.directory())));
         let failure = |text: &str| {
             format!(
                 "{daemons}, {libraries}: {text}\n{scenario}\n{}",
@@ -121,7 +122,7 @@ fn agrees(directory: &Scratch, scenario: &str, libraries: &[&str]) {
             )
         };
         assert!(output.status.success(), "{}", failure("the run fails"));
-        let log = fs::read_to_string(directory.path().join("log.jsonl")).expect("a log");
+        let log = fs::read_to_string(directory.path("log.jsonl")).expect("a log");
         let record = |line| serde_json::from_str(line).expect("a record");
         let log = Vec::from_iter(log.lines().map(record));
         if has_programs {
@@ -146,14 +147,20 @@ fn agrees(directory: &Scratch, scenario: &str, libraries: &[&str]) {
 #[quorate_testkit::test(NEEDS)]
 fn late_witness_is_awaited() {
     let directory = directory();
-    let witness = directory.path().join("witness");
-    fs::rename(&witness, directory.path().join("late")).unwrap();
+    let witness = directory.path("witness");
+    fs::rename(&witness, directory.path("late")).unwrap();
     fs::write(&witness, "test $QUORATE_NODE != 2 || sleep 3; exec ./late").unwrap();
     fs::set_permissions(&witness, Permissions::from_mode(0o755)).unwrap();
     // Only the simulation runs in this directory, so the real witnesses are in time.
     agrees(
         &directory,
-        "[cluster]\nconfig = 'three.conf'\nother_machine = true\n[[step]]\nleave = 3\n",
+        indoc! {"
+            [cluster]
+            config = 'three.conf'
+            other_machine = true
+            [[step]]
+            leave = 3
+        "},
         &["theirs"],
     );
 }
@@ -162,13 +169,14 @@ fn late_witness_is_awaited() {
 #[quorate_testkit::test(NEEDS)]
 fn resumed_node_may_form_own_ring_first() {
     let shell = Shell::new("resumed");
-    let scratch = Scratch::new("resumed");
-    let scenario = format!(
-        "schedule = 'seeded'\nstep = [{{ leave = 2 }}, {{ pause = 4 }}, {{ set_expected = {{ node = 3, votes = 8 }} }},\
-         {{ resume = 4 }}, {{ partition = [[1, 4], [2, 3]], expect = [{{ node = 3, members = [3] }}] }}]\n\
-         [cluster]\nconfig = {:?}\ncompat = ['corosync-3.1']\n[expect]\nviolations = 'any'",
-        config(&scratch, 4)
-    );
+    let scenario = formatdoc! {"
+        schedule = 'seeded'
+        step = [{{ leave = 2 }}, {{ pause = 4 }}, {{ set_expected = {{ node = 3, votes = 8 }} }},{{ resume = 4 }}, {{ partition = [[1, 4], [2, 3]], expect = [{{ node = 3, members = [3] }}] }}]
+        [cluster]
+        config = {:?}
+        compat = ['corosync-3.1']
+        [expect]
+        violations = 'any'", config(&shell, 4)};
     shell.write("s.toml", scenario);
     let last_state = |option: &str| {
         let script = format!(
@@ -209,9 +217,13 @@ fn printed(log: &[Record]) -> String {
 }
 
 /// Each step of a random history expects the state in which it leaves the simulation.
-fn random_scenario(directory: &Scratch, seed: u64) -> String {
+fn random_scenario(directory: &Shell, seed: u64) -> String {
     let config = config(directory, 3 + seed as usize % 2);
-    let mut text = format!("[cluster]\nconfig = {config:?}\ncompat = ['corosync-3.1']\n");
+    let mut text = formatdoc! {"
+        [cluster]
+        config = {config:?}
+        compat = ['corosync-3.1']
+    "};
     let read = |name: &str| fs::read(name).map_err(|error| error.to_string());
     let base = BaseScenario::parse("base", &text, &read).expect("it is valid");
     let has_kind = |kind: &StepKind| {
@@ -225,7 +237,10 @@ fn random_scenario(directory: &Scratch, seed: u64) -> String {
     text += &files.to_string();
     let history = Scenario::parse("history", &history, &read).expect("it is valid");
     let mut cluster = quorate_player::start(&history).expect("it starts");
-    text += "[expect]\nviolations = 'any'\n";
+    text += indoc! {"
+        [expect]
+        violations = 'any'
+    "};
     for operation in history.operations().take(6) {
         cluster.operate(operation).expect("it is possible");
         cluster.run_until_idle();

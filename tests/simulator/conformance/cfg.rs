@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_testkit::command::{config, printed, simulated};
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{CProgram, Cluster, Node, Scratch, wait_until};
+use quorate_testkit::{CProgram, Cluster, Node, Shell, wait_until};
 
 use super::start_steady;
 
@@ -41,18 +41,18 @@ fn real(node: &Node, words: &[String]) -> String {
 struct Clusters {
     real: Cluster,
     config: PathBuf,
-    _scratch: Scratch,
+    _shell: Shell,
     program: PathBuf,
 }
 
 impl Clusters {
     fn beside(real: Cluster) -> Self {
-        let scratch = Scratch::new("cfg");
+        let shell = Shell::new("cfg");
         real.node(1).wait_links_measured(2);
         Self {
             real,
-            config: config(&scratch, 3),
-            _scratch: scratch,
+            config: config(&shell, 3),
+            _shell: shell,
             program: program(),
         }
     }
@@ -155,8 +155,8 @@ fn killed_and_stopped_nodes_return_same() {
 #[quorate_testkit::test(NEEDS)]
 fn reload_changes_same_keys() {
     let cluster = Cluster::builder().nodes(2).start();
-    let scratch = Scratch::new("cfg");
-    let config = config(&scratch, 2);
+    let shell = Shell::new("cfg");
+    let config = config(&shell, 2);
     let script = "
         exec 2>&1
         keys() { corosync-cmapctl | grep -E '^(config|quorum|nodelist|totem|some)[.]' |
@@ -181,7 +181,7 @@ fn reload_changes_same_keys() {
     let files = files.each_ref().map(PathBuf::as_path);
     let real = real(cluster.node(1), &with_files(&files));
     assert!(real.contains("quorum_votes (u32) = 3"), "{real}");
-    for path in [scratch.path(), &config] {
+    for path in [shell.directory(), &config] {
         fs::set_permissions(path, Permissions::from_mode(0o777)).expect("it is ours");
     }
     let simulated = printed(&simulated(&config, &with_files(&[&config])));

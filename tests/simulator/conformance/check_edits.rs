@@ -2,13 +2,14 @@
 
 use std::fs;
 
+use indoc::{formatdoc, indoc};
 use quorate_testkit::check_files::{DEVICE, File, HEURISTICS, LMS, list, texts};
 use quorate_testkit::command::{errors, printed, quorate};
 use quorate_testkit::random::is_long;
-use quorate_testkit::{Scratch, Suite};
+use quorate_testkit::{Shell, Suite};
 use serde_json::Value;
 
-use crate::commands::check_edit::Files;
+use crate::commands::check_edit::{edit_json, with_edit};
 use crate::programs::qnetd;
 
 /// An edit, and a command that succeeds on node 1 only while the edit is in effect.
@@ -314,15 +315,21 @@ fn cases(suite: &mut Suite) {
     }
 }
 
-const OLD_CLUSTER: &str = "[cluster]\nconfig = 'old.conf'\n";
+const OLD_CLUSTER: &str = indoc! {"
+    [cluster]
+    config = 'old.conf'
+"};
 
 /// The same scenario passes on real and on simulated nodes.
 #[quorate_testkit::test(NEEDS)]
 fn first_reload_keeps_old_ping_timers() {
-    let files = Files::new(&File::of(2), &File::of(2).with("totem.token=1200"));
+    let shell = with_edit(&File::of(2), &File::of(2).with("totem.token=1200"));
     let mut text = OLD_CLUSTER.to_owned();
     for timeout in [500, 600] {
-        text += "[[step]]\nreload = 'new.conf'\n";
+        text += indoc! {"
+            [[step]]
+            reload = 'new.conf'
+        "};
         text += &check_on(
             2,
             &format!(
@@ -330,8 +337,8 @@ fn first_reload_keeps_old_ping_timers() {
             ),
         );
     }
-    run_on_real_daemons(&files.scratch, "timers.toml", &text);
-    let scenario = files.scratch.path().join("timers.toml");
+    run_on_real_daemons(&shell, "timers.toml", &text);
+    let scenario = shell.path("timers.toml");
     printed(&quorate(&["--scenario".as_ref(), scenario.as_os_str()]));
 }
 
@@ -339,16 +346,25 @@ fn first_reload_keeps_old_ping_timers() {
 #[quorate_testkit::test(NEEDS)]
 fn address_of_removed_node_moves_to_new_machine() {
     let old = File::of(3).with(ONE_LINK);
-    let files = Files::new(&old, &old.clone().with("nodelist.node.2.nodeid=9"));
+    let shell = with_edit(&old, &old.clone().with("nodelist.node.2.nodeid=9"));
     let steps = [
         "leave = 3",
         "reload = 'new.conf'",
-        "up = 9\nexpect = { members = [1, 2, 9] }",
+        indoc! {"
+            up = 9
+            expect = { members = [1, 2, 9] }"},
     ];
-    let steps = steps.map(|step| format!("[[step]]\n{step}\n")).concat();
+    let steps = steps
+        .map(|step| {
+            formatdoc! {"
+                [[step]]
+                {step}
+            "}
+        })
+        .concat();
     let is_quiet = "a=$(grep ^Icmp: /proc/net/snmp) && sleep 3 && [ \"$a\" = \"$(grep ^Icmp: /proc/net/snmp)\" ]";
     run_on_real_daemons(
-        &files.scratch,
+        &shell,
         "id.toml",
         &[OLD_CLUSTER, &steps, &check_on(1, is_quiet)].concat(),
     );
@@ -357,24 +373,35 @@ fn address_of_removed_node_moves_to_new_machine() {
 impl Edit {
     /// Gives each node the new file, reloads it, and sees what has become of it.
     fn reload(&self) {
-        let files = Files::new(&self.old, &self.new);
-        let verdict = files.json(&[]);
+        let shell = with_edit(&self.old, &self.new);
+        let verdict = edit_json(&shell, &[]);
         let effects = texts(&verdict["edit"]["changes"], "reload");
         let effect = effects[0];
         assert!(effects.iter().all(|other| *other == effect), "{effects:?}");
         let check = |command: String, within| {
-            format!(
-                "[[step]]\ncheck = {}\nwithin = '{within}s'\n",
-                toml::Value::from(command)
-            )
+            formatdoc! {"
+                [[step]]
+                check = {}
+                within = '{within}s'
+            ", toml::Value::from(command)}
         };
         let lacks = check(format!("! ({})", self.probe), 0);
-        let mut text = format!("[cluster]\nconfig = 'old.conf'\nother_machine = true\n{lacks}");
+        let mut text = formatdoc! {"
+            [cluster]
+            config = 'old.conf'
+            other_machine = true
+            {lacks}"};
         for node in 1..=self.old.nodes() {
             text += &if !self.new.text().contains(&format!("nodeid: {node}\n")) {
-                format!("[[step]]\nleave = {node}\n")
+                formatdoc! {"
+                    [[step]]
+                    leave = {node}
+                "}
             } else {
-                format!("[[step]]\nown_config = {{ node = {node}, file = 'new.conf' }}\n")
+                formatdoc! {"
+                    [[step]]
+                    own_config = {{ node = {node}, file = 'new.conf' }}
+                "}
             };
         }
         let not = if effect == "refused" { "! " } else { "" };
@@ -384,35 +411,44 @@ impl Edit {
             "ignored" | "refused" => lacks,
             other => panic!("{other}"),
         };
-        run_on_real_daemons(&files.scratch, "reload.toml", &text);
+        run_on_real_daemons(&shell, "reload.toml", &text);
     }
 
     /// The written scenario expects the members, votes and quorum of the simulation after each step.
     fn follow_procedure(&self) {
-        let files = Files::new(&self.old, &self.new);
-        let rows = files.scratch.path().join("rows");
-        let verdict: Value = files.json(&[
-            "--scenarios",
-            rows.to_str().expect("a scratch directory is UTF-8"),
-        ]);
+        let shell = with_edit(&self.old, &self.new);
+        let rows = shell.path("rows");
+        let verdict: Value = edit_json(
+            &shell,
+            &[
+                "--scenarios",
+                rows.to_str().expect("a scratch directory is UTF-8"),
+            ],
+        );
         let text = fs::read_to_string(rows.join("00-edit.toml"))
             .unwrap_or_else(|_| panic!("{}", verdict["edit"]));
         let text = text + &verifications(&verdict);
         let probe = toml::Value::from(self.probe.as_str());
         run_on_real_daemons(
-            &files.scratch,
+            &shell,
             "rows/real.toml",
-            &format!("{text}[[step]]\ncheck = {probe}\nwithin = '15s'\n"),
+            &formatdoc! {"
+                {text}[[step]]
+                check = {probe}
+                within = '15s'
+            "},
         );
     }
 }
 
 /// A step that runs a command once.
 pub(super) fn check_on(node: u64, command: &str) -> String {
-    format!(
-        "[[step]]\nnode = {node}\ncheck = {}\nwithin = '0s'\n",
-        toml::Value::from(command)
-    )
+    formatdoc! {"
+        [[step]]
+        node = {node}
+        check = {}
+        within = '0s'
+    ", toml::Value::from(command)}
 }
 
 /// The nodes that run after a procedure.
@@ -441,10 +477,10 @@ pub(super) fn verifications(verdict: &Value) -> String {
         .collect()
 }
 
-pub(super) fn run_on_real_daemons(scratch: &Scratch, name: &str, text: &str) {
-    let file = scratch.path().join(name);
+pub(super) fn run_on_real_daemons(shell: &Shell, name: &str, text: &str) {
+    let file = shell.path(name);
     fs::write(&file, text).expect("the scenario can be written");
-    let keep = scratch.path().join("kept");
+    let keep = shell.path("kept");
     let output = super::until_corosync_starts(|| {
         let _ = fs::remove_dir_all(&keep);
         quorate(&[

@@ -5,7 +5,7 @@ use std::ffi::OsStr;
 use quorate_testkit::check_files::{File, incidents};
 use quorate_testkit::command::{errors, quorate};
 use quorate_testkit::random::is_long;
-use quorate_testkit::{Random, Scratch, Suite};
+use quorate_testkit::{Random, Shell, Suite};
 
 use crate::programs::qnetd;
 
@@ -33,10 +33,10 @@ fn cases(suite: &mut Suite) {
 
 /// The short form confirms the first two rows.
 fn confirm(file: &File) {
-    let scratch = Scratch::new("rows");
+    let shell = Shell::new("rows");
     let rows = if is_long() { usize::MAX } else { 2 };
     let mut contradicted = Vec::new();
-    for scenario in file.scenarios(&scratch).iter().take(rows) {
+    for scenario in file.scenarios(&shell).iter().take(rows) {
         let output = quorate(&[
             OsStr::new("--real"),
             "--scenario".as_ref(),

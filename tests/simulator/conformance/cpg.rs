@@ -3,13 +3,11 @@
 
 mod stream;
 
-use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
 use quorate_testkit::command::{config, printed, simulated};
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{CProgram, Cluster, Scratch};
+use quorate_testkit::{CProgram, Cluster, Shell};
 
 use super::start_steady;
 
@@ -22,20 +20,13 @@ fn program(name: &str) -> PathBuf {
         .build()
 }
 
-/// A directory that is writable for programs of other users.
-fn shared_scratch() -> Scratch {
-    let scratch = Scratch::new("groups");
-    fs::set_permissions(scratch.path(), fs::Permissions::from_mode(0o777)).expect("its own");
-    scratch
-}
-
 /// Every function, with success and errors.
 #[quorate_testkit::test(NEEDS)]
 fn calls_return_same() {
     let program = program("calls");
-    let scratch = Scratch::new("groups");
+    let shell = Shell::new("groups");
     for nodes in [1, 3] {
-        let config = config(&scratch, nodes);
+        let config = config(&shell, nodes);
         let cluster = start_steady(Cluster::builder().nodes(nodes));
         // The last section leaves state in the real cluster.
         for section in [

@@ -5,10 +5,11 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::PathBuf;
 use std::process::{ChildStdin, ChildStdout, Command, Stdio};
 
+use indoc::{formatdoc, indoc};
 use quorate_testkit::command::{config, executable};
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::{
-    CProgram, Cluster, Library, Load, Node, Process, Requirements, Scratch, Suite, wait_until,
+    CProgram, Cluster, Library, Load, Node, Process, Requirements, Shell, Suite, wait_until,
 };
 
 #[quorate_testkit::test_table]
@@ -18,25 +19,46 @@ fn cases(suite: &mut Suite) {
         (
             "killed_during_call_returns_same",
             killed as Calls,
-            "on_call = { function = \"votequorum_getinfo\", nth = 2 }\nkill = 1\n\
-             [[step]]\npace = \"idle\"\nup = 1\n",
+            indoc! {r#"
+                on_call = { function = "votequorum_getinfo", nth = 2 }
+                kill = 1
+                [[step]]
+                pace = "idle"
+                up = 1
+            "#},
         ),
         (
             "stopped_between_calls_returns_same",
             stopped,
-            "on_call = { function = \"votequorum_getinfo\" }\nexpect = { quorate = true }\n\
-             [[step]]\npace = \"idle\"\nleave = 1\n[[step]]\npace = \"idle\"\nup = 1\n",
+            indoc! {r#"
+                on_call = { function = "votequorum_getinfo" }
+                expect = { quorate = true }
+                [[step]]
+                pace = "idle"
+                leave = 1
+                [[step]]
+                pace = "idle"
+                up = 1
+            "#},
         ),
         (
             "restarted_during_call_returns_same",
             restarted,
-            "on_call = { function = \"votequorum_getinfo\", nth = 2 }\nrestart = 1\n",
+            indoc! {r#"
+                on_call = { function = "votequorum_getinfo", nth = 2 }
+                restart = 1
+            "#},
         ),
         (
             "paused_during_call_returns_same",
             hangs,
-            "on_call = { function = \"votequorum_getinfo\", nth = 2 }\npause = 1\n\
-             [[step]]\npace = \"idle\"\nresume = 1\n",
+            indoc! {r#"
+                on_call = { function = "votequorum_getinfo", nth = 2 }
+                pause = 1
+                [[step]]
+                pace = "idle"
+                resume = 1
+            "#},
         ),
     ] {
         suite.test_with(name, &needs, move || compare(name, calls, steps));
@@ -53,12 +75,15 @@ fn compare(name: &str, calls: Calls, steps: &str) {
         .build();
     let cluster = Cluster::on_any_transport().start();
     let node = cluster.node(1);
-    let scratch = Scratch::new("daemon");
-    config(&scratch, 1);
-    let scenario = scratch.path().join("scenario.toml");
-    let text = format!(
-        "[cluster]\nconfig = \"corosync.conf\"\ncompat = [\"corosync-3.1\"]\n[[step]]\n{steps}"
-    );
+    let shell = Shell::new("daemon");
+    config(&shell, 1);
+    let scenario = shell.path("scenario.toml");
+    let text = formatdoc! {r#"
+        [cluster]
+        config = "corosync.conf"
+        compat = ["corosync-3.1"]
+        [[step]]
+        {steps}"#};
     std::fs::write(&scenario, text).expect("a file can be written");
     let results = Library::BOTH.map(|library| {
         let mut command = node.command("timeout").with_args(["60"]);

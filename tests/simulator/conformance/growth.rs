@@ -3,10 +3,11 @@
 use std::fs;
 use std::path::PathBuf;
 
+use indoc::indoc;
 use quorate_testkit::any_cluster::{AnyCluster, without_date_and_ring};
 use quorate_testkit::command::{config_of, errors, printed, quorate};
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{Cluster, Scratch};
+use quorate_testkit::{Cluster, Shell};
 
 use crate::commands::serve::ServedCluster;
 
@@ -61,11 +62,11 @@ fn reload_has_same_effect() {
     };
     let expected = play(&real, &|nodes| cluster.write_node_list(&ids(nodes), ""));
 
-    let scratch = Scratch::new("growth");
-    let config = config_of(&scratch, &[1, 2], "");
+    let shell = Shell::new("growth");
+    let config = config_of(&shell, &[1, 2], "");
     let simulated = AnyCluster::simulated("growth", &config);
     let played = play(&simulated, &|nodes| {
-        drop(config_of(&scratch, &ids(nodes), ""))
+        drop(config_of(&shell, &ids(nodes), ""))
     });
     assert!(
         expected.contains("nodelist.node.1.nodeid (u32) = 3"),
@@ -123,16 +124,16 @@ fn refused_reload_has_same_effect() {
         6,
         "{expected}"
     );
-    let scratch = Scratch::new("refused");
-    let file = config_of(&scratch, &[1, 2], "two_node: 1");
+    let shell = Shell::new("refused");
+    let file = config_of(&shell, &[1, 2], "two_node: 1");
     let simulated = AnyCluster::simulated("refused", &file);
     assert_same("refused reloads", &expected, &play(&simulated, &[file]));
 }
 
 #[quorate_testkit::test]
 fn ctl_starts_only_listed_nodes() {
-    let scratch = Scratch::new("growth");
-    let write = |nodes: &[u32]| config_of(&scratch, nodes, "");
+    let shell = Shell::new("growth");
+    let write = |nodes: &[u32]| config_of(&shell, nodes, "");
     let file = write(&[1, 2]);
     let file = file.to_str().expect("text");
     let cluster = ServedCluster::start("growth", &["--pace", "manual", "--config", file]);
@@ -166,13 +167,20 @@ fn ctl_starts_only_listed_nodes() {
 /// The program starts before its node is in the configuration.
 #[quorate_testkit::test("corosync-quorumtool")]
 fn program_waits_on_node_that_is_added() {
-    let scratch = Scratch::new("added");
-    let second = config_of(&scratch, &[1, 2], "");
+    let shell = Shell::new("added");
+    let second = config_of(&shell, &[1, 2], "");
     let second = fs::read(&second).expect("it was written");
-    fs::write(scratch.path().join("two.conf"), second).expect("it can be written");
-    config_of(&scratch, &[1], "");
-    let scenario = scratch.path().join("scenario.toml");
-    let steps = "[cluster]\nconfig = \"corosync.conf\"\n[[step]]\nreload = \"two.conf\"\n[[step]]\nup = 2\n";
+    shell.write("two.conf", second);
+    config_of(&shell, &[1], "");
+    let scenario = shell.path("scenario.toml");
+    let steps = indoc! {r#"
+        [cluster]
+        config = "corosync.conf"
+        [[step]]
+        reload = "two.conf"
+        [[step]]
+        up = 2
+    "#};
     fs::write(&scenario, steps).expect("it can be written");
     let scenario = scenario.to_str().expect("text");
     let script = "until corosync-quorumtool -s | grep -q 'Nodes:            2'; do sleep 0.1; done; echo joined";

@@ -5,12 +5,12 @@ use std::time::Duration;
 use quorate_testkit::any_cluster::AnyCluster;
 use quorate_testkit::command::{config, printed};
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{Cluster, Scratch, wait_until};
+use quorate_testkit::{Cluster, Shell, wait_until};
 
 /// Runs a history on two real and two simulated nodes, with a token timeout of 1 s.
 fn compare(history: fn(&AnyCluster) -> String) -> String {
-    let scratch = Scratch::new("incidents");
-    let file = config(&scratch, 2);
+    let shell = Shell::new("incidents");
+    let file = config(&shell, 2);
     let real = history(&AnyCluster::Real(Cluster::builder().nodes(2).start()));
     assert_same(
         "the history",

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use quorate_testkit::command::{executable, finish, printed, spawn};
 use quorate_testkit::conf_files::{ADDRESSES, HOSTS, valid, write_files};
-use quorate_testkit::{NodeSpace, Random, Scratch};
+use quorate_testkit::{NodeSpace, Random, Shell};
 
 /// Starts corosync, prints its keys, and ends it.
 const START: &str = "mkdir -p /run/corosync; hostname $2
@@ -25,9 +25,9 @@ fn valid_files_set_the_same() {
     let mut random = Random::new(number("QUORATE_SIMULATION_SEED").unwrap_or(1));
     let space = Arc::new(NodeSpace::new().expect("root may have namespaces"));
     space.configure_network(ADDRESSES);
-    let scratch = Scratch::new("keys");
-    write_files(scratch.path());
-    let directory = scratch.path().to_str().expect("text");
+    let shell = Shell::new("keys");
+    write_files(shell.directory());
+    let directory = shell.directory().to_str().expect("text");
     let config = &*format!("{directory}/corosync.conf");
     let hosts = &*format!("{directory}/hosts");
     fs::write(hosts, HOSTS).expect("a file can be written");

@@ -5,7 +5,7 @@ use std::fs;
 use quorate_testkit::any_cluster::AnyCluster;
 use quorate_testkit::command::{config, printed, simulated};
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{CProgram, Cluster, Scratch, Signal, wait_until};
+use quorate_testkit::{CProgram, Cluster, Shell, Signal, wait_until};
 
 const NEEDS: &str = "cluster corosync-cfgtool corosync-cmapctl corosync-notifyd setpriv stdbuf";
 
@@ -73,8 +73,8 @@ fn play(cluster: &AnyCluster) -> (String, Vec<String>) {
 
 #[quorate_testkit::test(NEEDS)]
 fn cut_links_are_shown_the_same() {
-    let scratch = Scratch::new("links");
-    let file = config(&scratch, 3);
+    let shell = Shell::new("links");
+    let file = config(&shell, 3);
     let mut text = fs::read_to_string(&file).expect("it was written");
     for node in 1..=3 {
         let first = format!("ring0_addr: 10.77.0.{node}\n");
@@ -108,7 +108,7 @@ fn statistics_return_same() {
     let cluster = Cluster::builder().start();
     let real = printed(&cluster.node(1).command(&program).output().expect("it runs"));
     assert!(real.contains("event 2 stats.srp"), "{real}");
-    let scratch = Scratch::new("statistics");
-    let simulated = printed(&simulated(&config(&scratch, 1), &[&program]));
+    let shell = Shell::new("statistics");
+    let simulated = printed(&simulated(&config(&shell, 1), &[&program]));
     assert_same("the map stats", &real, &simulated);
 }

@@ -2,13 +2,13 @@
 
 use std::ffi::OsStr;
 use std::fs::{self, File};
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use indoc::{formatdoc, indoc};
 use quorate_testkit::command::{config, executable, printed, unprivileged};
 use quorate_testkit::{
-    CProgram, Cluster, Library, Process, Requirements, Scratch, Suite, source_root, wait_until,
+    CProgram, Cluster, Library, Process, Requirements, Shell, Suite, source_root, wait_until,
 };
 
 use crate::commands::serve::ServedCluster;
@@ -140,21 +140,22 @@ impl History {
 
     /// The same in a simulated cluster, until each member has received as many callbacks.
     fn simulated(&self, program: &Path, real: &[Vec<String>; 3]) -> [Vec<String>; 3] {
-        let scratch = Scratch::new("ncs");
-        fs::set_permissions(scratch.path(), fs::Permissions::from_mode(0o777)).expect("its own");
-        let corosync = config(&scratch, 3);
-        let scenario = scratch.path().join("scenario.toml");
-        let steps = self
-            .0
-            .iter()
-            .map(|(step, ..)| format!("[[step]]\npace = \"idle\"\n{step}\n"));
-        let text = format!(
-            "[cluster]\nconfig = {:?}\n{}",
-            corosync.file_name().expect("it has a name"),
-            steps.collect::<String>()
-        );
+        let shell = Shell::open_to_all("ncs");
+        let corosync = config(&shell, 3);
+        let scenario = shell.path("scenario.toml");
+        let steps = self.0.iter().map(|(step, ..)| {
+            formatdoc! {r#"
+                [[step]]
+                pace = "idle"
+                {step}
+            "#}
+        });
+        let text = formatdoc! {"
+            [cluster]
+            config = {:?}
+            {}", corosync.file_name().expect("it has a name"), steps.collect::<String>()};
         fs::write(&scenario, text).expect("it can be written");
-        let log = |index: usize| scratch.path().join(format!("{index}.log"));
+        let log = |index: usize| shell.path(format!("{index}.log"));
         let scenario = scenario.display().to_string();
         let mut all = ["--quiet", "--pace", "idle", "--scenario", &scenario]
             .map(str::to_owned)
@@ -206,10 +207,17 @@ fn with_epoch_order(callbacks: Vec<String>) -> Vec<(bool, String)> {
 /// Without events of the group, calls fail after `QUORATE_TIMEOUT_MS`, and have no effect later.
 #[quorate_testkit::test("dropin")]
 fn calls_without_events_time_out() {
-    let scratch = Scratch::new("ncs-timeouts");
-    let scenario = scratch.path().join("scenario.toml");
-    let fault = "[cluster]\nnodes = 2\n\
-        [[fault]]\nname = \"silent\"\nservice = \"cpg\"\nhold_events = true\non = false\n";
+    let shell = Shell::new("ncs-timeouts");
+    let scenario = shell.path("scenario.toml");
+    let fault = indoc! {r#"
+        [cluster]
+        nodes = 2
+        [[fault]]
+        name = "silent"
+        service = "cpg"
+        hold_events = true
+        on = false
+    "#};
     fs::write(&scenario, fault).expect("it can be written");
     let scenario = scenario.display().to_string();
     let served = ServedCluster::start("no-events", &["--scenario", &scenario]);

@@ -11,7 +11,7 @@ use quorate_testkit::any_cluster::AnyCluster;
 use quorate_testkit::command::config_with;
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::wait::LIMIT;
-use quorate_testkit::{CProgram, Cluster, Library, Scratch, source_root};
+use quorate_testkit::{CProgram, Cluster, Library, Shell, source_root};
 
 const DEVICE: &str = "device {\nmodel: net\nvotes: 1\n}";
 
@@ -27,8 +27,8 @@ fn extra_info_is_delivered_the_same() {
         .build();
     let file = source_root().join("tests/simulator/conformance/qdevice_extra_info.expected");
     let expected = fs::read_to_string(&file).expect("text");
-    let scratch = Scratch::new("extra");
-    let config = config_with(&scratch, 2, DEVICE);
+    let shell = Shell::new("extra");
+    let config = config_with(&shell, 2, DEVICE);
     let simulated = |library| {
         let stage = AnyCluster::with_compat("extra", &config, &COMPAT);
         run_device(&stage, &program, library)

@@ -4,7 +4,7 @@ use quorate_testkit::any_cluster::AnyCluster;
 use quorate_testkit::command::config_with;
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::wait::LIMIT;
-use quorate_testkit::{CProgram, Cluster, Scratch};
+use quorate_testkit::{CProgram, Cluster, Shell};
 
 /// The daemon waits for the vote as long as the calls take on a busy machine.
 const DEVICE: &str = "device {\nmodel: net\nvotes: 1\ntimeout: 60000\nsync_timeout: 60000\n}";
@@ -33,8 +33,8 @@ fn requests_on_open_connections_wait() {
         real.contains("quorum_getquorate = CS_OK after the vote"),
         "{real}"
     );
-    let scratch = Scratch::new("synchronization");
-    let config = config_with(&scratch, 3, DEVICE);
+    let shell = Shell::new("synchronization");
+    let config = config_with(&shell, 3, DEVICE);
     let simulated = play(&AnyCluster::simulated("synchronization", &config));
     assert_same("calls", &real, &simulated);
 }

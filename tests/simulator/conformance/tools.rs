@@ -4,7 +4,7 @@ use std::ffi::OsStr;
 
 use quorate_testkit::command::{config, printed, simulated};
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{CProgram, Cluster, Library, Scratch};
+use quorate_testkit::{CProgram, Cluster, Library, Shell};
 
 use super::start_steady;
 
@@ -30,8 +30,8 @@ fn compare_calls(service: &str, source: &str, part: &str) {
         .source(source)
         .link(service)
         .build();
-    let scratch = Scratch::new(service);
-    let config = config(&scratch, 3);
+    let shell = Shell::new(service);
+    let config = config(&shell, 3);
     let cluster = start_steady(Cluster::builder().nodes(3));
     let real = printed(&cluster.node(1).command(&program).output().expect("it runs"));
     assert!(real.contains(part), "{real}");

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_testkit::command::{config, errors, printed, quorate, unprivileged};
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{CProgram, Cluster, Scratch};
+use quorate_testkit::{CProgram, Cluster, Shell};
 
 /// Ids that no user of this machine has.
 const UIDGID: &str = "uidgid {\nuid: 4242\n}\nuidgid {\ngid: 4343\n}";
@@ -13,8 +13,8 @@ const UIDGID: &str = "uidgid {\nuid: 4242\n}\nuidgid {\ngid: 4343\n}";
 const NEEDS: &str = "cluster corosync-quorumtool corosync-cmapctl setpriv corosync/cmap.h";
 
 /// The configuration of one node with these entries.
-fn with_users(scratch: &Scratch) -> PathBuf {
-    let file = config(scratch, 1);
+fn with_users(shell: &Shell) -> PathBuf {
+    let file = config(shell, 1);
     let text = fs::read_to_string(&file).expect("text");
     fs::write(&file, format!("{text}{UIDGID}\n")).expect("it is ours");
     file
@@ -63,8 +63,8 @@ fn uidgid_admits_same_users() {
         real.contains(": CS_OK\n") && real.contains(": CS_ERR_ACCESS\n"),
         "{real}"
     );
-    let scratch = Scratch::new("users");
-    let simulated = printed(&opened(&with_users(&scratch), &script));
+    let shell = Shell::new("users");
+    let simulated = printed(&opened(&with_users(&shell), &script));
     assert_same("who is let in", &real, &simulated);
 }
 
@@ -106,8 +106,8 @@ fn ipc_files_are_private() {
             $other touch $place/new 2>&1 | grep -o 'Permission denied'
         done
         kill $!";
-    let scratch = Scratch::new("users");
-    let text = printed(&opened(&with_users(&scratch), script));
+    let shell = Shell::new("users");
+    let text = printed(&opened(&with_users(&shell), script));
     let place = "711\nPermission denied\nPermission denied\n";
     let files = "1 600 4242 65534\n1 denied\n1 own\n1 stays\n";
     assert_eq!(text, format!("{files}{place}{place}"));
@@ -116,8 +116,8 @@ fn ipc_files_are_private() {
 /// Other users are refused by default, even if root runs the cluster; the option requires root.
 #[quorate_testkit::test(NEEDS)]
 fn other_users_are_refused_by_default() {
-    let scratch = Scratch::new("users");
-    let file = with_users(&scratch);
+    let shell = Shell::new("users");
+    let file = with_users(&shell);
     let config = file.to_str().expect("text");
     let script = "
         stat -c %a $QUORATE_RUN_DIR $(dirname $QUORATE_RUN_DIR) $QUORATE_RUN_DIR/cmap

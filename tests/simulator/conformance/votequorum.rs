@@ -6,9 +6,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
+use indoc::{formatdoc, indoc};
 use quorate_testkit::command::{config, printed, simulated, unprivileged};
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{CProgram, Cluster, Library, Load, Scratch};
+use quorate_testkit::{CProgram, Cluster, Library, Load, Shell};
 
 use super::start_steady;
 
@@ -105,8 +106,8 @@ fn printed_with(library: Library, output: &Output) -> String {
 fn calls(nodes: usize) {
     let votequorum = program("votequorum", "calls");
     let quorum = program("quorum", "calls");
-    let scratch = Scratch::new("matrix");
-    let config = config(&scratch, nodes);
+    let shell = Shell::new("matrix");
+    let config = config(&shell, nodes);
     let cluster = start_steady(Cluster::on_any_transport().nodes(nodes));
     for (program, section) in [
         (&votequorum, "handles"),
@@ -155,11 +156,21 @@ fn watch_simulated(
     nodes: u32,
     steps: &[&str],
 ) -> String {
-    let step = |operation: &&str| format!("[[step]]\npace = \"idle\"\n{operation}\n");
+    let step = |operation: &&str| {
+        formatdoc! {r#"
+            [[step]]
+            pace = "idle"
+            {operation}
+        "#}
+    };
     let steps: String = steps.iter().map(step).collect();
-    let scratch = Scratch::new("matrix");
-    let scenario = scratch.path().join("scenario.toml");
-    let text = format!("[cluster]\nnodes = {nodes}\ncompat = [\"corosync-3.1\"]\n{steps}");
+    let shell = Shell::new("matrix");
+    let scenario = shell.path("scenario.toml");
+    let text = formatdoc! {r#"
+        [cluster]
+        nodes = {nodes}
+        compat = ["corosync-3.1"]
+        {steps}"#};
     fs::write(&scenario, text).expect("it can be written");
     let start = ["--quiet", "--pace", "idle", "--scenario"].map(OsStr::new);
     let words = with(library, program, arguments);
@@ -174,7 +185,10 @@ fn watch_simulated(
 fn dispatch_fails_for_more_than_512_nodes() {
     let program = program("votequorum", "watch");
     // Corosync 3.1 truncates the required 257 votes to 1, so every node starts quorate.
-    let steps = ["kill = 1\n[expect]\nviolations = \"any\""];
+    let steps = [indoc! {r#"
+        kill = 1
+        [expect]
+        violations = "any""#}];
     for (library, nodes, has_events) in [
         (Library::Original, 513, true),
         (Library::Ours, 512, true),

@@ -2,6 +2,7 @@
 
 use std::process::Command;
 
+use indoc::{formatdoc, indoc};
 use quorate_testkit::Shell;
 use quorate_testkit::command::executable;
 
@@ -15,12 +16,17 @@ const RUN: &str = "quorate run -q --scenario s.toml";
 /// `keys` are those of the program.
 fn prepared(keys: &str) -> Shell {
     let shell = with_workers("cc");
-    let scenario = format!(
-        "stalls = true\nlibraries = 'quorate'\ndate = '2026-01-01T00:00:00Z'\nstep = [\
-         {{ at = '11m', signal = {{ node = 1, signal = 'STOP' }} }}, {{ at = '21m', signal = {{ node = 1, signal = 'CONT' }} }},\
-         {{ at = '22m', power_off = 1 }}, {{ at = '23m', power_on = 1 }}, {{ at = '35m', heal = true }}]\n\
-         [cluster]\nnodes = 2\n[[program]]\nname = 'service'\ncommand = 'mkdir -p made; ./workers'\n{keys}"
-    );
+    let scenario = formatdoc! {"
+        stalls = true
+        libraries = 'quorate'
+        date = '2026-01-01T00:00:00Z'
+        step = [{{ at = '11m', signal = {{ node = 1, signal = 'STOP' }} }}, {{ at = '21m', signal = {{ node = 1, signal = 'CONT' }} }},{{ at = '22m', power_off = 1 }}, {{ at = '23m', power_on = 1 }}, {{ at = '35m', heal = true }}]
+        [cluster]
+        nodes = 2
+        [[program]]
+        name = 'service'
+        command = 'mkdir -p made; ./workers'
+        {keys}"};
     shell.write("s.toml", scenario);
     shell
 }
@@ -71,8 +77,16 @@ fn time_waits_until_debugger_sees_exit() {
     shell.write("slow.c", include_str!("slow_debugger.c"));
     shell.write(
         "s.toml",
-        "stalls = true\ndate = '2026-01-01T00:00:00Z'\nstep = [{ at = '5m', heal = true }]\n\
-         [cluster]\nnodes = 2\n[[program]]\nname = 'script'\nclient = true\ncommand = 'sleep 60; echo slept'",
+        indoc! {"
+            stalls = true
+            date = '2026-01-01T00:00:00Z'
+            step = [{ at = '5m', heal = true }]
+            [cluster]
+            nodes = 2
+            [[program]]
+            name = 'script'
+            client = true
+            command = 'sleep 60; echo slept'"},
     );
     let script = format!(
         "cc slow.c -o slow && {RUN} --log plain && {RUN} --log traced --debug 1:sleep --debugger './slow {{}}' && diff plain traced"

@@ -2,15 +2,26 @@
 
 use std::fs;
 
+use indoc::{formatdoc, indoc};
 use quorate_scenario::Scenario;
 use quorate_testkit::{Outcome, Shell, source_root};
 
 fn with_program(keys: &str, command: &str) -> Shell {
     let shell = Shell::new("reports");
-    let program = format!(
-        "[[program]]\nname = 'p'\nnodes = 'all'\nrestart_after = '1s'\ncommand = '{command}'"
+    let program = formatdoc! {"
+        [[program]]
+        name = 'p'
+        nodes = 'all'
+        restart_after = '1s'
+        command = '{command}'"};
+    shell.write(
+        "s.toml",
+        formatdoc! {"
+            {keys}
+            cluster.nodes = 3
+            expect.allow = ['no-connection', 'lost-connection']
+            {program}"},
     );
-    shell.write("s.toml", format!("{keys}\ncluster.nodes = 3\nexpect.allow = ['no-connection', 'lost-connection']\n{program}"));
     shell
 }
 
@@ -20,7 +31,9 @@ fn find_names_program_node_and_replay() {
     let command = "while sleep 4; do quorate status > /dev/null || test $QUORATE_NODE != 2 || \
                    { touch $QUORATE_SHARED_DIR/lost; echo last words; kill -SEGV $$; }; done";
     let shell = with_program(
-        "eventually = 'test ! -e $QUORATE_SHARED_DIR/lost'\nwithin = '1s'",
+        indoc! {"
+            eventually = 'test ! -e $QUORATE_SHARED_DIR/lost'
+            within = '1s'"},
         command,
     );
     let search = "CLICOLOR_FORCE=1 NO_COLOR= quorate search --scenario s.toml --seed 1 --steps 1 --operations kill -o 'a find.toml'";

@@ -1,5 +1,6 @@
 //! Sanitizers in virtual time, with their runtimes before and after the preload library.
 
+use indoc::{formatdoc, indoc};
 use quorate_testkit::random::is_long;
 use quorate_testkit::{Requirements, Shell, Suite};
 
@@ -25,7 +26,13 @@ fn cases(suite: &mut Suite) {
 
 fn thread_sanitizer_reports_only_the_race(compiler: &str) {
     let shell = with_workers(&format!("{compiler} -fsanitize=thread"));
-    shell.write("s.toml", "libraries = 'quorate'\ncluster.nodes = 2\nstep = [{ at = '1m', heal = true }, { at = '2h', heal = true }]");
+    shell.write(
+        "s.toml",
+        indoc! {"
+            libraries = 'quorate'
+            cluster.nodes = 2
+            step = [{ at = '1m', heal = true }, { at = '2h', heal = true }]"},
+    );
     for nodes in ["1", "all"] {
         let run = format!("quorate run -q --timeout 200 --scenario s.toml --node {nodes}");
         let text = shell.expect(
@@ -81,9 +88,13 @@ fn report_fails_run_whatever_ends_the_program() {
         ("clang", "exec ./a.out 2> /dev/null"),
         ("gcc", "UBSAN_OPTIONS= exec ./a.out 2> /dev/null"),
     ] {
-        shell.write("s.toml", format!(
-            "cluster.nodes = 1\nexpect.allow = ['restart', 'no-connection']\nprogram = [{{ name = 'p', command = '{command}', restart_after = '9s' }}]"
-        ));
+        shell.write(
+            "s.toml",
+            formatdoc! {"
+                cluster.nodes = 1
+                expect.allow = ['restart', 'no-connection']
+                program = [{{ name = 'p', command = '{command}', restart_after = '9s' }}]"},
+        );
         let script =
             format!("{compiler} -fsanitize=undefined sum.c; quorate run -q --scenario s.toml");
         shell.expect(&script, 66, &["node 1: p: has a sanitizer's report"]);
@@ -95,7 +106,10 @@ fn report_fails_run_whatever_ends_the_program() {
     ] {
         shell.write(
             "s.toml",
-            format!("cluster.nodes = 1\nexpect.exit_code = 1\n{program}"),
+            formatdoc! {"
+                cluster.nodes = 1
+                expect.exit_code = 1
+                {program}"},
         );
         let script = format!("quorate run -q --scenario s.toml {main}");
         shell.expect(&script, 1, &["has a sanitizer's report"]);

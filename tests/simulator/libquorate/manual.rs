@@ -5,12 +5,13 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use quorate_testkit::{CProgram, Library, Scratch, source_root};
+use indoc::indoc;
+use quorate_testkit::{CProgram, Library, Shell, source_root};
 
 use super::run_with;
 
 /// Writes the examples of the pages with these prefixes to `examples.h`.
-fn written(beginnings: &[&str], scratch: &Scratch) {
+fn written(beginnings: &[&str], shell: &Shell) {
     let pages = fs::read_dir(source_root().join("man")).expect("it is there");
     let mut pages: Vec<PathBuf> = pages.map(|page| page.expect("one").path()).collect();
     pages.sort();
@@ -29,14 +30,14 @@ fn written(beginnings: &[&str], scratch: &Scratch) {
             assert!(overview, "{} has no example", page.display());
         }
     }
-    fs::write(scratch.path().join("examples.h"), examples).expect("it can be written");
+    shell.write("examples.h", examples);
 }
 
-fn program(name: &str, scratch: &Scratch) -> CProgram {
+fn program(name: &str, shell: &Shell) -> CProgram {
     CProgram::new(name)
         .source(&format!("tests/simulator/libquorate/{name}.c"))
         .ours()
-        .include(scratch.path())
+        .include(shell.directory())
 }
 
 fn printed(command: &mut Command) -> String {
@@ -48,7 +49,7 @@ fn printed(command: &mut Command) -> String {
 
 #[quorate_testkit::test("build cc corosync/votequorum.h")]
 fn examples_work() {
-    let scratch = Scratch::new("manual");
+    let shell = Shell::new("manual");
     let pages = [
         "votequorum_",
         "quorum_",
@@ -59,8 +60,8 @@ fn examples_work() {
         "libquorate_",
         "cs_",
     ];
-    written(&pages, &scratch);
-    let path = program("manual", &scratch)
+    written(&pages, &shell);
+    let path = program("manual", &shell)
         .flag("-D_DEFAULT_SOURCE")
         .link("quorate")
         .link("votequorum")
@@ -70,9 +71,14 @@ fn examples_work() {
         .link("cpg")
         .link("corosync_common")
         .build();
-    let scenario = scratch.path().join("device.toml");
-    let text = "[cluster]\nnodes = 3\n[cluster.quorum]\n\"device.model\" = \"net\"\n\
-        \"device.votes\" = 1\n";
+    let scenario = shell.path("device.toml");
+    let text = indoc! {r#"
+        [cluster]
+        nodes = 3
+        [cluster.quorum]
+        "device.model" = "net"
+        "device.votes" = 1
+    "#};
     fs::write(&scenario, text).expect("it can be written");
     let mut command = Command::new(&path);
     run_with(command.arg(scenario), Library::Ours);
@@ -85,9 +91,9 @@ fn examples_work() {
 
 #[quorate_testkit::test("build cc corosync/votequorum.h")]
 fn ncs_examples_work() {
-    let scratch = Scratch::new("manual");
-    written(&["NCS_", "ncs_"], &scratch);
-    let path = program("manual_ncs", &scratch)
+    let shell = Shell::new("manual");
+    written(&["NCS_", "ncs_"], &shell);
+    let path = program("manual_ncs", &shell)
         .flag("-D_DEFAULT_SOURCE")
         .flag("-pthread")
         .link("ncssdk")

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{CProgram, Library, Load, Process, Scratch};
+use quorate_testkit::{CProgram, Library, Load, Process, Shell};
 use quorate_testkit::{command, source_root, wait_until};
 
 const NAMES: [&str; 2] = ["original", "ours"];
@@ -19,8 +19,8 @@ fn documented_example_succeeds() {
     let page = std::fs::read_to_string(page).expect("committed");
     let (_, rest) = page.split_once("```c\n").expect("the page shows a program");
     let (code, _) = rest.split_once("```").expect("the program ends");
-    let scratch = Scratch::new("documented");
-    let source = scratch.path().join("test.c");
+    let shell = Shell::new("documented");
+    let source = shell.path("test.c");
     std::fs::write(&source, code).expect("a file can be written");
     let path = CProgram::new("documented")
         .source(&source.to_string_lossy())

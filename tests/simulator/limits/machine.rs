@@ -1,6 +1,8 @@
 //! A program cannot set the machine's clock or reset the machine. These tests have no privilege on
 //! the machine, see only stand-ins for its devices, and pass invalid arguments.
 
+use indoc::indoc;
+
 use super::{inputs, isolated};
 
 #[quorate_testkit::test("user-namespaces cc ip")]
@@ -48,9 +50,20 @@ fn only_private_node_has_capabilities() {
     let shell = inputs("echo 'grep -E ^Cap[PEB] /proc/self/status > caps' > caps.sh");
     shell.write(
         "check.toml",
-        "cluster.nodes = 1\n[[step]]\ncheck = 'sh caps.sh'",
+        indoc! {"
+            cluster.nodes = 1
+            [[step]]
+            check = 'sh caps.sh'"},
     );
-    shell.write("private.toml", "cluster.nodes = 1\nexpect.allow = ['no-connection']\n[[program]]\ncommand = 'sh caps.sh'\nprivate = ['/run']");
+    shell.write(
+        "private.toml",
+        indoc! {"
+            cluster.nodes = 1
+            expect.allow = ['no-connection']
+            [[program]]
+            command = 'sh caps.sh'
+            private = ['/run']"},
+    );
     for (command, expected) in [
         ("sh caps.sh", SYS_BOOT_AND_SYS_TIME),
         ("quorate run -- sh caps.sh", 0),

@@ -1,5 +1,6 @@
 //! The programs' own TCP and UDP.
 
+use indoc::{formatdoc, indoc};
 use quorate_testkit::{Shell, source_root};
 
 use super::{inputs, isolated};
@@ -18,9 +19,11 @@ fn peers(step: &str) -> Shell {
 }
 
 fn write_scenario(shell: &Shell, step: &str) {
-    let scenario = format!(
-        "cluster.nodes = 3\nexpect.allow = ['no-connection']\nstep = [{{ at = '2.5s', {step} }}]\n"
-    );
+    let scenario = formatdoc! {"
+        cluster.nodes = 3
+        expect.allow = ['no-connection']
+        step = [{{ at = '2.5s', {step} }}]
+    "};
     shell.write("s.toml", scenario);
 }
 
@@ -98,7 +101,11 @@ fn warning_reaches_reports_search_and_detached_server() {
     let shell = peers(PARTITION);
     shell.write(
         "s.toml",
-        shell.read("s.toml") + "[[program]]\ncommand = './peer tcp 127.0.0.1 7002'\n",
+        shell.read("s.toml")
+            + indoc! {"
+                [[program]]
+                command = './peer tcp 127.0.0.1 7002'
+            "},
     );
     for (script, status) in [
         ("quorate run -q --scenario s.toml --junit run.xml", 0),
@@ -131,7 +138,11 @@ fn private_node_that_calls_its_peer_causes_warning() {
     for (peer, warnings) in [("node2 7002", 1), ("127.0.0.1 7001", 0)] {
         shell.write(
             "s.toml",
-            format!("{scenario}[[program]]\ncommand = './peer tcp {peer}'\nprivate = ['/run']\n"),
+            formatdoc! {"
+                {scenario}[[program]]
+                command = './peer tcp {peer}'
+                private = ['/run']
+            "},
         );
         let output = isolated(&shell, "quorate run -q --scenario s.toml", 0, &[]);
         assert_eq!(output.matches(NO_ADDRESS).count(), warnings, "{output}");

@@ -1,5 +1,7 @@
 //! Ordinary correct programs pass, and the log has the calls that were refused to them.
 
+use indoc::{formatdoc, indoc};
+
 use super::{SEEDED, inputs};
 
 const COMPILE: &str = "cc client.c -lcpg -lquorum -o client";
@@ -9,8 +11,11 @@ const NEEDS: &str = "cc corosync-quorumtool corosync/cpg.h";
 #[quorate_testkit::test(NEEDS)]
 fn daemon_that_exits_without_corosync_survives_slow_start() {
     let shell = inputs(COMPILE);
-    let scenario = "stalls = true\ncluster.nodes = 3\nstep = [{ restart = 1 }]
-        program = [{ command = './client serve', restart_after = '1s' }]";
+    let scenario = indoc! {"
+        stalls = true
+        cluster.nodes = 3
+        step = [{ restart = 1 }]
+                program = [{ command = './client serve', restart_after = '1s' }]"};
     shell.write("s.toml", scenario);
     let script = "for seed in {1..19}; do quorate run -q --scenario s.toml --seed $seed --log log; cat log; done";
     shell.expect(
@@ -29,7 +34,10 @@ fn loop_without_pause_lets_time_pass_and_repeats() {
     ));
     shell.write(
         "loss.toml",
-        "cluster.nodes = 3\nexpect.exit_code = 0\nstep = [{ at = '1s', leave = [2, 3] }]",
+        indoc! {"
+            cluster.nodes = 3
+            expect.exit_code = 0
+            step = [{ at = '1s', leave = [2, 3] }]"},
     );
     for (scenario, program) in [
         ("loss", "./client poll"),
@@ -79,7 +87,9 @@ fn cut_is_refused_only_while_node_between_runs() {
     ] {
         shell.write(
             "s.toml",
-            format!("cluster.nodes = 5\nstep = [{cut}, {more}]"),
+            formatdoc! {"
+                cluster.nodes = 5
+                step = [{cut}, {more}]"},
         );
         shell.expect("quorate run -q --scenario s.toml", status, &[message]);
     }
@@ -89,7 +99,14 @@ fn cut_is_refused_only_while_node_between_runs() {
 #[quorate_testkit::test(NEEDS)]
 fn slow_run_is_not_called_endless() {
     let shell = inputs("");
-    shell.write("s.toml", "settle = '1ms'\ncluster.nodes = 1\nexpect.allow = ['no-connection']\nstep = [{ heal = true }]");
+    shell.write(
+        "s.toml",
+        indoc! {"
+            settle = '1ms'
+            cluster.nodes = 1
+            expect.allow = ['no-connection']
+            step = [{ heal = true }]"},
+    );
     assert_eq!(
         shell.expect(
             "quorate run -q --pace real --scenario s.toml -- sleep 6",
@@ -106,7 +123,9 @@ fn refused_calls_are_logged_and_folded() {
     let shell = inputs(COMPILE);
     shell.write(
         "busy.toml",
-        "cluster.nodes = 3\nstep = [{ at = '1s', flow_control = { node = 1, for = '3s' } }]",
+        indoc! {"
+            cluster.nodes = 3
+            step = [{ at = '1s', flow_control = { node = 1, for = '3s' } }]"},
     );
     for libraries in ["installed", "quorate"] {
         for (scenario, mode, refusal) in [

@@ -1,10 +1,15 @@
 //! A worker that crashes while its parent continues.
 
+use indoc::indoc;
+
 use super::{SEEDED, inputs};
 
 const COMPILE: &str = "cc worker.c -o worker";
 const RUN: &str = "ulimit -c 0; quorate run -q --scenario s.toml";
-const SCENARIO: &str = "cluster.nodes = 1\nexpect.allow = ['no-connection']\n";
+const SCENARIO: &str = indoc! {"
+    cluster.nodes = 1
+    expect.allow = ['no-connection']
+"};
 
 #[quorate_testkit::test("cc")]
 fn only_crash_of_worker_causes_warning() {

@@ -5,10 +5,11 @@ use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use indoc::{formatdoc, indoc};
 use quorate_testkit::any_cluster::{AnyCluster, RunningProgram};
 use quorate_testkit::command::{config, config_with, executable, printed, quorate};
 use quorate_testkit::compile::{make, rust_program};
-use quorate_testkit::{Outcome, Scratch, Signal, source_root};
+use quorate_testkit::{Outcome, Shell, Signal, source_root};
 
 #[quorate_testkit::test("build cc pkg-config setpriv")]
 fn watcher_prints_quorum_changes() {
@@ -41,46 +42,40 @@ fn sources_are_short() {
 }
 
 /// An example that is built with the installed library.
-struct Built {
-    scratch: Scratch,
-    program: PathBuf,
+/// Runs the build command in the header of the example.
+fn built_example(name: &str) -> Shell {
+    let shell = Shell::new("examples");
+    fs::set_permissions(shell.directory(), fs::Permissions::from_mode(0o755)).expect("its own");
+    let prefix = shell.directory().to_str().expect("text").to_owned();
+    make("install", &[format!("PREFIX={prefix}")]);
+    let source = fs::read_to_string(examples().join(format!("{name}.c"))).expect("text");
+    let start = format!("cc {name}.c $(pkg-config ");
+    let lines = source
+        .lines()
+        .map(|line| line.trim_start_matches([' ', '*']));
+    let line = lines.into_iter().find(|line| line.starts_with(&start));
+    let line = line.unwrap_or_else(|| panic!("{name}.c does not say how to build it"));
+    let program = shell.path("bin").join(name);
+    let ending = format!("-o {name}");
+    assert!(line.ends_with(&ending), "{line}");
+    let line = line.replace("cc ", "cc -Wall -Wextra -Werror -O1 ");
+    let line = line.replace(&ending, &format!("-o {}", program.display()));
+    let mut sh = Command::new("sh");
+    sh.args(["-ec", &line]).current_dir(examples());
+    sh.env("PKG_CONFIG_PATH", format!("{prefix}/lib/pkgconfig"));
+    printed(&sh.output().expect("it runs"));
+    shell
 }
 
-impl Built {
-    /// Runs the build command in the header of the example.
-    fn new(name: &str) -> Self {
-        let scratch = Scratch::new("examples");
-        fs::set_permissions(scratch.path(), fs::Permissions::from_mode(0o755)).expect("its own");
-        let prefix = scratch.path().to_str().expect("text").to_owned();
-        make("install", &[format!("PREFIX={prefix}")]);
-        let source = fs::read_to_string(examples().join(format!("{name}.c"))).expect("text");
-        let start = format!("cc {name}.c $(pkg-config ");
-        let lines = source
-            .lines()
-            .map(|line| line.trim_start_matches([' ', '*']));
-        let line = lines.into_iter().find(|line| line.starts_with(&start));
-        let line = line.unwrap_or_else(|| panic!("{name}.c does not say how to build it"));
-        let program = scratch.path().join(name);
-        let ending = format!("-o {name}");
-        assert!(line.ends_with(&ending), "{line}");
-        let line = line.replace("cc ", "cc -Wall -Wextra -Werror -O1 ");
-        let line = line.replace(&ending, &format!("-o {}", program.display()));
-        let mut shell = Command::new("sh");
-        shell.args(["-ec", &line]).current_dir(examples());
-        shell.env("PKG_CONFIG_PATH", format!("{prefix}/lib/pkgconfig"));
-        printed(&shell.output().expect("it runs"));
-        Self { scratch, program }
-    }
-
-    /// The command line with our libraries.
-    fn words(&self, arguments: &[&str]) -> Vec<String> {
-        let libraries = format!("LD_LIBRARY_PATH={}/lib", self.scratch.path().display());
-        let program = self.program.to_str().expect("text");
-        let words = ["env", &libraries, program]
-            .into_iter()
-            .chain(arguments.iter().copied());
-        words.map(str::to_owned).collect()
-    }
+/// The command line with our libraries.
+fn command_line(shell: &Shell, name: &str, arguments: &[&str]) -> Vec<String> {
+    let libraries = format!("LD_LIBRARY_PATH={}/lib", shell.directory().display());
+    let program = shell.path("bin").join(name);
+    let program = program.to_str().expect("text");
+    let words = ["env", &libraries, program]
+        .into_iter()
+        .chain(arguments.iter().copied());
+    words.map(str::to_owned).collect()
 }
 
 /// The output of a watcher on node 1 of `examples/split-brain.toml`, until corosync ends.
@@ -119,11 +114,19 @@ fn watches_with(words: &[String]) {
     };
     assert_eq!(run(&split, "1"), WATCHED);
     // Corosync returns CS_ERR_TRY_AGAIN twice, and is killed during a later call.
-    let scratch = Scratch::new("examples");
-    let starting = scratch.path().join("starting.toml");
-    let text = "[cluster]\nnodes = 1\n\
-        [[fault]]\nfunction = \"votequorum_initialize\"\nnth = \"1-2\"\nerror = \"CS_ERR_TRY_AGAIN\"\n\
-        [[step]]\non_call = { function = \"votequorum_getinfo\" }\nkill = 1\n";
+    let shell = Shell::new("examples");
+    let starting = shell.path("starting.toml");
+    let text = indoc! {r#"
+        [cluster]
+        nodes = 1
+        [[fault]]
+        function = "votequorum_initialize"
+        nth = "1-2"
+        error = "CS_ERR_TRY_AGAIN"
+        [[step]]
+        on_call = { function = "votequorum_getinfo" }
+        kill = 1
+    "#};
     fs::write(&starting, text).expect("it can be written");
     let members = "members: 1  (ring 1.5)";
     let expected = format!("no corosync\nno corosync\n{members}\nno corosync");
@@ -131,7 +134,7 @@ fn watches_with(words: &[String]) {
 }
 
 fn watches(name: &str) {
-    watches_with(&Built::new(name).words(&[]));
+    watches_with(&command_line(&built_example(name), name, &[]));
 }
 
 #[quorate_testkit::test]
@@ -194,13 +197,29 @@ fn rust_programs_print_cluster_state() -> Outcome {
         }
     }
     let tokio = rust_program("examples/rust", "tokio").expect("it was built");
-    let scratch = Scratch::new("examples");
-    let scenario = scratch.path().join("partition.toml");
-    let text = "[cluster]\nnodes = 3\n[[step]]\nconnected = 1\n\
-        [[step]]\npartition = [[1], [2, 3]]\n[[step]]\nat = \"60s\"\nheal = true\n\
-        [[step]]\nat = \"90s\"\nrestart = 1\n\
-        [[fault]]\nfunction = 'quorum_trackstart'\nnth = '2-6'\nerror = 'CS_ERR_TRY_AGAIN'\n\
-        [[step]]\nat = \"120s\"\nexpect = { quorate = true }\n";
+    let shell = Shell::new("examples");
+    let scenario = shell.path("partition.toml");
+    let text = indoc! {r#"
+        [cluster]
+        nodes = 3
+        [[step]]
+        connected = 1
+        [[step]]
+        partition = [[1], [2, 3]]
+        [[step]]
+        at = "60s"
+        heal = true
+        [[step]]
+        at = "90s"
+        restart = 1
+        [[fault]]
+        function = 'quorum_trackstart'
+        nth = '2-6'
+        error = 'CS_ERR_TRY_AGAIN'
+        [[step]]
+        at = "120s"
+        expect = { quorate = true }
+    "#};
     fs::write(&scenario, text).expect("it can be written");
     let scenario = scenario.to_str().expect("text");
     assert_eq!(
@@ -226,9 +245,15 @@ fn rust_programs_fail_when_corosync_is_killed() -> Outcome {
             Err(why) => return Outcome::Skipped(why),
         };
         let when = format!("on_call = {{ function = \"{function}\" }}");
-        let scratch = Scratch::new("examples");
-        let scenario = scratch.path().join("kill.toml");
-        let text = format!("[cluster]\nnodes = 3\n[[step]]\n{when}\nkill = 1\n");
+        let shell = Shell::new("examples");
+        let scenario = shell.path("kill.toml");
+        let text = formatdoc! {"
+            [cluster]
+            nodes = 3
+            [[step]]
+            {when}
+            kill = 1
+        "};
         fs::write(&scenario, text).expect("it can be written");
         let [scenario, program] = [&scenario, &program].map(|path| path.to_str().expect("text"));
         let output = quorate(&[
@@ -252,9 +277,9 @@ fn rust_programs_fail_when_corosync_is_killed() -> Outcome {
 /// The watchers and quorumd have tests of their own; `tests/simulator/libquorate` runs the examples that are tests themselves.
 #[quorate_testkit::test("build cc pkg-config setpriv")]
 fn daemons_connect_again_when_corosync_is_killed() {
-    let scratch = Scratch::new("examples");
+    let shell = Shell::new("examples");
     let device = "expected_votes: 3\ndevice {\nmodel: net\nvotes: 1\n}";
-    let config = config_with(&scratch, 2, device);
+    let config = config_with(&shell, 2, device);
     for (name, arguments, expected) in [
         ("guard", &[][..], ""),
         ("qdevice", &["/"], "votes\n"),
@@ -264,12 +289,28 @@ fn daemons_connect_again_when_corosync_is_killed() {
             "qdevice" => format!("config = {config:?}"),
             _ => "nodes = 1".to_owned(),
         };
-        let scenario = scratch.path().join("restart.toml");
-        let steps = "[[step]]\nat = \"10s\"\nkill = 1\n[[step]]\nat = \"20s\"\nup = 1\n\
-            [[step]]\nat = \"30s\"\nconnected = 1\n";
-        fs::write(&scenario, format!("[cluster]\n{cluster}\n{steps}")).expect("it can be written");
-        let built = Built::new(name);
-        let program = built.words(arguments);
+        let scenario = shell.path("restart.toml");
+        let steps = indoc! {r#"
+            [[step]]
+            at = "10s"
+            kill = 1
+            [[step]]
+            at = "20s"
+            up = 1
+            [[step]]
+            at = "30s"
+            connected = 1
+        "#};
+        fs::write(
+            &scenario,
+            formatdoc! {"
+                [cluster]
+                {cluster}
+                {steps}"},
+        )
+        .expect("it can be written");
+        let built = built_example(name);
+        let program = command_line(&built, name, arguments);
         let start = [
             "-q",
             "--stop-at-end",
@@ -292,17 +333,17 @@ fn start(cluster: &AnyCluster, node: u32, words: &[String]) -> RunningProgram {
 /// One of two nodes stays quorate while its device votes; on SIGTERM the device unregisters.
 #[quorate_testkit::test("build cc pkg-config setpriv corosync-quorumtool")]
 fn qdevice_keeps_node_quorate() {
-    let built = Built::new("qdevice");
-    let scratch = Scratch::new("examples");
+    let built = built_example("qdevice");
+    let shell = Shell::new("examples");
     let config = config_with(
-        &scratch,
+        &shell,
         2,
         "expected_votes: 3\ndevice {\nmodel: net\nvotes: 1\n}",
     );
     let cluster = AnyCluster::simulated("qdevice", &config);
     let file = cluster.directory().join("vote");
     fs::write(&file, "").expect("it can be written");
-    let words = built.words(&[file.to_str().expect("text")]);
+    let words = command_line(&built, "qdevice", &[file.to_str().expect("text")]);
     let mut device = start(&cluster, 1, &words);
     cluster.wait_status(1, &["Total votes:      3", "1    A,V,NMW"]);
     cluster.kill(2);
@@ -338,10 +379,15 @@ fn qdevice_keeps_node_quorate() {
 /// One of three members has the job; another one takes over when its node fails or loses quorum.
 #[quorate_testkit::test("build cc pkg-config setpriv")]
 fn ncs_worker_fails_over() {
-    let built = Built::new("ncs_worker");
-    let scratch = Scratch::new("examples");
-    let cluster = AnyCluster::simulated("worker", &config(&scratch, 3));
-    let workers = [1, 2, 3].map(|node| (node, start(&cluster, node, &built.words(&[]))));
+    let built = built_example("ncs_worker");
+    let shell = Shell::new("examples");
+    let cluster = AnyCluster::simulated("worker", &config(&shell, 3));
+    let workers = [1, 2, 3].map(|node| {
+        (
+            node,
+            start(&cluster, node, &command_line(&built, "ncs_worker", &[])),
+        )
+    });
     let has = |text: &str| text.ends_with("has the job\n");
     let wait_holder = |among: &[u32]| {
         quorate_testkit::wait_until("a node to have the job", || {
@@ -376,18 +422,18 @@ fn novell_guide_fails_over_only_with_majority() {
         let (_, rest) = text.split_once(start).expect("the page has the part");
         rest.split_once(end).expect("the part ends").0
     };
-    let scratch = Scratch::new("novell");
-    let path = |name: &str| scratch.path().join(name);
+    let shell = Shell::new("novell");
+    let path = |name: &str| shell.path(name);
     symlink(source_root().join("examples"), path("examples")).expect("a link");
     fs::create_dir_all(path("bin")).expect("a directory");
     symlink(executable(), path("bin/quorate")).expect("a link");
     let workers = |scenario: &str| {
         fs::write(path("failover.toml"), scenario).expect("it can be written");
-        let mut shell = Command::new("sh");
-        shell.args(["-ec", between("run the scenario:\n\n", "\n\n")]);
-        shell.env("PATH", format!("{}:/usr/bin:/bin", path("bin").display()));
-        let output = shell
-            .current_dir(scratch.path())
+        let mut sh = Command::new("sh");
+        sh.args(["-ec", between("run the scenario:\n\n", "\n\n")]);
+        sh.env("PATH", format!("{}:/usr/bin:/bin", path("bin").display()));
+        let output = sh
+            .current_dir(shell.directory())
             .output()
             .expect("sh starts");
         let printed = String::from_utf8_lossy(&output.stdout).into_owned();
@@ -407,16 +453,19 @@ fn novell_guide_fails_over_only_with_majority() {
 #[quorate_testkit::test("cc corosync/votequorum.h")]
 fn quorumd_makefile_tests_and_searches() {
     let make = |arguments: &[&str]| {
-        let scratch = Scratch::new("quorumd");
+        let shell = Shell::new("quorumd");
         for name in ["Makefile", "quorumd.c", "restart.toml", "stops.sh"] {
             let source = examples().join("quorumd").join(name);
-            fs::copy(source, scratch.path().join(name)).expect("it can be copied");
+            fs::copy(source, shell.path(name)).expect("it can be copied");
         }
         let mut make = Command::new("make");
         make.arg(format!("QUORATE={quorate}", quorate = executable()))
             .args(arguments);
-        let output = make.current_dir(scratch.path()).output().expect("it runs");
-        let report = fs::read_to_string(scratch.path().join("report.xml"));
+        let output = make
+            .current_dir(shell.directory())
+            .output()
+            .expect("it runs");
+        let report = fs::read_to_string(shell.path("report.xml"));
         (output, report.unwrap_or_default())
     };
     let (output, report) = make(&["check"]);

@@ -3,6 +3,7 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 
+use indoc::indoc;
 use quorate_testkit::{CProgram, Shell, source_root};
 
 #[quorate_testkit::test("dropin cc")]
@@ -51,7 +52,12 @@ fn assert_late_write_rejected(option: &str) {
 #[quorate_testkit::test("dropin cc")]
 fn tokens_are_compared_across_the_wrap() {
     let shell = with_worker();
-    let scenario = "[cluster]\nnodes = 1\n[[step]]\nat = '5s'\nconnected = 1";
+    let scenario = indoc! {"
+        [cluster]
+        nodes = 1
+        [[step]]
+        at = '5s'
+        connected = 1"};
     shell.write("s.toml", scenario);
     for (stored, is_accepted) in [(1, true), (u32::MAX, true), (1 << 30, false)] {
         let record = [stored, 7].map(u32::to_ne_bytes).concat();
@@ -92,7 +98,7 @@ fn steps_of_guide_recover_from_epoch_that_went_back() {
     shell.write("s.toml", include_str!("fencing_token/recovery.toml"));
     shell.write(
         "corosync.conf",
-        include_str!("../../../examples/ncs_locks/clusters/two-device.conf"),
+        include_str!("../../../tests/ncs_guarantees/clusters/two-device.conf"),
     );
     shell.expect("quorate run -q --scenario s.toml", 0, &["is rejected"]);
 }

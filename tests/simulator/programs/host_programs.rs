@@ -2,7 +2,7 @@
 
 use quorate_testkit::command::{as_nobody, config, executable};
 use quorate_testkit::compile::declared_output;
-use quorate_testkit::{HostTest, Library, Requirements, Scratch, Suite};
+use quorate_testkit::{HostTest, Library, Requirements, Shell, Suite};
 
 /// The tests that concern the connection and require no changes of the cluster.
 const HERE: [&str; 20] = [
@@ -41,11 +41,11 @@ fn run(name: &str) {
     let test = HostTest::named(name, None);
     let program = test.program().ours().build();
     let declared = declared_output(&program, name, Library::Ours);
-    let scratch = Scratch::new("hosts");
+    let shell = Shell::new("hosts");
     let libraries = Library::Ours.find().expect("checked before");
     let output = as_nobody(executable())
         .args(["run", "--quiet", "--compat", "corosync-3.1", "--config"])
-        .arg(config(&scratch, 1))
+        .arg(config(&shell, 1))
         .args([
             "--",
             "env",

@@ -2,18 +2,17 @@
 //! run unprivileged in virtual time, and with corosync's libraries and ours.
 
 use std::fmt::Write as _;
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Output, Stdio};
 use std::thread;
 
+use indoc::{formatdoc, indoc};
 use quorate_real::{Disk, Mount};
 use quorate_testkit::any_cluster::AnyCluster;
 use quorate_testkit::command::{as_nobody, config, errors, executable, printed};
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::random::is_long;
-use quorate_testkit::{Cluster, Library, Node, Scratch, source_root, wait_until};
+use quorate_testkit::{Cluster, Library, Node, Shell, wait_until};
 
 const NEEDS: &str = "user-namespaces pacemakerd crm_mon";
 
@@ -22,75 +21,81 @@ const FENCING: &str = r#"name="stonith-enabled" value="true""#;
 const NO_FENCING: &str = r#"name="stonith-enabled" value="false""#;
 const NO_REBOOT: &str = r#"name="stonith-action" value="off""#;
 
+const SCENARIO: &str = include_str!("../../../examples/pacemaker/pacemaker.toml");
+
 /// A writable copy of the example.
-struct Example {
-    scratch: Scratch,
-    scenario: String,
+fn with_example(option: &str) -> Shell {
+    let cib = include_str!("../../../examples/pacemaker/cib.xml");
+    assert!(SCENARIO.lines().count() <= 40 && cib.contains(FENCING));
+    let shell = Shell::open_to_all("pacemaker");
+    shell.write("cib.xml", cib.replace(FENCING, option));
+    shell
 }
 
-impl Example {
-    fn new(option: &str) -> Self {
-        let read = |name| fs::read_to_string(source_root().join("examples/pacemaker").join(name));
-        let [scenario, cib] =
-            ["pacemaker.toml", "cib.xml"].map(|name| read(name).expect("the example has it"));
-        assert!(scenario.lines().count() <= 40 && cib.contains(FENCING));
-        let scratch = Scratch::new("pacemaker");
-        fs::set_permissions(scratch.path(), Permissions::from_mode(0o777)).expect("it is ours");
-        fs::write(scratch.path().join("cib.xml"), cib.replace(FENCING, option))
-            .expect("it can be written");
-        Self { scratch, scenario }
-    }
+/// The example's table `[[program]]`.
+fn program_table() -> &'static str {
+    let start = SCENARIO.find("[[program]]").expect("it has a program");
+    SCENARIO[start..]
+        .split("[[step]]")
+        .next()
+        .unwrap_or_default()
+}
 
-    /// Its table `[[program]]`.
-    fn program(&self) -> &str {
-        let start = self.scenario.find("[[program]]").expect("it has a program");
-        self.scenario[start..]
-            .split("[[step]]")
-            .next()
-            .unwrap_or_default()
-    }
+/// The strings in the value of a key of that table.
+fn strings(key: &str) -> Vec<String> {
+    let line = program_table().lines().find(|line| line.starts_with(key));
+    let parts = line.expect("the program has the key").split('"');
+    parts.skip(1).step_by(2).map(Into::into).collect()
+}
 
-    /// The strings in the value of a key of that table.
-    fn strings(&self, key: &str) -> Vec<String> {
-        let line = self.program().lines().find(|line| line.starts_with(key));
-        let parts = line.expect("the program has the key").split('"');
-        parts.skip(1).step_by(2).map(Into::into).collect()
+/// Runs a subcommand on a scenario, as nobody.
+fn quorate(shell: &Shell, words: &str, scenario: &str, library: Library) -> Output {
+    shell.write("test.toml", scenario);
+    let mut command = as_nobody(executable());
+    command
+        .args(words.split(' '))
+        .args(["--timeout", "5m", "--scenario", "test.toml"]);
+    if library == Library::Ours {
+        command.env("LD_LIBRARY_PATH", library.find().expect("checked before"));
     }
-
-    /// Runs a subcommand on a scenario, as nobody.
-    fn quorate(&self, words: &str, scenario: &str, library: Library) -> Output {
-        fs::write(self.scratch.path().join("test.toml"), scenario).expect("it can be written");
-        let mut command = as_nobody(executable());
-        command
-            .args(words.split(' '))
-            .args(["--timeout", "5m", "--scenario", "test.toml"]);
-        if library == Library::Ours {
-            command.env("LD_LIBRARY_PATH", library.find().expect("checked before"));
-        }
-        command
-            .current_dir(self.scratch.path())
-            .stdin(Stdio::null());
-        command.output().expect("quorate starts")
-    }
+    command.current_dir(shell.directory()).stdin(Stdio::null());
+    command.output().expect("quorate starts")
 }
 
 #[quorate_testkit::test(NEEDS)]
 fn fenced_node_reboots_and_takes_resource_back() {
-    let example = Example::new(FENCING);
+    let shell = with_example(FENCING);
     // Pacemaker's defect "pending node" in docs/reference/finds.md: node 3 has joined, but is expected to be down.
     let is_pending =
         r#"cibadmin --query --xpath '//node_state[@id=3 and @join="member" and @expected="down"]'"#;
     let runs_on = |node| format!("crm_resource --resource service --locate | grep node{node}");
-    let check = |script| format!("[[step]]\ncheck = {script:?}\nwithin = '2m'\n");
+    let check = |script| {
+        formatdoc! {"
+            [[step]]
+            check = {script:?}
+            within = '2m'
+        "}
+    };
     let steps = [
-        "[[step]]\npartition = [[1, 2], [3]]\n",
+        indoc! {"
+            [[step]]
+            partition = [[1, 2], [3]]
+        "},
         &check(runs_on(2)),
-        "[[step]]\nheal = true\n",
+        indoc! {"
+            [[step]]
+            heal = true
+        "},
         &check(format!("{} || {is_pending}", runs_on(3))),
     ];
-    let scenario = format!("{}{}", example.scenario, steps.concat());
-    printed(&example.quorate("run --quiet --log log", &scenario, Library::Original));
-    let log = fs::read_to_string(example.scratch.path().join("log")).expect("it is written");
+    let scenario = format!("{}{}", SCENARIO, steps.concat());
+    printed(&quorate(
+        &shell,
+        "run --quiet --log log",
+        &scenario,
+        Library::Original,
+    ));
+    let log = shell.read("log");
     let power = Vec::from_iter(log.lines().filter(|line| line.contains("powered_o")));
     assert_eq!(power.len(), 2, "{power:?}");
     assert!(
@@ -101,14 +106,25 @@ fn fenced_node_reboots_and_takes_resource_back() {
 
 #[quorate_testkit::test(NEEDS)]
 fn runs_with_one_seed_have_one_log() {
-    let example = Example::new(FENCING);
-    let steps =
-        "[[step]]\nafter = '5s'\npartition = [[1, 2], [3]]\n[[step]]\nafter = '20s'\nheal = true\n";
-    let head = "schedule = 'seeded'\nrandom = 'seeded'\ndate = '2030-01-31T12:00:00Z'\n";
-    let scenario = format!("{head}{}{steps}", example.scenario);
+    let shell = with_example(FENCING);
+    let steps = indoc! {"
+        [[step]]
+        after = '5s'
+        partition = [[1, 2], [3]]
+        [[step]]
+        after = '20s'
+        heal = true
+    "};
+    let head = indoc! {"
+        schedule = 'seeded'
+        random = 'seeded'
+        date = '2030-01-31T12:00:00Z'
+    "};
+    let scenario = format!("{head}{}{steps}", SCENARIO);
     let _busy = crate::virtual_time::keep_processors_busy();
     for _ in 0..if is_long() { 10 } else { 1 } {
-        printed(&example.quorate(
+        printed(&quorate(
+            &shell,
             "run --quiet --check-determinism",
             &scenario,
             Library::Original,
@@ -118,38 +134,39 @@ fn runs_with_one_seed_have_one_log() {
 
 #[quorate_testkit::test(NEEDS, "long")]
 fn search_without_fencing_finds_resource_active_twice() {
-    let example = Example::new(NO_FENCING);
+    let shell = with_example(NO_FENCING);
     let words = "search --seed 1 --runs 50 --output found.toml";
-    let search = example.quorate(words, &example.scenario, Library::Original);
+    let search = quorate(&shell, words, SCENARIO, Library::Original);
     assert_eq!(search.status.code(), Some(123), "{}", errors(&search));
-    let found =
-        fs::read_to_string(example.scratch.path().join("found.toml")).expect("it is written");
-    assert_active_twice(&example, &found);
+    let found = shell.read("found.toml");
+    assert_active_twice(&shell, &found);
 }
 
 /// The history that this search finds.
 #[quorate_testkit::test(NEEDS)]
 fn resource_is_active_twice_without_fencing() {
-    let example = Example::new(NO_FENCING);
-    let found = format!(
-        "schedule = 'seeded'\n{}[[step]]\nkill = 3\n",
-        example.scenario
-    );
-    assert_active_twice(&example, &found);
+    let shell = with_example(NO_FENCING);
+    let found = formatdoc! {"
+        schedule = 'seeded'
+        {}[[step]]
+        kill = 3
+    ", SCENARIO};
+    assert_active_twice(&shell, &found);
 }
 
-fn assert_active_twice(example: &Example, found: &str) {
-    let replay = errors(&example.quorate("run --quiet", found, Library::Original));
+fn assert_active_twice(shell: &Shell, found: &str) {
+    let replay = errors(&quorate(shell, "run --quiet", found, Library::Original));
     let is_active = |node: &u32| replay.contains(&format!("node{node}/run/Dummy-service.state"));
     assert_eq!((1..=3).filter(is_active).count(), 2, "{found}\n{replay}");
 }
 
 #[quorate_testkit::test(NEEDS, "long")]
 fn search_with_fencing_finds_nothing() {
-    let example = Example::new(FENCING);
-    printed(&example.quorate(
+    let shell = with_example(FENCING);
+    printed(&quorate(
+        &shell,
         "search --seed 1 --runs 20",
-        &example.scenario,
+        SCENARIO,
         Library::Original,
     ));
 }
@@ -233,30 +250,35 @@ fn has_loaded(library: Library) -> Step {
     )
 }
 
-fn simulated(example: &Example, nodes: usize, steps: &[&Step], library: Library) -> String {
-    config(&example.scratch, nodes);
-    let mut scenario = format!(
-        "[cluster]\nconfig = 'corosync.conf'\ncompat = ['corosync-3.1']\n{}",
-        example.program()
-    );
+fn simulated(shell: &Shell, nodes: usize, steps: &[&Step], library: Library) -> String {
+    config(&shell, nodes);
+    let mut scenario = formatdoc! {"
+        [cluster]
+        config = 'corosync.conf'
+        compat = ['corosync-3.1']
+        {}", program_table()};
     for step in steps {
         scenario += "[[step]]\n";
         scenario += &match step {
             Step::Observe(node, script) => {
-                format!("node = {node}\nwithin = '2m'\ncheck = '''({script}) >> observed'''\n")
+                formatdoc! {"
+                    node = {node}
+                    within = '2m'
+                    check = '''({script}) >> observed'''
+                "}
             }
             Step::Partition => "partition = [[1], [2, 3]]\n".to_owned(),
             Step::Heal => "heal = true\n".to_owned(),
             Step::Kill(node) => format!("kill = {node}\n"),
         };
     }
-    printed(&example.quorate("run --quiet", &scenario, library));
-    certain(&fs::read_to_string(example.scratch.path().join("observed")).expect("it is written"))
+    printed(&quorate(shell, "run --quiet", &scenario, library));
+    certain(&shell.read("observed"))
 }
 
 /// The real nodes have the example's private paths and users. Their fence agent switches the nodes of a served cluster.
-fn real(example: &Example, nodes: usize, steps: &[&Step], library: Library) -> String {
-    let switched = AnyCluster::simulated("fenced", &config(&example.scratch, nodes));
+fn real(shell: &Shell, nodes: usize, steps: &[&Step], library: Library) -> String {
+    let switched = AnyCluster::simulated("fenced", &config(&shell, nodes));
     let AnyCluster::Simulated { name, .. } = &switched else {
         unreachable!()
     };
@@ -265,11 +287,11 @@ fn real(example: &Example, nodes: usize, steps: &[&Step], library: Library) -> S
         "#!/bin/sh\nexec {nobody} {} fence --name {name} \"$@\"\n",
         executable()
     );
-    let paths = Vec::from_iter(example.strings("private").into_iter().map(Into::into));
+    let paths = Vec::from_iter(strings("private").into_iter().map(Into::into));
     let cluster = Cluster::builder().nodes(nodes).prepare_with(|node| {
-        let directory = example.scratch.path().join(format!("node{node}"));
+        let directory = shell.path(format!("node{node}"));
         let mut disk = Disk::new(&directory, &paths).expect("the paths are directories");
-        disk.add_accounts(&example.strings("users"))
+        disk.add_accounts(&strings("users"))
             .expect("the files can be written");
         disk.add_file(
             Path::new("/usr/sbin/fence_quorate"),
@@ -286,14 +308,14 @@ fn real(example: &Example, nodes: usize, steps: &[&Step], library: Library) -> S
     });
     cluster.nodes().iter().for_each(Node::launch);
     cluster.wait_all_members();
-    let shell = |node: &Node, script: &str| {
-        let script = format!("cd {}; {script}", example.scratch.path().display());
+    let script_on = |node: &Node, script: &str| {
+        let script = format!("cd {}; {script}", shell.directory().display());
         let mut command = node.command("sh").with_args(["-c", &script]);
         command.env("LD_LIBRARY_PATH", library.find().expect("checked before"));
         command
     };
     let start = |node| {
-        let mut command = shell(node, &example.strings("command")[0]);
+        let mut command = script_on(node, &strings("command")[0]);
         command
             .stdin(Stdio::null())
             .stdout(Stdio::null())
@@ -306,7 +328,7 @@ fn real(example: &Example, nodes: usize, steps: &[&Step], library: Library) -> S
         match step {
             Step::Observe(node, script) => {
                 text += &wait_until(&format!("node {node}: {script}"), || {
-                    let output = shell(cluster.node(*node), script)
+                    let output = script_on(cluster.node(*node), script)
                         .output()
                         .expect("it runs");
                     if output.status.success() {
@@ -327,11 +349,11 @@ fn real(example: &Example, nodes: usize, steps: &[&Step], library: Library) -> S
 
 /// Plays the steps in a real and a simulated cluster with both libraries, and compares the results.
 fn compare(nodes: usize, option: &str, steps: &[Step]) {
-    type Play = fn(&Example, usize, &[&Step], Library) -> String;
+    type Play = fn(&Shell, usize, &[&Step], Library) -> String;
     let play = |play: Play, library| {
         let loaded = has_loaded(library);
         let steps = Vec::from_iter(steps.iter().chain([&loaded]));
-        play(&Example::new(option), nodes, &steps, library)
+        play(&with_example(option), nodes, &steps, library)
     };
     // Real daemons spend their time waiting.
     let [expected, ours] = thread::scope(|scope| {

@@ -3,6 +3,7 @@
 //! The rehearsal that `--scenarios` writes has each printed step as a comment. The test does to
 //! Pacemaker what those sentences say, and nothing else.
 
+use indoc::formatdoc;
 use quorate_testkit::random::is_long;
 use quorate_testkit::{Requirements, Shell, Suite, source_root};
 
@@ -119,8 +120,11 @@ fn with_pacemaker(step: &str) -> String {
     let mut text = String::new();
     if sentence.contains("first stop Pacemaker") {
         for node in nodes("leave = ") {
-            text +=
-                &format!("[[step]]\nafter = '0s'\nsignal = {{ node = {node}, signal = 'TERM' }}\n");
+            text += &formatdoc! {"
+                [[step]]
+                after = '0s'
+                signal = {{ node = {node}, signal = 'TERM' }}
+            "};
         }
         for node in nodes("leave = ") {
             text += &check(node, "! grep -sx pacemakerd /proc/[0-9]*/comm");
@@ -129,7 +133,11 @@ fn with_pacemaker(step: &str) -> String {
     text += tables;
     if sentence.contains("then start Pacemaker") {
         for node in nodes("up = ") {
-            text += &format!("[[step]]\nafter = '0s'\nstart_program = {{ node = {node} }}\n");
+            text += &formatdoc! {"
+                [[step]]
+                after = '0s'
+                start_program = {{ node = {node} }}
+            "};
         }
         for node in nodes("up = ") {
             text += &check(node, &format!("crm_mon -1 | grep 'Online:.* node{node}'"));
@@ -142,5 +150,12 @@ fn with_pacemaker(step: &str) -> String {
 }
 
 fn check(node: u32, command: &str) -> String {
-    format!("\n[[step]]\nafter = '0s'\nnode = {node}\ncheck = {command:?}\nwithin = '2m'\n")
+    formatdoc! {"
+
+        [[step]]
+        after = '0s'
+        node = {node}
+        check = {command:?}
+        within = '2m'
+    "}
 }

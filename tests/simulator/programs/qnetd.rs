@@ -15,7 +15,7 @@ use quorate_testkit::command::{as_nobody, config_with, printed, simulated};
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::wait::LIMIT;
 use quorate_testkit::{
-    Builder, Cluster, Library, Node, Process, Random, Requirements, Scratch, Signal,
+    Builder, Cluster, Library, Node, Process, Random, Requirements, Shell, Signal,
 };
 
 const NEEDS: &str = "cluster corosync-qdevice corosync-qnetd corosync-quorumtool setpriv";
@@ -52,8 +52,8 @@ fn simulated_qnetd_decides_the_same() {
 /// `quorate run` with a configuration that has a quorum device, and no program that replaces it.
 #[quorate_testkit::test("corosync-quorumtool")]
 fn cluster_with_device_has_its_vote() {
-    let scratch = Scratch::new("qnetd");
-    let config = config_with(&scratch, 2, &Address::local().device("ffsplit"));
+    let shell = Shell::new("qnetd");
+    let config = config_with(&shell, 2, &Address::local().device("ffsplit"));
     let text = printed(&simulated(&config, &["corosync-quorumtool", "-s"]));
     for part in ["Total votes:      3\n", " A,V,NMW node1", " A,V,NMW node2"] {
         assert!(text.contains(part), "{text}");
@@ -250,10 +250,10 @@ pub(crate) const VOTES_NOT: &str = " A,NV,NMW";
 
 /// Plays a history in a simulated cluster and in a real one for each of these libraries, and compares.
 fn both(nodes: usize, algorithm: &str, libraries: &[Library], play: fn(&mut QnetdCluster)) {
-    let scratch = Scratch::new("qnetd");
+    let shell = Shell::new("qnetd");
     let simulated = || {
         let address = Address::local();
-        let config = config_with(&scratch, nodes, &address.device(algorithm));
+        let config = config_with(&shell, nodes, &address.device(algorithm));
         let cluster = AnyCluster::simulated(algorithm, &config);
         let mut test = QnetdCluster::new(cluster, address);
         play(&mut test);
@@ -353,9 +353,9 @@ const STEPS: usize = 12;
 fn random_history(seed: u64, algorithm: &str) {
     let mut random = Random::new(seed);
     let nodes = random.pick(&[2, 3, 4, 4, 6]);
-    let scratch = Scratch::new("qnetd");
+    let shell = Shell::new("qnetd");
     let address = Address::local();
-    let config = config_with(&scratch, nodes, &address.device(algorithm));
+    let config = config_with(&shell, nodes, &address.device(algorithm));
     let text = fs::read_to_string(&config).expect("it was written");
     // Shorter than the default, so that nodes notice changes sooner.
     let text = text.replace("token: 1000", "token: 200");
@@ -457,10 +457,10 @@ fn random_history(seed: u64, algorithm: &str) {
 
 /// Node 1, which would win the tie, fails its heuristics.
 fn failed_heuristics(algorithm: &str) {
-    let (scratch, address) = (Scratch::new("heuristics"), Address::local());
+    let (shell, address) = (Shell::new("heuristics"), Address::local());
     let device = address.device(algorithm).replace("votes: 2", "votes: 1");
     let heuristics = "wait_for_all: 0\ndevice {\nheuristics {\nmode: sync\nexec_a: /bin/true\n}";
-    let config = config_with(&scratch, 2, &device.replace("device {", heuristics));
+    let config = config_with(&shell, 2, &device.replace("device {", heuristics));
     let mut real = QnetdCluster::new(AnyCluster::simulated(algorithm, &config), address);
     let fail = "corosync-cmapctl -s quorum.device.heuristics.exec_a str /bin/false";
     printed(&real.cluster.run(1, &["sh", "-c", fail]));

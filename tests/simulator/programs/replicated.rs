@@ -8,10 +8,11 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::{env, fs};
 
+use indoc::formatdoc;
 use quorate_scenario::{Losses, Operation, Scenario};
 use quorate_testkit::command::{errors, executable};
 use quorate_testkit::random::is_long;
-use quorate_testkit::{Requirements, Scratch, Suite, source_root};
+use quorate_testkit::{Requirements, Shell, Suite, source_root};
 
 const EXAMPLE: &str = "examples/replicated";
 const BUGS: &str = "tests/simulator/programs/replicated";
@@ -76,74 +77,76 @@ fn header(bug: &str, start: &str) -> Option<String> {
 }
 
 /// A built copy of the example.
-struct Service(Scratch);
-
-impl Service {
-    fn build(bug: Option<&str>) -> Self {
-        let service = Self(Scratch::new("replicated"));
-        let files = fs::read_dir(source_root().join(EXAMPLE)).expect("the example has a directory");
-        for file in files
-            .flatten()
-            .filter(|file| file.file_name() != "replicated")
-        {
-            let copy = service.0.path().join(file.file_name());
-            fs::copy(file.path(), copy).expect("the example can be copied");
-        }
-        let run = |command: &mut Command| {
-            let output = service.output(command);
-            assert!(output.status.success(), "{command:?}: {output:?}");
-        };
-        if let Some(bug) = bug {
-            let patch = file_of(bug, "patch");
-            run(Command::new("patch").args(["-F0", "-i"]).arg(patch));
-        }
-        if let Some(nodes) = bug.and_then(|bug| header(bug, "Nodes: ")) {
-            let file = service.0.path().join("replicated.toml");
-            let text = fs::read_to_string(&file).expect("the example has a scenario");
-            fs::write(file, text.replace("nodes = 3", &format!("nodes = {nodes}")))
-                .expect("the scenario can be written");
-        }
-        let flags = "CFLAGS=-Wall -Wextra -Wno-unused-parameter -Werror";
-        run(Command::new("make").env_remove("MAKEFLAGS").arg(flags));
-        service
+fn built_example(bug: Option<&str>) -> Shell {
+    let shell = Shell::new("replicated");
+    let files = fs::read_dir(source_root().join(EXAMPLE)).expect("the example has a directory");
+    for file in files
+        .flatten()
+        .filter(|file| file.file_name() != "replicated")
+    {
+        let copy = shell.path(file.file_name());
+        fs::copy(file.path(), copy).expect("the example can be copied");
     }
-
-    fn output(&self, command: &mut Command) -> Output {
-        let output = command.current_dir(self.0.path()).output();
-        output.expect("the command starts")
+    let run = |command: &mut Command| {
+        let output = output_in(&shell, command);
+        assert!(output.status.success(), "{command:?}: {output:?}");
+    };
+    if let Some(bug) = bug {
+        let patch = file_of(bug, "patch");
+        run(Command::new("patch").args(["-F0", "-i"]).arg(patch));
     }
-
-    fn search(&self, seed: u64, runs: u64, operations: &str) -> Output {
-        let mut command = Command::new(executable());
-        command.args([
-            "search",
-            "--scenario",
-            "replicated.toml",
-            "-o",
-            "found.toml",
-            "--operations",
-            operations,
-        ]);
-        self.output(command.args([format!("--seed={seed}"), format!("--runs={runs}")]))
+    if let Some(nodes) = bug.and_then(|bug| header(bug, "Nodes: ")) {
+        let file = shell.path("replicated.toml");
+        let text = fs::read_to_string(&file).expect("the example has a scenario");
+        fs::write(file, text.replace("nodes = 3", &format!("nodes = {nodes}")))
+            .expect("the scenario can be written");
     }
+    let flags = "CFLAGS=-Wall -Wextra -Wno-unused-parameter -Werror";
+    run(Command::new("make").env_remove("MAKEFLAGS").arg(flags));
+    shell
+}
 
-    fn run(&self, scenario: &Path) -> Output {
-        let mut command = Command::new(executable());
-        self.output(command.args(["run", "--quiet", "--scenario"]).arg(scenario))
-    }
+fn output_in(shell: &Shell, command: &mut Command) -> Output {
+    let output = command.current_dir(shell.directory()).output();
+    output.expect("the command starts")
+}
 
-    fn assert_passes(&self, scenario: &Path) {
-        let output = self.run(scenario);
-        let name = scenario.display();
-        assert!(output.status.success(), "{name}: {}", errors(&output));
-    }
+fn search_example(shell: &Shell, seed: u64, runs: u64, operations: &str) -> Output {
+    let mut command = Command::new(executable());
+    command.args([
+        "search",
+        "--scenario",
+        "replicated.toml",
+        "-o",
+        "found.toml",
+        "--operations",
+        operations,
+    ]);
+    output_in(
+        shell,
+        command.args([format!("--seed={seed}"), format!("--runs={runs}")]),
+    )
+}
+
+fn run_scenario(shell: &Shell, scenario: &Path) -> Output {
+    let mut command = Command::new(executable());
+    output_in(
+        shell,
+        command.args(["run", "--quiet", "--scenario"]).arg(scenario),
+    )
+}
+
+fn assert_passes(shell: &Shell, scenario: &Path) {
+    let output = run_scenario(shell, scenario);
+    let name = scenario.display();
+    assert!(output.status.success(), "{name}: {}", errors(&output));
 }
 
 fn correct_service_passes_random_histories(operations: &str, covered: &str) {
-    let service = Service::build(None);
+    let shell = built_example(None);
     let runs = if is_long() { 5000 } else { 25 };
-    let output = service.search(1, runs, operations);
-    let found = fs::read_to_string(service.0.path().join("found.toml"));
+    let output = search_example(&shell, 1, runs, operations);
+    let found = fs::read_to_string(shell.path("found.toml"));
     let shown = errors(&output) + &found.unwrap_or_default();
     assert!(output.status.success(), "{shown}");
     assert!(shown.contains(&format!("none of {runs} runs failed")));
@@ -164,17 +167,20 @@ fn correct_service_passes_random_histories(operations: &str, covered: &str) {
 /// The summary has the count of every call and event of every run.
 #[quorate_testkit::test(NEEDS)]
 fn search_repeats_with_any_number_of_jobs() {
-    let service = Service::build(None);
+    let shell = built_example(None);
     let summary = |jobs: &str| {
         let mut command = Command::new(executable());
-        let output = service.output(command.args([
-            "search",
-            "--scenario=replicated.toml",
-            "--seed=7",
-            "--steps=4",
-            "--runs=30",
-            jobs,
-        ]));
+        let output = output_in(
+            &shell,
+            command.args([
+                "search",
+                "--scenario=replicated.toml",
+                "--seed=7",
+                "--steps=4",
+                "--runs=30",
+                jobs,
+            ]),
+        );
         let shown = errors(&output);
         assert!(
             output.status.success() && shown.contains("the last new one in run"),
@@ -189,8 +195,8 @@ fn search_repeats_with_any_number_of_jobs() {
 /// The leader's periodic messages come before the change, and count only without the key.
 #[quorate_testkit::test(NEEDS)]
 fn calls_count_since_change() {
-    let service = Service::build(None);
-    let file = service.0.path().join("since.toml");
+    let shell = built_example(None);
+    let file = shell.path("since.toml");
     for (first, since, expected) in [
         ("power_off = 3", "", "replicated: leads"),
         (
@@ -208,14 +214,18 @@ fn calls_count_since_change() {
         let call = format!("on_call = {{ {since} function = 'cpg_mcast_joined', node = 1 }}");
         fs::write(
             &file,
-            format!("{base}[[step]]\n{first}\n[[step]]\n{call}\npower_off = 1"),
+            formatdoc! {"
+                {base}[[step]]
+                {first}
+                [[step]]
+                {call}
+                power_off = 1"},
         )
         .expect("a file can be written");
-        let output = service.output(Command::new("sh").args([
-            "-c",
-            "$0 run --scenario since.toml 2>&1",
-            executable(),
-        ]));
+        let output = output_in(
+            &shell,
+            Command::new("sh").args(["-c", "$0 run --scenario since.toml 2>&1", executable()]),
+        );
         let text = String::from_utf8_lossy(&output.stdout);
         let (before, _) = text.split_once("node 1     powered off").expect(&text);
         let last = before.lines().rfind(|line| line.contains("replicated: "));
@@ -225,29 +235,32 @@ fn calls_count_since_change() {
 
 #[quorate_testkit::test(NEEDS)]
 fn correct_service_passes_all_finds() {
-    let service = Service::build(None);
+    let shell = built_example(None);
     for bug in bugs() {
-        service.assert_passes(&file_of(&bug, "toml"));
+        assert_passes(&shell, &file_of(&bug, "toml"));
     }
 }
 
 /// It ends only when the run lets it continue, after the last step.
 #[quorate_testkit::test(NEEDS)]
 fn service_terminated_while_stopped_is_started_again() {
-    let service = Service::build(None);
-    let scenario = service.0.path().join("replicated.toml");
+    let shell = built_example(None);
+    let scenario = shell.path("replicated.toml");
     let mut text = fs::read_to_string(&scenario).expect("the example has a scenario");
     for signal in ["STOP", "TERM"] {
-        text += &format!("[[step]]\nsignal = {{ node = 3, signal = '{signal}' }}\n");
+        text += &formatdoc! {"
+            [[step]]
+            signal = {{ node = 3, signal = '{signal}' }}
+        "};
     }
     fs::write(&scenario, text).expect("a file can be written");
-    service.assert_passes(&scenario);
+    assert_passes(&shell, &scenario);
 }
 
 /// A property fails or the service gives up, twice with the same output.
 fn stored_find_fails(bug: &str) {
-    let (service, find) = (Service::build(Some(bug)), file_of(bug, "toml"));
-    let first = service.run(&find);
+    let (shell, find) = (built_example(Some(bug)), file_of(bug, "toml"));
+    let first = run_scenario(&shell, &find);
     assert!(
         !first.status.success(),
         "{BUGS}/{bug}.toml no longer fails. If the simulation was meant to change what a seed does, store a new find:\n\
@@ -267,11 +280,14 @@ fn stored_find_fails(bug: &str) {
             .map(|word| word.split_once("/files/").map_or(word, |(_, file)| file));
         (output.status, Vec::from_iter(words).join(" "))
     };
-    assert_eq!(without_paths(&service.run(&find)), without_paths(&first));
+    assert_eq!(
+        without_paths(&run_scenario(&shell, &find)),
+        without_paths(&first)
+    );
 }
 
 fn search_finds_short_history(bug: &str) {
-    let (service, correct) = (Service::build(Some(bug)), Service::build(None));
+    let (shell, correct) = (built_example(Some(bug)), built_example(None));
     let (named, is_deep) = (header(bug, "Operations: "), header(bug, "Deep: ").is_some());
     let (operations, runs) = named
         .as_deref()
@@ -280,11 +296,11 @@ fn search_finds_short_history(bug: &str) {
         });
     let seeds = if is_long() { 3 } else { 1 };
     for seed in [1000, 2000, 3000].into_iter().take(seeds) {
-        let output = service.search(seed, runs, operations);
+        let output = search_example(&shell, seed, runs, operations);
         let shown = errors(&output);
         assert_eq!(output.status.code(), FAILED, "seed {seed}: {shown}");
         assert!(shown.contains("10 of 10 replays failed"), "{shown}");
-        let found = service.0.path().join("found.toml");
+        let found = shell.path("found.toml");
         let Scenario { steps, setup, .. } = Scenario::load(&found).expect("a find is valid");
         if operations.contains("lose_writes") {
             let is_shrunk = matches!(&setup[..], [Operation::LoseWrites(Losses::Only(files))] if files.len() <= 3);
@@ -294,8 +310,8 @@ fn search_finds_short_history(bug: &str) {
             (1..=if is_deep { 8 } else { 5 }).contains(&steps.len()),
             "seed {seed}: {steps:#?}"
         );
-        assert_eq!(service.run(&found).status.code(), FAILED);
-        correct.assert_passes(&found);
+        assert_eq!(run_scenario(&shell, &found).status.code(), FAILED);
+        assert_passes(&correct, &found);
         if is_recording() {
             fs::copy(found, file_of(bug, "toml")).expect("the stored find can be replaced");
         }

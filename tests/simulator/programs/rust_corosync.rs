@@ -9,7 +9,7 @@ use quorate_testkit::command::{config, printed, simulated};
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::compile::bindings_program;
 use quorate_testkit::library::LoaderTrace;
-use quorate_testkit::{Cluster, Library, Load, Outcome, Scratch};
+use quorate_testkit::{Cluster, Library, Load, Outcome, Shell};
 
 #[quorate_testkit::test(
     "cluster dropin setpriv corosync/cfg.h corosync/cmap.h corosync/cpg.h corosync/quorum.h"
@@ -36,10 +36,10 @@ fn rust_corosync_prints_same_output() -> Outcome {
         "{real}"
     );
 
-    let scratch = Scratch::new("bindings");
-    let config = config(&scratch, 1);
+    let shell = Shell::new("bindings");
+    let config = config(&shell, 1);
     for library in Library::BOTH {
-        let directory = scratch.path().join(format!("trace-{library:?}"));
+        let directory = shell.path(format!("trace-{library:?}"));
         let trace = LoaderTrace::new(&directory);
         // The program runs as nobody, and the loader writes there.
         fs::set_permissions(&directory, Permissions::from_mode(0o777)).expect("it is ours");

@@ -1,7 +1,7 @@
 //! Many threads with many handles on one simulated node receive correct replies and leak nothing.
 
 use quorate_testkit::command::{as_nobody, config, executable};
-use quorate_testkit::{CProgram, Library, Scratch};
+use quorate_testkit::{CProgram, Library, Shell};
 
 /// The duration in seconds; `make check-long` sets a longer one.
 const SECONDS: &str = "QUORATE_SOAK_SECONDS";
@@ -13,8 +13,8 @@ fn soak() {
         .ours()
         .link("votequorum")
         .build();
-    let scratch = Scratch::new("soak");
-    let config = config(&scratch, 1);
+    let shell = Shell::new("soak");
+    let config = config(&shell, 1);
     let seconds = std::env::var(SECONDS).unwrap_or_else(|_| "1".into());
     let path = Library::Ours.find().expect("checked before");
     let library = format!("LD_LIBRARY_PATH={}", path.display());

@@ -3,13 +3,14 @@
 use std::fs;
 use std::process::{Command, Output};
 
+use indoc::{formatdoc, indoc};
 use quorate_testkit::command::{errors, executable, finish, printed, quorate, spawn};
-use quorate_testkit::{CProgram, Scratch};
+use quorate_testkit::{CProgram, Shell};
 
 /// Runs a shell script in a scenario, in a directory with the reports.
-fn run(scenario: &str, script: &str) -> (Output, Scratch) {
-    let scratch = Scratch::new("checks");
-    fs::write(scratch.path().join("scenario.toml"), scenario).expect("a file");
+fn run(scenario: &str, script: &str) -> (Output, Shell) {
+    let shell = Shell::new("checks");
+    shell.write("scenario.toml", scenario);
     let mut command = Command::new(executable());
     command.args([
         "run",
@@ -20,24 +21,33 @@ fn run(scenario: &str, script: &str) -> (Output, Scratch) {
     ]);
     command.args(["--tap", "tap", "--junit", "junit", "--log", "log"]);
     command.args(["--", "sh", "-c", script]);
-    (finish(spawn(command.current_dir(scratch.path()))), scratch)
+    (finish(spawn(command.current_dir(shell.directory()))), shell)
 }
 
 const MONITORS: &str = "corosync-quorumtool -m >/dev/null";
 
 #[quorate_testkit::test("corosync-quorumtool")]
 fn command_is_retried_in_virtual_time() {
-    let scenario = "[cluster]\nnodes = 2\n[[step]]\nafter = \"0s\"\ncheck = \"cat file\"\nwithin = \"1m\"\n\
-        [[step]]\nnode = 2\ncheck = \"corosync-quorumtool -s | grep 'Node ID: *2'\"\n";
-    let (output, scratch) = run(scenario, &format!("sleep 40; echo done >file; {MONITORS}"));
+    let scenario = indoc! {r#"
+        [cluster]
+        nodes = 2
+        [[step]]
+        after = "0s"
+        check = "cat file"
+        within = "1m"
+        [[step]]
+        node = 2
+        check = "corosync-quorumtool -s | grep 'Node ID: *2'"
+    "#};
+    let (output, shell) = run(scenario, &format!("sleep 40; echo done >file; {MONITORS}"));
     printed(&output);
-    let tap = fs::read_to_string(scratch.path().join("tap")).expect("it is written");
+    let tap = shell.read("tap");
     assert!(tap.contains("ok 1 - scenario.toml:5: cat file\n"), "{tap}");
     assert!(
         tap.contains("  exit_status: 0\n  output: \"done\\n\"\n  time_us: 40"),
         "{tap}"
     );
-    let log = fs::read_to_string(scratch.path().join("log")).expect("it is written");
+    let log = shell.read("log");
     assert!(
         log.contains("\"event\":\"check\",\"check\":\"cat file\"}"),
         "{log}"
@@ -46,14 +56,19 @@ fn command_is_retried_in_virtual_time() {
 
 #[quorate_testkit::test("corosync-quorumtool")]
 fn failed_command_is_reported() {
-    let scenario =
-        "[cluster]\nnodes = 2\n[[step]]\ncheck = \"echo seen; exit 3\"\nwithin = \"2s\"\n";
-    let (output, scratch) = run(scenario, MONITORS);
+    let scenario = indoc! {r#"
+        [cluster]
+        nodes = 2
+        [[step]]
+        check = "echo seen; exit 3"
+        within = "2s"
+    "#};
+    let (output, shell) = run(scenario, MONITORS);
     let shown = errors(&output);
     assert_eq!(output.status.code(), Some(123), "{shown}");
     let why = "scenario.toml:4: echo seen; exit 3: it ended with 3 after 2s\nseen\n";
     assert!(shown.contains(why), "{shown}");
-    let junit = fs::read_to_string(scratch.path().join("junit")).expect("it is written");
+    let junit = shell.read("junit");
     assert!(
         junit.contains("<system-out>exit status 3\nseen&#10;</system-out>"),
         "{junit}"
@@ -63,12 +78,17 @@ fn failed_command_is_reported() {
 /// At first, after half a second, and at the end; in between only if a program may have changed something.
 #[quorate_testkit::test("corosync-quorumtool")]
 fn failed_command_is_repeated_after_activity() {
-    let scenario =
-        "[cluster]\nnodes = 2\n[[step]]\ncheck = \"echo >>attempts; false\"\nwithin = \"10s\"\n";
+    let scenario = indoc! {r#"
+        [cluster]
+        nodes = 2
+        [[step]]
+        check = "echo >>attempts; false"
+        within = "10s"
+    "#};
     let polls = format!("while :; do {MONITORS} & sleep 3; kill $!; done");
     for (script, expected) in [(MONITORS, 3), (polls.as_str(), 6)] {
-        let (_, scratch) = run(scenario, script);
-        let attempts = fs::read(scratch.path().join("attempts")).expect("it is written");
+        let (_, shell) = run(scenario, script);
+        let attempts = fs::read(shell.path("attempts")).expect("it is written");
         assert_eq!(attempts.len(), expected, "{script}");
     }
 }
@@ -76,9 +96,14 @@ fn failed_command_is_repeated_after_activity() {
 #[quorate_testkit::test("corosync-quorumtool")]
 fn connected_waits_for_program() {
     let scenario = |within: &str| {
-        format!(
-            "[cluster]\nnodes = 2\n[[step]]\nafter = \"0s\"\nconnected = 1\nwithin = \"{within}\"\n"
-        )
+        formatdoc! {r#"
+            [cluster]
+            nodes = 2
+            [[step]]
+            after = "0s"
+            connected = 1
+            within = "{within}"
+        "#}
     };
     let script = format!("sleep 20; {MONITORS}");
     printed(&run(&scenario("30s"), &script).0);
@@ -91,7 +116,12 @@ fn connected_waits_for_program() {
 
 #[quorate_testkit::test("corosync-quorumtool")]
 fn unused_corosync_is_a_failure() {
-    let restarts = "[cluster]\nnodes = 2\n[[step]]\nrestart = 1\n";
+    let restarts = indoc! {"
+        [cluster]
+        nodes = 2
+        [[step]]
+        restart = 1
+    "};
     let connects_again = format!("while :; do {MONITORS}; sleep 1; done");
     printed(&run(restarts, &connects_again).0);
     for (script, why, allow) in [
@@ -110,7 +140,10 @@ fn unused_corosync_is_a_failure() {
         let shown = errors(&output);
         assert_eq!(output.status.code(), Some(123), "{shown}");
         assert!(shown.contains(why) && shown.contains(allow), "{shown}");
-        let allowed = format!("{restarts}[expect]\nallow = [\"{allow}\"]\n");
+        let allowed = formatdoc! {r#"
+            {restarts}[expect]
+            allow = ["{allow}"]
+        "#};
         printed(&run(&allowed, &script).0);
     }
     // Without a scenario any program may run.
@@ -126,7 +159,14 @@ fn mistakes_of_daemons_are_failures() {
         .link("cpg")
         .build();
     let program = program.to_str().expect("text");
-    let restarts = "[cluster]\nnodes = 2\n[[step]]\nrestart = 1\n[[step]]\nkill = 2\n";
+    let restarts = indoc! {"
+        [cluster]
+        nodes = 2
+        [[step]]
+        restart = 1
+        [[step]]
+        kill = 2
+    "};
     let subscribes = "the program lost corosync and did not subscribe to";
     for (mistake, why, allow) in [
         ("none", String::new(), ""),
@@ -154,7 +194,12 @@ fn mistakes_of_daemons_are_failures() {
         assert_eq!(output.status.code(), Some(expected), "{shown}");
     }
     // It hangs after it has read one event of several.
-    let partition = "[cluster]\nnodes = 2\n[[step]]\npartition = [[1], [2]]\n";
+    let partition = indoc! {"
+        [cluster]
+        nodes = 2
+        [[step]]
+        partition = [[1], [2]]
+    "};
     let (output, _) = run(partition, &format!("exec {program} callback"));
     let shown = errors(&output);
     assert_eq!(output.status.code(), Some(123), "{shown}");
@@ -164,9 +209,16 @@ fn mistakes_of_daemons_are_failures() {
 /// The main program ends before the other one has connected.
 #[quorate_testkit::test("corosync-quorumtool")]
 fn program_that_outlives_main_program_is_not_judged() {
-    let scratch = Scratch::new("outlives");
-    let scenario = scratch.path().join("scenario.toml");
-    fs::write(&scenario, "[cluster]\nnodes = 2\n").expect("a file");
+    let shell = Shell::new("outlives");
+    let scenario = shell.path("scenario.toml");
+    fs::write(
+        &scenario,
+        indoc! {"
+            [cluster]
+            nodes = 2
+        "},
+    )
+    .expect("a file");
     let scenario = scenario.to_str().expect("text");
     let words = [
         "--on",
@@ -185,8 +237,13 @@ fn program_that_outlives_main_program_is_not_judged() {
 
 #[quorate_testkit::test("corosync-quorumtool")]
 fn first_step_runs_on_formed_cluster() {
-    let scenario =
-        "[cluster]\nnodes = 3\n[[step]]\nat = \"0s\"\nexpect = { members = [1, 2, 3] }\n";
+    let scenario = indoc! {r#"
+        [cluster]
+        nodes = 3
+        [[step]]
+        at = "0s"
+        expect = { members = [1, 2, 3] }
+    "#};
     printed(&run(scenario, MONITORS).0);
 }
 
@@ -195,8 +252,8 @@ fn first_step_runs_on_formed_cluster() {
 fn search_finds_history_that_fails_check() {
     let script = format!("while :; do {MONITORS}; sleep 1; done");
     for (check, runs, expected) in [("true", "2", 0), ("corosync-quorumtool -s", "30", 123)] {
-        let scratch = Scratch::new("search");
-        let junit = scratch.path().join("junit");
+        let shell = Shell::new("search");
+        let junit = shell.path("junit");
         let mut command = Command::new(executable());
         command.args([
             "search",
@@ -211,7 +268,10 @@ fn search_finds_history_that_fails_check() {
         let output = finish(spawn(&mut command));
         assert_eq!(output.status.code(), Some(expected), "{}", errors(&output));
         let found = String::from_utf8_lossy(&output.stdout);
-        let step = format!("[[step]]\ncheck = \"{check}\"\n");
+        let step = formatdoc! {r#"
+            [[step]]
+            check = "{check}"
+        "#};
         assert_eq!(found.contains(&step), expected != 0, "{found}");
         let junit = fs::read_to_string(junit).expect("it is written");
         let failures = format!("tests=\"1\" failures=\"{}\"", u8::from(expected != 0));

@@ -6,8 +6,9 @@ use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Stdio;
 
+use indoc::{formatdoc, indoc};
 use quorate_testkit::command::{as_nobody, config_with, errors, executable, printed};
-use quorate_testkit::{CProgram, Library, Scratch};
+use quorate_testkit::{CProgram, Library, Shell};
 
 use crate::virtual_time::waits::keep_processors_busy;
 
@@ -18,21 +19,21 @@ fn play(
     cluster: &str,
     steps: &str,
     programs: &[&str],
-    result: impl Fn(&Scratch, String) -> String,
+    result: impl Fn(&Shell, String) -> String,
 ) -> String {
-    let scratch = Scratch::new("client-scenario");
-    fs::set_permissions(scratch.path(), Permissions::from_mode(0o777)).expect("it is ours");
-    config_with(&scratch, 2, cluster);
-    let file = scratch.path().join("scenario.toml");
+    let shell = Shell::new("client-scenario");
+    fs::set_permissions(shell.directory(), Permissions::from_mode(0o777)).expect("it is ours");
+    config_with(&shell, 2, cluster);
+    let file = shell.path("scenario.toml");
     fs::write(&file, steps).expect("it can be written");
     let mut command = as_nobody(executable());
-    command.current_dir(scratch.path()).stdin(Stdio::null());
+    command.current_dir(shell.directory()).stdin(Stdio::null());
     command.env("LD_LIBRARY_PATH", library.find().expect("checked before"));
     command.args(["run", "--quiet", "--stop-at-end", "--timeout", "300"]);
     command.args(["--scenario", "scenario.toml"]).args(programs);
     let output = command.output().expect("quorate starts");
     printed(&output);
-    result(&scratch, errors(&output))
+    result(&shell, errors(&output))
 }
 
 /// The result of [`play`] with the first library, which must be the same with the second one on a busy machine.
@@ -41,7 +42,7 @@ fn play_twice(
     cluster: &str,
     steps: &str,
     programs: &[&str],
-    result: impl Fn(&Scratch, String) -> String,
+    result: impl Fn(&Shell, String) -> String,
 ) -> String {
     let first = play(quiet, cluster, steps, programs, &result);
     let _busy = keep_processors_busy();
@@ -52,9 +53,20 @@ fn play_twice(
 
 #[quorate_testkit::test("dropin setpriv corosync-notifyd")]
 fn notifyd_reports_events() {
-    let steps = "[cluster]\nconfig = \"corosync.conf\"\n\
-        [[step]]\nconnected = 1\n[[step]]\nkill = 2\n[[step]]\nup = 2\n\
-        [[step]]\npartition = [[1], [2]]\n[[step]]\nheal = true\n";
+    let steps = indoc! {r#"
+        [cluster]
+        config = "corosync.conf"
+        [[step]]
+        connected = 1
+        [[step]]
+        kill = 2
+        [[step]]
+        up = 2
+        [[step]]
+        partition = [[1], [2]]
+        [[step]]
+        heal = true
+    "#};
     let program = ["--", "corosync-notifyd", "-f", "-o", "-n"];
     // Members and quorum come from two connections, so that their order is undefined.
     let text = play_twice(Library::BOTH, "", steps, &program, |_, text| {
@@ -83,18 +95,31 @@ fn sbd_polls_every_second() {
          SBD_PACEMAKER=no sbd -w /dev/null -Z -Z -P -P -c -n node1 watch",
         logger.display()
     );
-    let steps = "[cluster]\nconfig = \"corosync.conf\"\ncompat = [\"corosync-3.1\"]\n\
-        [[step]]\nconnected = 1\n\
-        [[step]]\nat = \"30s\"\npartition = [[1], [2]]\n\
-        [[step]]\nat = \"60s\"\nheal = true\n\
-        [[step]]\nat = \"90s\"\nrestart = 1\n\
-        [[step]]\nat = \"120s\"\nexpect = { node = 1, quorate = true }\n";
+    let steps = indoc! {r#"
+        [cluster]
+        config = "corosync.conf"
+        compat = ["corosync-3.1"]
+        [[step]]
+        connected = 1
+        [[step]]
+        at = "30s"
+        partition = [[1], [2]]
+        [[step]]
+        at = "60s"
+        heal = true
+        [[step]]
+        at = "90s"
+        restart = 1
+        [[step]]
+        at = "120s"
+        expect = { node = 1, quorate = true }
+    "#};
     let program = ["--", "unshare", "-r", "sh", "-c", &script];
     // After the restart, the original needs 40 ms to disconnect, and its later calls differ.
     for library in Library::BOTH {
         let votes = "wait_for_all: 0";
-        let calls = play_twice([library; 2], votes, steps, &program, |scratch, _| {
-            fs::read_to_string(scratch.path().join("calls")).expect("it is written")
+        let calls = play_twice([library; 2], votes, steps, &program, |shell, _| {
+            shell.read("calls")
         });
         assert_eq!(calls.matches("initialize").count(), 2, "{calls}");
         let polls = calls.matches("getinfo(0) = CS_OK").count();
@@ -119,16 +144,25 @@ fn qdevice_keeps_node_quorate() {
     );
     let votes = |votes: u32| {
         let check = format!("corosync-quorumtool -s | grep -q 'Total votes: *{votes}'");
-        format!("[[step]]\ncheck = \"{check}\"\nwithin = \"60s\"\n")
+        formatdoc! {r#"
+            [[step]]
+            check = "{check}"
+            within = "60s"
+        "#}
     };
-    let steps = format!(
-        "[cluster]\nconfig = \"corosync.conf\"\ncompat = [\"corosync-3.1\"]\n\
-         [expect]\nallow = [\"no-connection\"]\n\
-         {three}[[step]]\npartition = [[1], [2]]\n{two}\
-         [[step]]\nexpect = {{ node = 1, quorate = true }}\n[[step]]\nheal = true\n{three}",
-        two = votes(2),
-        three = votes(3)
-    );
+    let steps = formatdoc! {r#"
+        [cluster]
+        config = "corosync.conf"
+        compat = ["corosync-3.1"]
+        [expect]
+        allow = ["no-connection"]
+        {three}[[step]]
+        partition = [[1], [2]]
+        {two}[[step]]
+        expect = {{ node = 1, quorate = true }}
+        [[step]]
+        heal = true
+        {three}"#, two = votes(2), three = votes(3)};
     let arguments =
         |number: u32| format!("lock_file=lock{number},local_socket_file=socket{number}");
     let [server, first, second] = [0, 1, 2].map(arguments);

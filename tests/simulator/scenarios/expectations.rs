@@ -3,11 +3,12 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use indoc::{formatdoc, indoc};
 use quorate_testkit::command::{errors, printed, quorate};
-use quorate_testkit::{CProgram, Scratch, source_root};
+use quorate_testkit::{CProgram, Shell, source_root};
 
-fn scenario(scratch: &Scratch, text: &str) -> PathBuf {
-    let file = scratch.path().join("scenario.toml");
+fn scenario(shell: &Shell, text: &str) -> PathBuf {
+    let file = shell.path("scenario.toml");
     fs::write(&file, text).expect("a file can be written");
     file
 }
@@ -20,16 +21,24 @@ fn arguments<'a>(file: &'a Path, more: &[&'a str]) -> Vec<&'a str> {
 /// The exit status, TAP and JUnit report the failure.
 #[quorate_testkit::test("corosync-quorumtool timeout")]
 fn failed_expectation_sets_exit_status() {
-    let scratch = Scratch::new("scenario");
-    let reports = ["tap", "xml"].map(|name| scratch.path().join(name));
+    let shell = Shell::new("scenario");
+    let reports = ["tap", "xml"].map(|name| shell.path(name));
     let [tap, xml] = reports.each_ref().map(|path| path.to_str().expect("text"));
     for (expected, code, good) in [("true", 3, false), ("false", 4, false), ("false", 3, true)] {
         let file = scenario(
-            &scratch,
-            &format!(
-                "[cluster]\nnodes = 2\n[[step]]\nat = \"1s\"\nkill = 2\n[[step]]\npace = \"idle\"\n\
-                 expect = {{ node = 1, quorate = {expected} }}\n[expect]\nexit_code = {code}\n"
-            ),
+            &shell,
+            &formatdoc! {r#"
+                [cluster]
+                nodes = 2
+                [[step]]
+                at = "1s"
+                kill = 2
+                [[step]]
+                pace = "idle"
+                expect = {{ node = 1, quorate = {expected} }}
+                [expect]
+                exit_code = {code}
+            "#},
         );
         let more = ["--tap", tap, "--junit", xml, "--", "sh", "-c", "exit 3"];
         let output = quorate(&arguments(&file, &more));
@@ -52,10 +61,16 @@ fn examples_are_deterministic() {
 
 #[quorate_testkit::test]
 fn error_shows_line_and_column() {
-    let scratch = Scratch::new("scenario");
+    let shell = Shell::new("scenario");
     let file = scenario(
-        &scratch,
-        "[cluster]\nnodes = 3\n[[step]]\nat = \"1s\"\nkill = 4\n",
+        &shell,
+        indoc! {r#"
+            [cluster]
+            nodes = 3
+            [[step]]
+            at = "1s"
+            kill = 4
+        "#},
     );
     let output = quorate(&arguments(&file, &[]));
     assert_eq!(output.status.code(), Some(64));
@@ -92,9 +107,15 @@ fn lost_node_closes_connection() {
         watch.display()
     );
     for how in ["kill", "leave"] {
-        let scratch = Scratch::new("scenario");
-        let text = format!("[cluster]\nnodes = 2\n[[step]]\npace = \"idle\"\n{how} = 1\n");
-        let file = scenario(&scratch, &text);
+        let shell = Shell::new("scenario");
+        let text = formatdoc! {r#"
+            [cluster]
+            nodes = 2
+            [[step]]
+            pace = "idle"
+            {how} = 1
+        "#};
+        let file = scenario(&shell, &text);
         let text = printed(&quorate(&arguments(&file, &["--", "sh", "-c", &script])));
         assert!(text.starts_with("tracking\n  event nodes"), "{how}: {text}");
         assert!(
@@ -106,9 +127,15 @@ fn lost_node_closes_connection() {
 
 #[quorate_testkit::test("corosync-quorumtool timeout")]
 fn unread_events_do_not_block_steps() {
-    let scratch = Scratch::new("scenario");
-    let text = "[cluster]\nnodes = 2\n[[step]]\npace = \"idle\"\nkill = 2\n";
-    let file = scenario(&scratch, text);
+    let shell = Shell::new("scenario");
+    let text = indoc! {r#"
+        [cluster]
+        nodes = 2
+        [[step]]
+        pace = "idle"
+        kill = 2
+    "#};
+    let file = scenario(&shell, text);
     let more = [
         "--stop-at-end",
         "--",
@@ -124,10 +151,18 @@ fn unread_events_do_not_block_steps() {
 
 #[quorate_testkit::test("corosync-quorumtool timeout")]
 fn paused_node_replies_after_resume() {
-    let scratch = Scratch::new("scenario");
-    let text = "[cluster]\nnodes = 1\n[[step]]\nat = \"1s\"\npause = 1\n\
-        [[step]]\nat = \"3s\"\nresume = 1\n";
-    let file = scenario(&scratch, text);
+    let shell = Shell::new("scenario");
+    let text = indoc! {r#"
+        [cluster]
+        nodes = 1
+        [[step]]
+        at = "1s"
+        pause = 1
+        [[step]]
+        at = "3s"
+        resume = 1
+    "#};
+    let file = scenario(&shell, text);
     let script = "sleep 1.2; timeout 0.3 corosync-quorumtool -s; echo status $?
         timeout 20 corosync-quorumtool -s";
     let file = file.to_str().expect("text");

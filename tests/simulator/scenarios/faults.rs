@@ -1,87 +1,68 @@
 //! Injected faults cause the same results with the original library and with ours.
 
-use std::fs;
-use std::path::{Path, PathBuf};
 use std::process::Output;
 
-use quorate_testkit::command::{errors, printed, quorate};
+use indoc::{formatdoc, indoc};
+use quorate_testkit::command::{errors, printed};
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{CProgram, Library, Scratch};
+use quorate_testkit::{CProgram, Library, Shell};
 
 const NEEDS: &str =
     "dropin cc corosync-cmapctl corosync-quorumtool corosync/votequorum.h corosync/cpg.h";
 
-struct Fixture {
-    scratch: Scratch,
-    program: PathBuf,
+/// Runs `tests/dropin/votequorum/client.c` with these calls in a cluster of two nodes.
+fn run_client(shell: &Shell, library: Library, scenario: &str, commands: &[&str]) -> Output {
+    let scenario = formatdoc! {"
+        [cluster]
+        nodes = 2
+        seed = 5
+        {scenario}"};
+    shell.write("scenario.toml", &scenario);
+    shell.write("commands", &(commands.join("\n") + "\n"));
+    let client = CProgram::new("client-sim")
+        .source("tests/dropin/votequorum/client.c")
+        .link("votequorum")
+        .build();
+    let script = format!(
+        "LD_LIBRARY_PATH={} exec {} <commands",
+        library.find().expect("it is there").display(),
+        client.display()
+    );
+    run_scenario(shell, &["--log", "log", "--", "sh", "-c", &script])
 }
 
-impl Fixture {
-    fn new() -> Self {
-        Self {
-            scratch: Scratch::new("faults"),
-            program: CProgram::new("client-sim")
-                .source("tests/dropin/votequorum/client.c")
-                .link("votequorum")
-                .build(),
-        }
-    }
+fn run_scenario(shell: &Shell, more: &[&str]) -> Output {
+    let start = [
+        "run",
+        "--quiet",
+        "--pace",
+        "idle",
+        "--scenario",
+        "scenario.toml",
+    ];
+    shell.quorate(&[&start[..], more].concat())
+}
 
-    fn file(&self, name: &str, text: &str) -> PathBuf {
-        let file = self.scratch.path().join(name);
-        fs::write(&file, text).expect("a file can be written");
-        file
-    }
-
-    /// Runs `tests/dropin/votequorum/client.c` with these calls in a cluster of two nodes.
-    fn run(&self, library: Library, scenario: &str, commands: &[&str]) -> Output {
-        let scenario = format!("[cluster]\nnodes = 2\nseed = 5\n{scenario}");
-        let scenario = self.file("scenario.toml", &scenario);
-        let commands = self.file("commands", &(commands.join("\n") + "\n"));
-        let script = format!(
-            "LD_LIBRARY_PATH={} exec {} <{}",
-            library.find().expect("it is there").display(),
-            self.program.display(),
-            commands.display()
-        );
-        self.quorate(
-            &scenario,
-            &["--log", &self.log(), "--", "sh", "-c", &script],
-        )
-    }
-
-    fn quorate(&self, scenario: &Path, more: &[&str]) -> Output {
-        let scenario = scenario.to_str().expect("text");
-        let start = ["--quiet", "--pace", "idle", "--scenario", scenario];
-        quorate(&[&start[..], more].concat())
-    }
-
-    fn log(&self) -> String {
-        let log = self.scratch.path().join("log");
-        log.to_str().expect("text").to_owned()
-    }
-
-    /// The results of the calls, which must be equal with both libraries.
-    fn results(&self, scenario: &str, commands: &[&str]) -> Vec<String> {
-        let [original, ours] = Library::BOTH.map(|library| {
-            let output = self.run(library, scenario, commands);
-            let _ = library.check_first_line(&errors(&output));
-            printed(&output)
-        });
-        assert_same(scenario, &original, &ours);
-        let first_word = |line: &str| line.split(' ').take(2).collect::<Vec<_>>().join(" ");
-        let shown = ours.lines().filter(|line| line.starts_with(['=', ' ']));
-        shown
-            .map(|line| match line.strip_prefix("= ") {
-                Some(result) => first_word(result)
-                    .split(' ')
-                    .next()
-                    .unwrap_or("")
-                    .to_owned(),
-                None => first_word(line.trim_start()),
-            })
-            .collect()
-    }
+/// The results of the calls, which must be equal with both libraries.
+fn results_of(shell: &Shell, scenario: &str, commands: &[&str]) -> Vec<String> {
+    let [original, ours] = Library::BOTH.map(|library| {
+        let output = run_client(shell, library, scenario, commands);
+        let _ = library.check_first_line(&errors(&output));
+        printed(&output)
+    });
+    assert_same(scenario, &original, &ours);
+    let first_word = |line: &str| line.split(' ').take(2).collect::<Vec<_>>().join(" ");
+    let shown = ours.lines().filter(|line| line.starts_with(['=', ' ']));
+    shown
+        .map(|line| match line.strip_prefix("= ") {
+            Some(result) => first_word(result)
+                .split(' ')
+                .next()
+                .unwrap_or("")
+                .to_owned(),
+            None => first_word(line.trim_start()),
+        })
+        .collect()
 }
 
 const GETINFO: &str = "getinfo 0";
@@ -91,28 +72,42 @@ const TRACK: &str = "trackstart 2";
 
 #[quorate_testkit::test(NEEDS)]
 fn nth_call_returns_error() {
-    let fixture = Fixture::new();
-    let fault = "[[fault]]\nfunction = \"votequorum_getinfo\"\nnode = 1\n";
+    let shell = Shell::new("faults");
+    let fault = indoc! {r#"
+        [[fault]]
+        function = "votequorum_getinfo"
+        node = 1
+    "#};
     let commands = [INIT, GETINFO, GETINFO, "setexpected 2", GETINFO, GETINFO];
     for (which, expected) in [
         (
-            "nth = 2\nerror = \"CS_ERR_BUSY\"",
+            indoc! {r#"
+                nth = 2
+                error = "CS_ERR_BUSY""#},
             "CS_OK CS_OK CS_ERR_BUSY CS_OK CS_OK CS_OK",
         ),
         (
-            "nth = \"2-3\"\nerror = \"CS_ERR_NO_MEMORY\"",
+            indoc! {r#"
+                nth = "2-3"
+                error = "CS_ERR_NO_MEMORY""#},
             "CS_OK CS_OK CS_ERR_NO_MEMORY CS_OK CS_ERR_NO_MEMORY CS_OK",
         ),
         (
-            "every = 2\nerror = \"CS_ERR_NOT_EXIST\"",
+            indoc! {r#"
+                every = 2
+                error = "CS_ERR_NOT_EXIST""#},
             "CS_OK CS_OK CS_ERR_NOT_EXIST CS_OK CS_OK CS_ERR_NOT_EXIST",
         ),
         (
-            "nth = \"3-\"\nerror = \"CS_ERR_TRY_AGAIN\"",
+            indoc! {r#"
+                nth = "3-"
+                error = "CS_ERR_TRY_AGAIN""#},
             "CS_OK CS_OK CS_OK CS_OK CS_ERR_TRY_AGAIN CS_ERR_TRY_AGAIN",
         ),
         (
-            "node = 2\nerror = \"CS_ERR_TRY_AGAIN\"",
+            indoc! {r#"
+                node = 2
+                error = "CS_ERR_TRY_AGAIN""#},
             "CS_OK CS_OK CS_OK CS_OK CS_OK CS_OK",
         ),
     ] {
@@ -121,7 +116,7 @@ fn nth_call_returns_error() {
             None => format!("{fault}{which}\n"),
         };
         assert_eq!(
-            fixture.results(&fault, &commands).join(" "),
+            results_of(&shell, &fault, &commands).join(" "),
             expected,
             "{which}"
         );
@@ -131,11 +126,23 @@ fn nth_call_returns_error() {
 /// The other node is killed during the delay: the reply has the later state.
 #[quorate_testkit::test(NEEDS)]
 fn delay_uses_virtual_time() {
-    let fixture = Fixture::new();
-    let scenario = "[[fault]]\nfunction = \"votequorum_getinfo\"\nnth = 2\ndelay = \"2m\"\n\
-        [[step]]\nat = \"1m\"\nkill = 2\n";
+    let shell = Shell::new("faults");
+    let scenario = indoc! {r#"
+        [[fault]]
+        function = "votequorum_getinfo"
+        nth = 2
+        delay = "2m"
+        [[step]]
+        at = "1m"
+        kill = 2
+    "#};
     for library in Library::BOTH {
-        let text = printed(&fixture.run(library, scenario, &[INIT, GETINFO, GETINFO]));
+        let text = printed(&run_client(
+            &shell,
+            library,
+            scenario,
+            &[INIT, GETINFO, GETINFO],
+        ));
         let totals = text.lines().filter_map(|line| {
             let (_, rest) = line.split_once("total=")?;
             rest.split(' ').next()
@@ -151,16 +158,21 @@ fn delay_uses_virtual_time() {
 /// The last call shows whether the request was executed.
 #[quorate_testkit::test(NEEDS)]
 fn drop_closes_connection() {
-    let fixture = Fixture::new();
+    let shell = Shell::new("faults");
     let commands = [INIT, "setexpected 3", "finalize 0", INIT, GETINFO];
     for (what, expected) in [("request", 2), ("reply", 3)] {
-        let scenario = format!(
-            "[[fault]]\nfunction = \"votequorum_setexpected\"\ndrop = \"{what}\"\n\
-             [[step]]\non_call = {{ function = \"votequorum_getinfo\" }}\n\
-             expect = {{ node = 1, quorate = true }}\n\
-             [[step]]\npace = \"idle\"\nexpect = {{ node = 1, expected = {expected} }}\n"
-        );
-        let results = fixture.results(&scenario, &commands);
+        let scenario = formatdoc! {r#"
+            [[fault]]
+            function = "votequorum_setexpected"
+            drop = "{what}"
+            [[step]]
+            on_call = {{ function = "votequorum_getinfo" }}
+            expect = {{ node = 1, quorate = true }}
+            [[step]]
+            pace = "idle"
+            expect = {{ node = 1, expected = {expected} }}
+        "#};
+        let results = results_of(&shell, &scenario, &commands);
         assert_eq!(
             results,
             ["CS_OK", "CS_ERR_LIBRARY", "CS_OK", "CS_OK", "CS_OK"],
@@ -172,11 +184,26 @@ fn drop_closes_connection() {
 /// The request is executed at once.
 #[quorate_testkit::test(NEEDS)]
 fn stalled_reply_arrives_after_fault() {
-    let fixture = Fixture::new();
-    let scenario = "[[fault]]\nname = \"deaf\"\nfunction = \"votequorum_getinfo\"\nstall = true\n\
-        [[step]]\nat = \"10s\"\nkill = 2\n[[step]]\nat = \"1m\"\nfault_off = \"deaf\"\n";
+    let shell = Shell::new("faults");
+    let scenario = indoc! {r#"
+        [[fault]]
+        name = "deaf"
+        function = "votequorum_getinfo"
+        stall = true
+        [[step]]
+        at = "10s"
+        kill = 2
+        [[step]]
+        at = "1m"
+        fault_off = "deaf"
+    "#};
     for library in Library::BOTH {
-        let text = printed(&fixture.run(library, scenario, &[INIT, GETINFO, GETINFO]));
+        let text = printed(&run_client(
+            &shell,
+            library,
+            scenario,
+            &[INIT, GETINFO, GETINFO],
+        ));
         let totals: Vec<_> = text
             .matches("total=2")
             .chain(text.matches("total=1"))
@@ -188,8 +215,12 @@ fn stalled_reply_arrives_after_fault() {
 /// All calls return it, including connect.
 #[quorate_testkit::test(NEEDS)]
 fn repeated_try_again_is_retried() {
-    let fixture = Fixture::new();
-    let fault = "[[fault]]\nnth = \"2-6\"\nerror = \"CS_ERR_TRY_AGAIN\"\n";
+    let shell = Shell::new("faults");
+    let fault = indoc! {r#"
+        [[fault]]
+        nth = "2-6"
+        error = "CS_ERR_TRY_AGAIN"
+    "#};
     let commands = [
         INIT,
         GETINFO,
@@ -201,7 +232,7 @@ fn repeated_try_again_is_retried() {
         INIT,
         GETINFO,
     ];
-    let results = fixture.results(fault, &commands).join(" ");
+    let results = results_of(&shell, fault, &commands).join(" ");
     assert_eq!(
         results,
         "CS_OK CS_ERR_TRY_AGAIN CS_ERR_TRY_AGAIN CS_ERR_TRY_AGAIN CS_OK CS_ERR_TRY_AGAIN CS_ERR_TRY_AGAIN CS_OK CS_OK"
@@ -210,9 +241,17 @@ fn repeated_try_again_is_retried() {
 
 #[quorate_testkit::test(NEEDS)]
 fn burst_repeats_last_events() {
-    let fixture = Fixture::new();
-    let fault = "[[fault]]\nfunction = \"votequorum_getinfo\"\nburst = 3\n";
-    let results = fixture.results(fault, &[INIT, TRACK, DISPATCH_ALL, GETINFO, DISPATCH_ALL]);
+    let shell = Shell::new("faults");
+    let fault = indoc! {r#"
+        [[fault]]
+        function = "votequorum_getinfo"
+        burst = 3
+    "#};
+    let results = results_of(
+        &shell,
+        fault,
+        &[INIT, TRACK, DISPATCH_ALL, GETINFO, DISPATCH_ALL],
+    );
     let calls: Vec<_> = results
         .iter()
         .filter(|line| !line.starts_with("event"))
@@ -226,13 +265,25 @@ fn burst_repeats_last_events() {
 
 #[quorate_testkit::test(NEEDS)]
 fn held_events_arrive_in_order() {
-    let fixture = Fixture::new();
-    let scenario = "[[fault]]\nname = \"late\"\nservice = \"votequorum\"\nhold_events = true\n\
-        [[step]]\nat = \"10s\"\nkill = 2\n[[step]]\nat = \"20s\"\nup = 2\n\
-        [[step]]\non_call = { function = \"votequorum_getinfo\" }\nfault_off = \"late\"\n";
+    let shell = Shell::new("faults");
+    let scenario = indoc! {r#"
+        [[fault]]
+        name = "late"
+        service = "votequorum"
+        hold_events = true
+        [[step]]
+        at = "10s"
+        kill = 2
+        [[step]]
+        at = "20s"
+        up = 2
+        [[step]]
+        on_call = { function = "votequorum_getinfo" }
+        fault_off = "late"
+    "#};
     let poll = "poll 30000";
     let commands = [INIT, TRACK, DISPATCH_ALL, poll, GETINFO, DISPATCH_ALL];
-    let results = fixture.results(scenario, &commands);
+    let results = results_of(&shell, scenario, &commands);
     let first_event = results.iter().position(|line| line.starts_with("event"));
     // No events before the second dispatch, then the three states in order.
     assert_eq!(first_event, Some(5), "{results:?}");
@@ -242,13 +293,21 @@ fn held_events_arrive_in_order() {
 
 #[quorate_testkit::test(NEEDS)]
 fn cmap_and_quorum_calls_return_errors() {
-    let fixture = Fixture::new();
-    let scenario = "[cluster]\nnodes = 2\n\
-        [[fault]]\nfunction = \"cmap_get\"\nerror = \"CS_ERR_ACCESS\"\n\
-        [[fault]]\nservice = \"quorum\"\nfunction = \"quorum_getquorate\"\nerror = \"CS_ERR_BUSY\"\n";
-    let scenario = fixture.file("scenario.toml", scenario);
+    let shell = Shell::new("faults");
+    let scenario = indoc! {r#"
+        [cluster]
+        nodes = 2
+        [[fault]]
+        function = "cmap_get"
+        error = "CS_ERR_ACCESS"
+        [[fault]]
+        service = "quorum"
+        function = "quorum_getquorate"
+        error = "CS_ERR_BUSY"
+    "#};
+    shell.write("scenario.toml", scenario);
     let script = "corosync-cmapctl -g quorum.provider 2>&1; corosync-quorumtool -s 2>&1; true";
-    let text = printed(&fixture.quorate(&scenario, &["--", "sh", "-c", script]));
+    let text = printed(&run_scenario(&shell, &["--", "sh", "-c", script]));
     assert!(text.contains("CS_ERR_ACCESS"), "{text}");
     assert!(
         text.contains("CS_ERR_BUSY") || text.contains("quorum_getquorate FAILED: 10"),
@@ -260,31 +319,43 @@ fn cmap_and_quorum_calls_return_errors() {
 /// connection.
 #[quorate_testkit::test(NEEDS)]
 fn cpg_calls_return_errors() {
-    let fixture = Fixture::new();
+    let shell = Shell::new("faults");
     let program = CProgram::new("cpg_script-faults")
         .source("tests/dropin/cpg/script.c")
         .link("cpg")
         .build();
     let mcast = "function = \"cpg_mcast_joined\"\n";
-    let text = format!(
-        "[cluster]\nnodes = 2\n\
-         [[fault]]\nfunction = \"cpg_join\"\nnth = 1\nerror = \"CS_ERR_TRY_AGAIN\"\n\
-         [[fault]]\n{mcast}nth = 2\ndelay = \"2s\"\n[[fault]]\n{mcast}nth = 4\ndrop = \"request\"\n\
-         [[fault]]\nfunction = \"cpg_membership_get\"\nerror = \"CS_ERR_NO_MEMORY\"\n\
-         [expect]\nexit_code = 0\nreceived_exactly = [\n\
-         {{ service = \"cpg\", event = \"confchg\", group = \"g\", members = [1], joined = [1] }},\n\
-         {{ event = \"deliver\", from = 1, message = \"one\" }},\n\
-         {{ event = \"deliver\", message = \"two\" }},\n\
-         {{ event = \"deliver\", message = \"three\" }} ]\n"
-    );
-    let scenario = fixture.file("scenario.toml", &text);
+    let text = formatdoc! {r#"
+        [cluster]
+        nodes = 2
+        [[fault]]
+        function = "cpg_join"
+        nth = 1
+        error = "CS_ERR_TRY_AGAIN"
+        [[fault]]
+        {mcast}nth = 2
+        delay = "2s"
+        [[fault]]
+        {mcast}nth = 4
+        drop = "request"
+        [[fault]]
+        function = "cpg_membership_get"
+        error = "CS_ERR_NO_MEMORY"
+        [expect]
+        exit_code = 0
+        received_exactly = [
+        {{ service = "cpg", event = "confchg", group = "g", members = [1], joined = [1] }},
+        {{ event = "deliver", from = 1, message = "one" }},
+        {{ event = "deliver", message = "two" }},
+        {{ event = "deliver", message = "three" }} ]
+    "#};
+    shell.write("scenario.toml", &text);
     let words = "plain join g join g until confchg members g mcast one mcast two mcast three \
         until three mcast four until never finalize";
     let program = program.to_str().expect("text").to_owned();
     let words: Vec<&str> = words.split(' ').filter(|word| !word.is_empty()).collect();
-    let log = fixture.log();
-    let more = [&["--log", &log, "--", &program][..], &words].concat();
-    let text = printed(&fixture.quorate(&scenario, &more));
+    let more = [&["--log", "log", "--", &program][..], &words].concat();
+    let text = printed(&run_scenario(&shell, &more));
     for line in [
         "join g = CS_OK\njoin g = CS_ERR_EXIST\n",
         "members g = CS_ERR_NO_MEMORY ",
@@ -293,13 +364,9 @@ fn cpg_calls_return_errors() {
         assert!(text.contains(line), "{line}: {text}");
     }
     let refused = "cpg_join returns CS_ERR_TRY_AGAIN";
-    assert!(
-        fs::read_to_string(&log)
-            .expect("it was written")
-            .contains(refused)
-    );
+    assert!(shell.read("log").contains(refused));
     // The second message arrives two seconds after the first.
-    let log = fs::read_to_string(log).expect("it was written");
+    let log = shell.read("log");
     let times = log.lines().filter(|line| line.contains("cpg deliver"));
     let times = times.filter_map(|line| line.split_once(':')?.1.split(',').next()?.parse().ok());
     let times: Vec<u64> = times.collect();
@@ -309,37 +376,37 @@ fn cpg_calls_return_errors() {
     );
 }
 
-#[quorate_testkit::test(NEEDS)]
-fn power_off_kills_programs() {
-    let fixture = Fixture::new();
-    let scenario = "[cluster]\nnodes = 2\n[[step]]\npace = \"idle\"\npower_off = 1\n\
-        [[step]]\npace = \"idle\"\nexpect = { node = 2, quorate = false }\n[expect]\nexit_code = 137\n";
-    let scenario = fixture.file("scenario.toml", scenario);
-    printed(&fixture.quorate(&scenario, &["--", "sleep", "1000"]));
-}
-
 /// The step runs before the call, so that its reply has the new state.
 #[quorate_testkit::test(NEEDS)]
 fn on_call_step_runs_before_call() {
-    let fixture = Fixture::new();
-    let scenario = "[[step]]\non_call = { function = \"votequorum_getinfo\", nth = 2, node = 1 }\n\
-        set_expected = { node = 1, votes = 3 }\n\
-        [[step]]\non_call = { function = \"votequorum_getinfo\" }\nkill = 1\n";
+    let shell = Shell::new("faults");
+    let scenario = indoc! {r#"
+        [[step]]
+        on_call = { function = "votequorum_getinfo", nth = 2, node = 1 }
+        set_expected = { node = 1, votes = 3 }
+        [[step]]
+        on_call = { function = "votequorum_getinfo" }
+        kill = 1
+    "#};
     let commands = [INIT, GETINFO, GETINFO, GETINFO, "finalize 0", INIT];
     assert_eq!(
-        fixture.results(scenario, &commands).join(" "),
+        results_of(&shell, scenario, &commands).join(" "),
         "CS_OK CS_OK CS_OK CS_ERR_LIBRARY CS_OK CS_ERR_LIBRARY"
     );
-    let text = printed(&fixture.run(Library::Ours, scenario, &commands));
+    let text = printed(&run_client(&shell, Library::Ours, scenario, &commands));
     assert_eq!(text.matches("expected=2 ").count(), 1, "{text}");
     assert_eq!(text.matches("expected=3 ").count(), 1, "{text}");
 }
 
 #[quorate_testkit::test(NEEDS)]
 fn missing_on_call_is_reported() {
-    let fixture = Fixture::new();
-    let scenario = "[[step]]\non_call = { function = \"votequorum_getinfo\", nth = 3 }\nkill = 1\n";
-    let output = fixture.run(Library::Ours, scenario, &[INIT, GETINFO]);
+    let shell = Shell::new("faults");
+    let scenario = indoc! {r#"
+        [[step]]
+        on_call = { function = "votequorum_getinfo", nth = 3 }
+        kill = 1
+    "#};
+    let output = run_client(&shell, Library::Ours, scenario, &[INIT, GETINFO]);
     assert_eq!(output.status.code(), Some(123));
     let shown = errors(&output);
     let expected = "votequorum_getinfo is called, 3 times: it was called 1 times";
@@ -349,21 +416,41 @@ fn missing_on_call_is_reported() {
 /// The same calls fail in every run, also in the log.
 #[quorate_testkit::test(NEEDS)]
 fn seed_determines_probability() {
-    let fixture = Fixture::new();
-    let fault = "[[fault]]\nprobability = 0.4\nfunction = \"votequorum_getinfo\"\n\
-        error = \"CS_ERR_TRY_AGAIN\"\n";
+    let shell = Shell::new("faults");
+    let fault = indoc! {r#"
+        [[fault]]
+        probability = 0.4
+        function = "votequorum_getinfo"
+        error = "CS_ERR_TRY_AGAIN"
+    "#};
     let commands = [&[INIT][..], &[GETINFO; 30]].concat();
-    let first = fixture.results(fault, &commands);
-    let log = fs::read_to_string(fixture.log()).expect("it was written");
-    assert_eq!(first, fixture.results(fault, &commands));
-    assert_eq!(
-        log,
-        fs::read_to_string(fixture.log()).expect("it was written")
-    );
+    let first = results_of(&shell, fault, &commands);
+    let log = shell.read("log");
+    assert_eq!(first, results_of(&shell, fault, &commands));
+    assert_eq!(log, shell.read("log"));
     let met = first
         .iter()
         .filter(|result| *result == "CS_ERR_TRY_AGAIN")
         .count();
     assert!((3..=25).contains(&met), "{first:?}");
     assert_eq!(log.matches("returns CS_ERR_TRY_AGAIN").count(), met);
+}
+
+#[quorate_testkit::test]
+fn power_off_kills_programs() {
+    let shell = Shell::new("faults");
+    let scenario = indoc! {"
+        [cluster]
+        nodes = 2
+        [[step]]
+        pace = 'idle'
+        power_off = 1
+        [[step]]
+        pace = 'idle'
+        expect = { node = 2, quorate = false }
+        [expect]
+        exit_code = 137
+    "};
+    shell.write("scenario.toml", scenario);
+    printed(&run_scenario(&shell, &["--", "sleep", "1000"]));
 }

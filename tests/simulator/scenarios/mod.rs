@@ -9,7 +9,7 @@ mod private;
 mod process;
 mod programs;
 mod properties;
+mod qdevice;
 mod received;
 mod service;
 mod totem;
-mod unexamined;

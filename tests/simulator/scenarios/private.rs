@@ -1,52 +1,55 @@
 //! `private` and `users`: nodes with paths and namespaces of their own.
 
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt as _;
+use std::fs::{self};
 use std::path::Path;
 use std::process::{Command, Output};
 
+use indoc::{formatdoc, indoc};
 use quorate_testkit::command::{as_nobody, errors, executable, finish, printed, spawn};
-use quorate_testkit::{CProgram, Cluster, Process, Scratch, Signal, wait_until};
+use quorate_testkit::{CProgram, Cluster, Process, Shell, Signal, wait_until};
 
 /// A directory with `test.toml`, which has two nodes.
-struct Test(Scratch);
+/// `script` runs on both nodes with `sh -e`, and then waits. `rest` begins with further keys of the program.
+fn with_script(script: &str, rest: &str) -> Shell {
+    let shell = Shell::open_to_all("private");
+    let scenario = formatdoc! {"
+        [cluster]
+        nodes = 2
+        [expect]
+        allow = ['no-connection']
+        [[program]]
+        command = ['sh', '-ec', '''{script}
+        exec sleep infinity''']
+        {rest}"};
+    shell.write("test.toml", scenario);
+    shell
+}
 
-impl Test {
-    /// `script` runs on both nodes with `sh -e`, and then waits. `rest` begins with further keys of the program.
-    fn new(script: &str, rest: &str) -> Self {
-        let scratch = Scratch::new("private");
-        fs::set_permissions(scratch.path(), Permissions::from_mode(0o777)).expect("it is ours");
-        let scenario = format!(
-            "[cluster]\nnodes = 2\n[expect]\nallow = ['no-connection']\n\
-             [[program]]\ncommand = ['sh', '-ec', '''{script}\nexec sleep infinity''']\n{rest}"
-        );
-        fs::write(scratch.path().join("test.toml"), scenario).expect("it can be written");
-        Self(scratch)
-    }
+fn on_scenario(shell: &Shell, mut quorate: Command, words: &str) -> Command {
+    quorate
+        .args(words.split(' '))
+        .args(["--scenario", "test.toml"]);
+    quorate.current_dir(shell.directory());
+    quorate
+}
 
-    fn command(&self, mut quorate: Command, words: &str) -> Command {
-        quorate
-            .args(words.split(' '))
-            .args(["--scenario", "test.toml"]);
-        quorate.current_dir(self.0.path());
-        quorate
-    }
-
-    /// Runs the scenario as nobody.
-    fn run(&self) -> Output {
-        finish(spawn(
-            &mut self.command(as_nobody(executable()), "run --quiet"),
-        ))
-    }
-
-    fn read(&self, file: &str) -> String {
-        fs::read_to_string(self.0.path().join(file)).unwrap_or_else(|why| format!("{file}: {why}"))
-    }
+/// Runs the scenario as nobody.
+fn run_as_nobody(shell: &Shell) -> Output {
+    finish(spawn(&mut on_scenario(
+        shell,
+        as_nobody(executable()),
+        "run --quiet",
+    )))
 }
 
 /// A step that runs a command once.
 fn check(node: u32, command: &str) -> String {
-    format!("[[step]]\nnode = {node}\nwithin = '0s'\ncheck = '''set -e; {command}'''\n")
+    formatdoc! {"
+        [[step]]
+        node = {node}
+        within = '0s'
+        check = '''set -e; {command}'''
+    "}
 }
 
 #[quorate_testkit::test("setpriv")]
@@ -57,13 +60,18 @@ fn invalid_keys_are_refused() {
         ("private = ['/var/../proc']", "absolute paths"),
         ("private = true", "absolute paths"),
         ("users = ['daemon']", "add private = []"),
-        ("private = []\nusers = ['a:b:c']", "list of names"),
+        (
+            indoc! {"
+                private = []
+                users = ['a:b:c']"},
+            "list of names",
+        ),
         (
             "private = ['/etc/passwd']",
             "node 1: /etc/passwd: only a directory",
         ),
     ] {
-        let output = Test::new("true", keys).run();
+        let output = run_as_nobody(&with_script("true", keys));
         assert!(
             !output.status.success() && errors(&output).contains(message),
             "{keys}: {output:?}"
@@ -78,7 +86,10 @@ fn each_node_has_its_own_paths_and_namespaces() {
         "for path in {} /dev/shm; do echo $QUORATE_NODE >> $path/qrt-own; done",
         paths.join(" ")
     );
-    let mut rest = format!("private = {paths:?}\nusers = ['daemon', 'qrt-user:qrt-group']\n");
+    let mut rest = formatdoc! {"
+        private = {paths:?}
+        users = ['daemon', 'qrt-user:qrt-group']
+    "};
     for node in [1, 2] {
         let facts = "cat /run/qrt-own /var/lib/quorate-test/data/qrt-own /quorate-test/qrt-own /dev/shm/qrt-own
             cat /proc/sys/kernel/hostname; grep -lx sleep /proc/[0-9]*/comm | wc -l; grep -c : /proc/net/dev
@@ -94,19 +105,21 @@ fn each_node_has_its_own_paths_and_namespaces() {
     }
     let entries = fs::read_dir("/var/lib").expect("it is there").count();
     for user in [as_nobody(executable()), Command::new(executable())] {
-        let test = Test::new(&script, &rest);
-        printed(&finish(spawn(
-            &mut test.command(user, "run --quiet --keep kept"),
-        )));
+        let shell = with_script(&script, &rest);
+        printed(&finish(spawn(&mut on_scenario(
+            &shell,
+            user,
+            "run --quiet --keep kept",
+        ))));
         for n in [1, 2] {
             let facts = format!("{n} {n} {n} {n} node{n} 1 1 root 0 0 qrt-group:x:0: {entries}\n");
-            assert_eq!(test.read(&format!("kept/node{n}/facts")), facts);
+            assert_eq!(shell.read(&format!("kept/node{n}/facts")), facts);
             assert_eq!(
-                test.read(&format!("kept/node{n}/quorate-test/qrt-own")),
+                shell.read(&format!("kept/node{n}/quorate-test/qrt-own")),
                 format!("{n}\n")
             );
         }
-        let namespaces = test.read("kept/shared/namespaces");
+        let namespaces = shell.read("kept/shared/namespaces");
         let namespaces = std::collections::BTreeSet::from_iter(namespaces.lines());
         assert_eq!(namespaces.len(), 8, "{namespaces:?}");
         for path in [
@@ -129,31 +142,47 @@ fn power_cut_keeps_only_disk() {
         trap 'touch /var/lib/cleaned-up' EXIT";
     let mut rest = "private = ['/run', '/var/lib']\n".to_owned();
     for _ in 0..10 {
-        rest += "[[step]]\npower_off = 2\n";
+        rest += indoc! {"
+            [[step]]
+            power_off = 2
+        "};
         rest += &check(1, "test ! -e $QUORATE_NODE_DIR/../node2/run/boots");
         rest += &check(
             2,
             "if grep -x sleep /proc/[0-9]*/comm; then exit 1; fi; touch /run/stale",
         );
-        rest += "[[step]]\npower_on = 2\n";
+        rest += indoc! {"
+            [[step]]
+            power_on = 2
+        "};
     }
     rest += &check(
         2,
         "(ls /run /var/lib; cat /var/lib/boots /run/boots /dev/shm/boots | wc -l) | xargs > result",
     );
-    let test = Test::new(script, &rest);
-    printed(&test.run());
-    assert_eq!(test.read("result"), "/run: boots /var/lib: boots 13\n");
+    let shell = with_script(script, &rest);
+    printed(&run_as_nobody(&shell));
+    assert_eq!(shell.read("result"), "/run: boots /var/lib: boots 13\n");
 }
 
 #[quorate_testkit::test("user-namespaces")]
 fn check_is_repeated_after_power_cut() {
     let script = "if [ $QUORATE_NODE = 1 ]; then sleep 21; fence_quorate -o reboot -n node2; fi";
-    let step = "[[step]]\nat = '20s'\nnode = 2\ncheck = 'echo began >> result; sleep 2; echo ended >> result'\n";
-    let test = Test::new(script, &format!("private = []\n{step}"));
-    printed(&test.run());
+    let step = indoc! {"
+        [[step]]
+        at = '20s'
+        node = 2
+        check = 'echo began >> result; sleep 2; echo ended >> result'
+    "};
+    let shell = with_script(
+        script,
+        &formatdoc! {"
+            private = []
+            {step}"},
+    );
+    printed(&run_as_nobody(&shell));
     // The agent's reboot is two requests. A check that starts between them is ended by the second.
-    let result = test.read("result");
+    let result = shell.read("result");
     let once_more = result.strip_suffix("began\nbegan\nended\n");
     assert!(matches!(once_more, Some("" | "began\n")), "{result}");
 }
@@ -162,30 +191,47 @@ fn check_is_repeated_after_power_cut() {
 fn run_directories_stay_visible_below_private_paths() {
     let paths = [std::env::temp_dir(), "/var/tmp".into(), "/dev/shm".into()];
     let command = "test -e test.toml; test -d $QUORATE_SHARED_DIR; quorate status; sleep 0.1; fence_quorate -o list > result";
-    let test = Test::new(
+    let shell = with_script(
         "true",
-        &format!("private = {paths:?}\n{}", check(1, command)),
+        &formatdoc! {"
+            private = {paths:?}
+            {}", check(1, command)},
     );
-    assert_eq!(errors(&test.run()), "");
-    assert_eq!(test.read("result"), "node1\nnode2\n");
+    assert_eq!(errors(&run_as_nobody(&shell,)), "");
+    assert_eq!(shell.read("result"), "node1\nnode2\n");
 }
 
 #[quorate_testkit::test("user-namespaces")]
 fn killed_run_leaves_nothing() {
     let script = "mkdir -p /run/locked/below; chmod 0 /run/locked; trap '' TERM; setsid sleep infinity &
         echo $(readlink /proc/self/ns/pid) $QUORATE_RUN_DIR > new$QUORATE_NODE; mv new$QUORATE_NODE node$QUORATE_NODE";
-    for ending in ["[[step]]\nat = '1h'\nheal = true", ""] {
-        let test = Test::new(script, &format!("private = ['/run']\n{ending}"));
+    for ending in [
+        indoc! {"
+            [[step]]
+            at = '1h'
+            heal = true"},
+        "",
+    ] {
+        let shell = with_script(
+            script,
+            &formatdoc! {"
+                private = ['/run']
+                {ending}"},
+        );
         let words = if ending.is_empty() {
             "serve --quiet --name private-killed"
         } else {
             "run --quiet --pace real"
         };
         let words = words.replace("killed", &std::process::id().to_string());
-        let run = Process::new(spawn(&mut test.command(as_nobody(executable()), &words)));
+        let run = Process::new(spawn(&mut on_scenario(
+            &shell,
+            as_nobody(executable()),
+            &words,
+        )));
         let nodes = ["node1", "node2"].map(|node| {
             wait_until("the node to start", || {
-                fs::read_to_string(test.0.path().join(node)).map_err(|why| why.to_string())
+                fs::read_to_string(shell.path(node)).map_err(|why| why.to_string())
             })
         });
         let remains = || {
@@ -225,8 +271,8 @@ fn refusal_names_setting() {
             let script = format!("echo 0 > /proc/sys/user/max_{kind}_namespaces && exec \"$@\"");
             let mut limited = as_nobody("unshare");
             limited.args(["-r", "sh", "-c", &script, "sh", executable()]);
-            let test = Test::new("true", keys);
-            finish(spawn(&mut test.command(limited, "run --quiet")))
+            let shell = with_script("true", keys);
+            finish(spawn(&mut on_scenario(&shell, limited, "run --quiet")))
         };
         let refused = run("private = []");
         assert_eq!(refused.status.code(), Some(125), "{refused:?}");
@@ -240,22 +286,24 @@ fn refusal_names_setting() {
 
 #[quorate_testkit::test("user-namespaces")]
 fn exec_enters_namespaces() {
-    let test = Test::new("echo $QUORATE_NODE > /run/own", "private = ['/run']");
+    let shell = with_script("echo $QUORATE_NODE > /run/own", "private = ['/run']");
     let name = format!("private-exec-{}", std::process::id());
     let serve = format!(
         "serve --detach --owner {} --name {name}",
         std::process::id()
     );
-    printed(&finish(spawn(
-        &mut test.command(as_nobody(executable()), &serve),
-    )));
+    printed(&finish(spawn(&mut on_scenario(
+        &shell,
+        as_nobody(executable()),
+        &serve,
+    ))));
     let quorate = |verb: &str, words: &[&str]| {
         let mut command = as_nobody(executable());
         finish(spawn(
             command
                 .args([verb, "--name", &name])
                 .args(words)
-                .current_dir(test.0.path()),
+                .current_dir(shell.directory()),
         ))
     };
     let exec = |script: &str| quorate("exec", &["--node", "2", "--", "sh", "-c", script]);
@@ -288,11 +336,19 @@ fn reboot_restarts_only_its_node() {
         "echo boot >> boots$QUORATE_NODE; sleep 1
         case $QUORATE_NODE$(wc -l < boots$QUORATE_NODE) in 21) {reboot:?};; 22) {reboot:?} off;; esac"
     );
-    let status = "[[step]]\nat = '1m'\ncheck = 'fence_quorate -o status -n 2 | grep OFF'";
-    let test = Test::new(&script, &format!("private = []\n{status}"));
-    printed(&test.run());
+    let status = indoc! {"
+        [[step]]
+        at = '1m'
+        check = 'fence_quorate -o status -n 2 | grep OFF'"};
+    let shell = with_script(
+        &script,
+        &formatdoc! {"
+            private = []
+            {status}"},
+    );
+    printed(&run_as_nobody(&shell));
     assert_eq!(
-        [test.read("boots1"), test.read("boots2")],
+        [shell.read("boots1"), shell.read("boots2")],
         ["boot\n", "boot\nboot\n"]
     );
 }
@@ -302,18 +358,24 @@ fn reboot_restarts_only_its_node() {
 fn corosync_of_machine_is_out_of_reach() {
     let machine = Cluster::builder().nodes(1).start();
     let command = "corosync-quorumtool -s | grep 'Total votes: *2'; if grep @cmap /proc/net/unix; then exit 1; fi";
-    let test = Test::new(
+    let shell = with_script(
         "true",
-        &format!("private = ['/run']\n{}", check(1, command)),
+        &formatdoc! {"
+            private = ['/run']
+            {}", check(1, command)},
     );
     let script = "grep -q @cmap /proc/net/unix; cd $1; shift; \"$@\"; setpriv --reuid 65534 --regid 65534 --clear-groups \"$@\"";
     let mut command = machine
         .node(1)
         .command("sh")
         .with_args(["-ec", script, "sh"]);
-    command
-        .arg(test.0.path())
-        .args([executable(), "run", "--quiet", "--scenario", "test.toml"]);
+    command.arg(shell.directory()).args([
+        executable(),
+        "run",
+        "--quiet",
+        "--scenario",
+        "test.toml",
+    ]);
     let output = command.output().expect("it runs");
     printed(&output);
     assert_eq!(errors(&output), "");
@@ -335,19 +397,21 @@ fn node_has_names_configuration_and_terminals() {
             "getent -s files hosts $(uname -n) node1 localhost; test $(grep -c nodeid /etc/corosync/corosync.conf) = 2
             script -qc tty /dev/null | grep /dev/pts/; {write}"
         );
-        let test = Test::new(
+        let shell = with_script(
             "true",
-            &format!("private = [{private}]\n{}", check(2, &facts)),
+            &formatdoc! {"
+                private = [{private}]
+                {}", check(2, &facts)},
         );
-        printed(&test.run());
+        printed(&run_as_nobody(&shell));
     }
     assert_eq!(files(), before);
 }
 
 #[quorate_testkit::test("user-namespaces")]
 fn syslog_appears_in_output() {
-    let test = Test::new("logger -t marker of $QUORATE_NODE", "private = []");
-    let output = test.run();
+    let shell = with_script("logger -t marker of $QUORATE_NODE", "private = []");
+    let output = run_as_nobody(&shell);
     let text = printed(&output) + &errors(&output);
     for node in [1, 2] {
         let is_line = |line: &&str| {
@@ -361,13 +425,17 @@ fn syslog_appears_in_output() {
 fn node_that_fences_itself_comes_back() {
     let script = "echo boot >> boots$QUORATE_NODE
         if test $QUORATE_NODE$(wc -l < boots$QUORATE_NODE) = 11; then fence_quorate -o reboot -n node1; fi";
-    let test = Test::new(
+    let shell = with_script(
         script,
-        "private = []\n[[step]]\nat = '1m'\nexpect = { members = [1, 2] }",
+        indoc! {"
+            private = []
+            [[step]]
+            at = '1m'
+            expect = { members = [1, 2] }"},
     );
-    printed(&test.run());
+    printed(&run_as_nobody(&shell));
     assert_eq!(
-        [test.read("boots1"), test.read("boots2")],
+        [shell.read("boots1"), shell.read("boots2")],
         ["boot\nboot\n", "boot\n"]
     );
 }

@@ -3,20 +3,26 @@
 use std::collections::BTreeSet;
 use std::process::Output;
 
+use indoc::{formatdoc, indoc};
 use quorate_testkit::command::printed;
 
-use super::service::{Directory, SERVICE, THREE, assert_fails, script, steps};
+use super::service::{
+    SERVICE, THREE, assert_fails, life_of, run_scenario, script, steps, with_scenario,
+};
 
-const NO_CONNECTION: &str = "[expect]\nallow = ['no-connection']\n";
+const NO_CONNECTION: &str = indoc! {"
+    [expect]
+    allow = ['no-connection']
+"};
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn each_node_has_variables_host_name_and_labels() {
-    let directory = Directory::new(&[]);
+    let shell = with_scenario(&[]);
     let script = "sleep 2; echo $QUORATE_NODE >> $QUORATE_SHARED_DIR/all; uname -n > $QUORATE_NODE_DIR/name; printf done >&2";
     let run = [
         "run", "-q", "--node", "all", "--keep", "kept", "--", "sh", "-c", script,
     ];
-    let output = printed(&directory.quorate(&run));
+    let output = printed(&shell.quorate(&run));
     let labels = output
         .lines()
         .map(|line| Vec::from_iter(line.split_whitespace()));
@@ -26,14 +32,10 @@ fn each_node_has_variables_host_name_and_labels() {
         Vec::from_iter(labels),
         ["node 1 sh: done", "node 2 sh: done", "node 3 sh: done"]
     );
-    let all = directory.read("kept/shared/all");
+    let all = shell.read("kept/shared/all");
     assert_eq!(BTreeSet::from_iter(all.lines()), ["1", "2", "3"].into());
-    assert_eq!(directory.read("kept/node2/name"), "node2\n");
-    assert_fails(
-        &directory.quorate(&run),
-        64,
-        "--keep kept: has shared already",
-    );
+    assert_eq!(shell.read("kept/node2/name"), "node2\n");
+    assert_fails(&shell.quorate(&run), 64, "--keep kept: has shared already");
     let some = [
         "run",
         "-q",
@@ -44,7 +46,7 @@ fn each_node_has_variables_host_name_and_labels() {
         "-c",
         "exit $((QUORATE_NODE - 2))",
     ];
-    assert_fails(&directory.quorate(&some), 1, "node 3: sh: ended with 1");
+    assert_fails(&shell.quorate(&some), 1, "node 3: sh: ended with 1");
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
@@ -60,80 +62,47 @@ fn single_node_keeps_output_and_host_name() {
         "uname -n; echo $QUORATE_NODE; ls $QUORATE_NODE_DIR",
     ];
     let machine = std::fs::read_to_string("/proc/sys/kernel/hostname").expect("/proc is mounted");
-    assert_eq!(printed(&Directory::new(&[]).quorate(&run)), machine + "2\n");
+    assert_eq!(printed(&with_scenario(&[]).quorate(&run)), machine + "2\n");
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn power_off_is_not_seen_by_programs() {
-    let on_call = "on_call = { function = 'cpg_join', node = 2 }\npower_off = 2";
+    let on_call = indoc! {"
+        on_call = { function = 'cpg_join', node = 2 }
+        power_off = 2"};
     for step in ["power_off = 2", on_call] {
-        let directory = Directory::new(&[THREE, &steps(&[step])]);
+        let shell = with_scenario(&[THREE, &steps(&[step])]);
         for _ in 0..5 {
-            printed(&directory.run(&[
-                "--stop-at-end",
-                "--on",
-                "2",
-                "--",
-                "./service",
-                "--",
-                "./service",
-            ]));
-            assert_eq!(directory.life(2), "start", "{step}");
+            printed(&run_scenario(
+                &shell,
+                &[
+                    "--stop-at-end",
+                    "--on",
+                    "2",
+                    "--",
+                    "./service",
+                    "--",
+                    "./service",
+                ],
+            ));
+            assert_eq!(life_of(&shell, 2), "start", "{step}");
         }
-        printed(&directory.run(&["--node", "all", "--", "./service"]));
-        assert_eq!(directory.life(2), "start", "{step}");
+        printed(&run_scenario(&shell, &["--node", "all", "--", "./service"]));
+        assert_eq!(life_of(&shell, 2), "start", "{step}");
     }
-}
-
-#[quorate_testkit::test("cc corosync/cpg.h")]
-fn power_on_starts_programs_and_up_does_not() {
-    let history = ["power_off = [2, 3]", "power_on = 2", "up = 3"];
-    let directory = Directory::new(&[SERVICE, &steps(&history)]);
-    printed(&directory.run(&[]));
-    assert_eq!(
-        [1, 2, 3].map(|node| directory.life(node)),
-        ["start", "start start", "start"]
-    );
-}
-
-#[quorate_testkit::test("cc corosync/cpg.h")]
-fn signals_end_stop_and_continue_programs() {
-    let sees = |node, count| {
-        format!(
-            "check = 'tail -n 1 $QUORATE_NODE_DIR/life | grep -q \"members {count}\"'\nnode = {node}"
-        )
-    };
-    let history = [
-        "signal = { node = 2, signal = 'STOP' }",
-        "signal = { node = 3, signal = 'SIGKILL', program = 'service' }",
-        &sees(1, 2),
-        &sees(2, 3),
-        "signal = { node = 2, signal = 'CONT' }",
-        &sees(2, 2),
-        "signal = { node = 2, signal = 'TERM' }",
-        &sees(1, 1),
-        "start_program = { node = 3 }",
-        "start_program = { node = 1 }",
-        &sees(1, 2),
-        "signal = { node = 1, signal = 'STOP' }",
-    ];
-    let directory = Directory::new(&[SERVICE, &steps(&history)]);
-    printed(&directory.run(&[]));
-    assert_eq!(
-        [1, 2, 3].map(|node| directory.life(node)),
-        ["start", "start", "start start"]
-    );
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn restart_follows_kill_but_not_term_or_power_off() {
     let history = [
-        "at = '10s'\nsignal = { node = 1, signal = 'KILL' }",
+        indoc! {"
+            at = '10s'
+            signal = { node = 1, signal = 'KILL' }"},
         "signal = { node = 2, signal = 'TERM' }",
         "power_off = 3",
     ];
-    let directory = Directory::new(&[SERVICE, "restart_after = '1500ms'\n", &steps(&history)]);
-    let output = printed(&directory.run(&[]));
+    let shell = with_scenario(&[SERVICE, "restart_after = '1500ms'\n", &steps(&history)]);
+    let output = printed(&run_scenario(&shell, &[]));
     assert!(
         output
             .lines()
@@ -141,33 +110,48 @@ fn restart_follows_kill_but_not_term_or_power_off() {
         "{output}"
     );
     assert_eq!(
-        [1, 2, 3].map(|node| directory.life(node)),
+        [1, 2, 3].map(|node| life_of(&shell, node)),
         ["start start", "start", "start"]
     );
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn exit_without_corosync_fails_unless_restarted() {
-    let history = steps(&["kill = 2", "after = '2500ms'\nup = 2"]);
+    let history = steps(&[
+        "kill = 2",
+        indoc! {"
+            after = '2500ms'
+            up = 2"},
+    ]);
     assert_fails(
-        &Directory::new(&[SERVICE, &history]).run(&[]),
+        &run_scenario(&with_scenario(&[SERVICE, &history]), &[]),
         1,
         "node 2: service: ended with 1",
     );
-    let directory = Directory::new(&[SERVICE, "restart_after = '1s'\n", &history]);
-    printed(&directory.run(&[]));
-    assert_eq!(directory.life(2), "start lost start lost start lost start");
+    let shell = with_scenario(&[SERVICE, "restart_after = '1s'\n", &history]);
+    printed(&run_scenario(&shell, &[]));
+    assert_eq!(life_of(&shell, 2), "start lost start lost start lost start");
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn failure_is_not_excused_by_restart() {
     let run = |mode: &str, step, expect| {
-        let program = format!("[[program]]\ncommand = './service {mode}'\nrestart_after = '1s'\n");
-        Directory::new(&[THREE, &program, &steps(&[step]), expect]).run(&[])
+        let program = formatdoc! {"
+            [[program]]
+            command = './service {mode}'
+            restart_after = '1s'
+        "};
+        run_scenario(
+            &with_scenario(&[THREE, &program, &steps(&[step]), expect]),
+            &[],
+        )
     };
     let (partition, allow) = (
         "partition = [[1], [2, 3]]",
-        "[expect]\nallow = ['restart']\n",
+        indoc! {"
+            [expect]
+            allow = ['restart']
+        "},
     );
     assert_fails(
         &run("crash", "restart = 2", allow),
@@ -180,7 +164,14 @@ fn failure_is_not_excused_by_restart() {
         "node 1: service: ended with 3",
     );
     assert_fails(
-        &run("quit", partition, "[expect]\nexit_code = 0\n"),
+        &run(
+            "quit",
+            partition,
+            indoc! {"
+                [expect]
+                exit_code = 0
+            "},
+        ),
         123,
         "ends with 0: it ended with 3",
     );
@@ -188,10 +179,16 @@ fn failure_is_not_excused_by_restart() {
 }
 
 const TERMINATED_BY_STEP: &[&str] = &[
-    "at = '5s'\nsignal = { node = 1, signal = 'TERM' }",
-    "at = '60s'\nheal = true",
+    indoc! {"
+        at = '5s'
+        signal = { node = 1, signal = 'TERM' }"},
+    indoc! {"
+        at = '60s'
+        heal = true"},
 ];
-const TERMINATED_AT_END: &[&str] = &["at = '5s'\nheal = true"];
+const TERMINATED_AT_END: &[&str] = &[indoc! {"
+    at = '5s'
+    heal = true"}];
 
 /// Runs a script that handles SIGTERM with `handler`, in the foreground and as a daemon. Its helper runs `last_words`
 /// when the script has ended.
@@ -204,9 +201,19 @@ fn run_with_helper(handler: &str, last_words: &str, history: &[&str]) -> [Output
 }
 
 fn run_in_bash(script: &str, history: &[&str]) -> Output {
-    let expect = "[expect]\nallow = ['no-connection']\n";
-    let program = format!("[[program]]\nnodes = [1]\ncommand = ['bash', '-c', {script:?}]\n");
-    Directory::new(&[THREE, expect, &program, &steps(history)]).run(&[])
+    let expect = indoc! {"
+        [expect]
+        allow = ['no-connection']
+    "};
+    let program = formatdoc! {"
+        [[program]]
+        nodes = [1]
+        command = ['bash', '-c', {script:?}]
+    "};
+    run_scenario(
+        &with_scenario(&[THREE, expect, &program, &steps(history)]),
+        &[],
+    )
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
@@ -217,7 +224,13 @@ fn helper_of_terminated_program_may_die_of_sigpipe() {
         }
     }
     // Without SIGTERM, the process could be a daemon.
-    for output in run_with_helper("exit 0", "echo late", &["at = '600s'\nheal = true"]) {
+    for output in run_with_helper(
+        "exit 0",
+        "echo late",
+        &[indoc! {"
+            at = '600s'
+            heal = true"}],
+    ) {
         assert_fails(&output, 141, "ended with 141 (SIGPIPE)");
     }
 }
@@ -251,17 +264,21 @@ fn daemon_of_daemon_is_no_helper() {
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn main_program_returns_with_its_node() {
-    let directory = Directory::new(&[THREE, &steps(&["power_off = 1", "power_on = 1"])]);
-    printed(&directory.run(&["--stop-at-end", "--", "./service"]));
-    assert_eq!(directory.life(1), "start start");
+    let shell = with_scenario(&[THREE, &steps(&["power_off = 1", "power_on = 1"])]);
+    printed(&run_scenario(&shell, &["--stop-at-end", "--", "./service"]));
+    assert_eq!(life_of(&shell, 1), "start start");
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn failure_is_not_hidden_by_step_or_starter() {
     let helper = "(trap 'sleep 3; exit' TERM; while :; do sleep 1; done) & sleep 2;";
-    let power_off = steps(&["at = '3s'\npower_off = 1"]);
+    let power_off = steps(&[indoc! {"
+        at = '3s'
+        power_off = 1"}]);
     let signal = |name| steps(&[&format!("signal = {{ node = 1, signal = '{name}' }}")]);
-    let later = steps(&["at = '60s'\nheal = true"]);
+    let later = steps(&[indoc! {"
+        at = '60s'
+        heal = true"}]);
     for (program, rest, status) in [
         (&*format!("{helper} kill -SEGV $$"), power_off.clone(), 139),
         (&*format!("{helper} exit 3"), power_off, 3),
@@ -278,7 +295,7 @@ fn failure_is_not_hidden_by_step_or_starter() {
             139,
         ),
     ] {
-        let output = Directory::new(&[&script(program), &rest]).run(&[]);
+        let output = run_scenario(&with_scenario(&[&script(program), &rest]), &[]);
         assert_fails(&output, status, &format!("ended with {status}"));
     }
 }
@@ -288,20 +305,42 @@ fn error_after_sigterm_is_not_restarted() {
     let program = script("echo start; trap 'exit 1' TERM; while :; do sleep 1; done");
     let history = [
         "signal = { node = 1, signal = 'TERM' }",
-        "after = '9s'\nheal = true",
+        indoc! {"
+            after = '9s'
+            heal = true"},
     ];
-    let directory = Directory::new(&[&program, "restart_after = '1s'\n", &steps(&history)]);
-    assert_eq!(printed(&directory.run(&[])).lines().count(), 1);
+    let shell = with_scenario(&[&program, "restart_after = '1s'\n", &steps(&history)]);
+    assert_eq!(printed(&run_scenario(&shell, &[])).lines().count(), 1);
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn call_that_meets_pause_is_answered_after_it() {
-    let pause = "on_call = { function = 'cpg_join', node = 3 }\npause = 3";
-    let delay = "[[fault]]\nnode = 3\nfunction = 'cpg_join'\ndelay = '2s'\n";
-    for (fault, pause) in [("", pause), (delay, "at = '1s'\npause = 3")] {
-        let steps = steps(&[pause, "after = '20s'\nresume = 3"]);
-        let directory = Directory::new(&[SERVICE, fault, &steps]);
-        let output = printed(&directory.run(&[]));
+    let pause = indoc! {"
+        on_call = { function = 'cpg_join', node = 3 }
+        pause = 3"};
+    let delay = indoc! {"
+        [[fault]]
+        node = 3
+        function = 'cpg_join'
+        delay = '2s'
+    "};
+    for (fault, pause) in [
+        ("", pause),
+        (
+            delay,
+            indoc! {"
+                at = '1s'
+                pause = 3"},
+        ),
+    ] {
+        let steps = steps(&[
+            pause,
+            indoc! {"
+                after = '20s'
+                resume = 3"},
+        ]);
+        let shell = with_scenario(&[SERVICE, fault, &steps]);
+        let output = printed(&run_scenario(&shell, &[]));
         let mut of_third = output.lines().filter(|line| line.contains("node 3"));
         let joined = of_third.find(|line| line.contains("members"));
         let joined = joined.unwrap_or_else(|| panic!("{output}"));
@@ -311,46 +350,78 @@ fn call_that_meets_pause_is_answered_after_it() {
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn call_that_cannot_come_fails_step() {
-    let step = steps(&["on_call = { function = 'cpg_join' }\nkill = 1"]);
-    let directory = Directory::new(&[
+    let step = steps(&[indoc! {"
+        on_call = { function = 'cpg_join' }
+        kill = 1"}]);
+    let shell = with_scenario(&[
         THREE,
-        "[[program]]\ncommand = 'true'\n",
+        indoc! {"
+            [[program]]
+            command = 'true'
+        "},
         &step,
         NO_CONNECTION,
     ]);
-    assert_fails(&directory.run(&[]), 123, "it was called 0 times");
-    let unconnected = Directory::new(&[THREE, "[[program]]\ncommand = 'true'\n"]);
-    assert_fails(&unconnected.run(&[]), 123, "connects to corosync");
+    assert_fails(&run_scenario(&shell, &[]), 123, "it was called 0 times");
+    let unconnected = with_scenario(&[
+        THREE,
+        indoc! {"
+            [[program]]
+            command = 'true'
+        "},
+    ]);
+    assert_fails(
+        &run_scenario(&unconnected, &[]),
+        123,
+        "connects to corosync",
+    );
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn limit_of_queued_events_is_named() {
-    let program = "[[program]]\ncommand = ['./service', 'flood']\n";
+    let program = indoc! {"
+        [[program]]
+        command = ['./service', 'flood']
+    "};
     let history = [
-        "at = '5s'\nsignal = { node = 2, signal = 'STOP' }",
-        "after = '20s'\nsignal = { node = 2, signal = 'CONT' }",
+        indoc! {"
+            at = '5s'
+            signal = { node = 2, signal = 'STOP' }"},
+        indoc! {"
+            after = '20s'
+            signal = { node = 2, signal = 'CONT' }"},
     ];
-    let directory = Directory::new(&[THREE, program, &steps(&history)]);
+    let shell = with_scenario(&[THREE, program, &steps(&history)]);
     let limit = "node 2 closed a connection to cpg at 1";
-    assert_fails(&directory.run(&[]), 1, limit);
+    assert_fails(&run_scenario(&shell, &[]), 1, limit);
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn seed_repeats_log_output_and_random_numbers() {
-    let head =
-        "date = 2030-01-31T12:00:00Z\nrandom = 'seeded'\ninvariant = 'true'\neventually = 'true'\n";
-    let helper = "restart_after = '1s'\n[[program]]\ncommand = 'date -u +%F; head -c 8 /dev/urandom | od -An -tx8'\n";
+    let head = indoc! {"
+        date = 2030-01-31T12:00:00Z
+        random = 'seeded'
+        invariant = 'true'
+        eventually = 'true'
+    "};
+    let helper = indoc! {"
+        restart_after = '1s'
+        [[program]]
+        command = 'date -u +%F; head -c 8 /dev/urandom | od -An -tx8'
+    "};
     let history = [
         "power_off = [1, 2]",
-        "after = '1s'\npower_on = [1, 2]",
+        indoc! {"
+            after = '1s'
+            power_on = [1, 2]"},
         "kill = 3",
         "partition = [[1]]",
     ];
-    let directory = Directory::new(&[head, SERVICE, helper, &steps(&history)]);
+    let shell = with_scenario(&[head, SERVICE, helper, &steps(&history)]);
     let run = |seed| {
         (
-            printed(&directory.run(&["--seed", seed, "--log", "log"])),
-            directory.read("log"),
+            printed(&run_scenario(&shell, &["--seed", seed, "--log", "log"])),
+            shell.read("log"),
         )
     };
     let first = run("1");
@@ -384,40 +455,65 @@ fn errors_name_line_and_cause() {
             "s.toml:5:17: restart_after: expected a time of at least 1ms",
         ),
         (
-            "[[program]]\ncommand = []\n",
+            indoc! {"
+                [[program]]
+                command = []
+            "},
             "s.toml:6:11: command: expected a shell command",
         ),
         (
-            "[[program]]\ncommand = 'exec ./service'\n",
+            indoc! {"
+                [[program]]
+                command = 'exec ./service'
+            "},
             "s.toml:5:1: program: node 1 has another program 'service'",
         ),
         (
-            "[[step]]\nsignal = { node = 1, signal = 'HUP' }\n",
+            indoc! {"
+                [[step]]
+                signal = { node = 1, signal = 'HUP' }
+            "},
             "s.toml:6:31: signal: expected \"KILL\"",
         ),
         (
-            "[[step]]\nstart_program = { node = 1, program = 'x' }\n",
+            indoc! {"
+                [[step]]
+                start_program = { node = 1, program = 'x' }
+            "},
             "s.toml:5: node 1 has no program 'x'; expected service",
         ),
         (
-            "[[step]]\npower_on = 1\n",
+            indoc! {"
+                [[step]]
+                power_on = 1
+            "},
             "s.toml:6:12: power_on: node 1 is up at this point",
         ),
     ] {
-        assert_fails(&Directory::new(&[SERVICE, more]).run(&[]), 64, message);
+        assert_fails(
+            &run_scenario(&with_scenario(&[SERVICE, more]), &[]),
+            64,
+            message,
+        );
     }
     assert_fails(
-        &Directory::new(&["date = 'soon'\n", SERVICE]).run(&[]),
+        &run_scenario(&with_scenario(&["date = 'soon'\n", SERVICE]), &[]),
         64,
         "s.toml:1:8: date: expected a date",
     );
-    let missing = Directory::new(&[THREE, "[[program]]\ncommand = ['./missing']\n"]);
-    assert_fails(&missing.run(&[]), 127, "missing: ended with 127");
+    let missing = with_scenario(&[
+        THREE,
+        indoc! {"
+            [[program]]
+            command = ['./missing']
+        "},
+    ]);
+    assert_fails(&run_scenario(&missing, &[]), 127, "missing: ended with 127");
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn ctl_acts_on_served_programs() {
-    let directory = Directory::new(&[SERVICE]);
+    let shell = with_scenario(&[SERVICE]);
     let (name, owner) = (
         format!("programs-{}", std::process::id()),
         std::process::id().to_string(),
@@ -434,9 +530,9 @@ fn ctl_acts_on_served_programs() {
         "--owner",
         &owner,
     ];
-    printed(&directory.quorate(&serve));
+    printed(&shell.quorate(&serve));
     let ctl = |words: &str| {
-        directory.quorate(&Vec::from_iter(
+        shell.quorate(&Vec::from_iter(
             ["ctl", "--name", &name].into_iter().chain(words.split(' ')),
         ))
     };

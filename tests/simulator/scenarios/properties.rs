@@ -1,21 +1,34 @@
 //! `invariant` and `eventually`.
 
+use indoc::indoc;
 use quorate_testkit::command::{errors, printed};
 
-use super::service::{Directory, SERVICE, THREE, assert_fails, script, steps};
+use super::service::{
+    SERVICE, THREE, assert_fails, life_of, run_scenario, script, steps, with_scenario,
+};
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn invariant_runs_after_each_step_and_between() {
-    let history = steps(&["at = '20s'\npartition = [[1]]", "at = '50s'\nheal = true"]);
-    let directory = Directory::new(&["date = '1970-01-01'\n", SERVICE, &history]);
+    let history = steps(&[
+        indoc! {"
+            at = '20s'
+            partition = [[1]]"},
+        indoc! {"
+            at = '50s'
+            heal = true"},
+    ]);
+    let shell = with_scenario(&["date = '1970-01-01'\n", SERVICE, &history]);
     let moments = |seed| {
-        printed(&directory.run(&[
-            "--seed",
-            seed,
-            "--invariant",
-            "date +%s.%N >> $QUORATE_SHARED_DIR/moments",
-        ]));
-        let moments = directory.read("kept/shared/moments");
+        printed(&run_scenario(
+            &shell,
+            &[
+                "--seed",
+                seed,
+                "--invariant",
+                "date +%s.%N >> $QUORATE_SHARED_DIR/moments",
+            ],
+        ));
+        let moments = shell.read("kept/shared/moments");
         Vec::from_iter(
             moments
                 .lines()
@@ -33,34 +46,42 @@ fn invariant_runs_after_each_step_and_between() {
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn invariant_is_not_retried_and_ends_run() {
     let invariant = "invariant = ['true', 'cd $QUORATE_SHARED_DIR; test -e once || { touch once; echo why; false; }']\n";
-    let directory = Directory::new(&[
+    let shell = with_scenario(&[
         invariant,
         SERVICE,
-        &steps(&["at = '1s'\nheal = true", "kill = 1"]),
+        &steps(&[
+            indoc! {"
+                at = '1s'
+                heal = true"},
+            "kill = 1",
+        ]),
     ]);
-    let output = directory.run(&["--log", "log", "--tap", "tap"]);
+    let output = run_scenario(&shell, &["--log", "log", "--tap", "tap"]);
     assert_fails(&output, 123, "s.toml:1: invariant cd $QUORATE_SHARED_DIR;");
     assert_fails(&output, 123, "it ended with 1\nwhy\n");
-    assert!(directory.read("log").contains(r#""output":"why\n""#));
-    assert_eq!(directory.read("tap").matches("not ok").count(), 1);
-    assert_eq!(directory.life(1), "start");
+    assert!(shell.read("log").contains(r#""output":"why\n""#));
+    assert_eq!(shell.read("tap").matches("not ok").count(), 1);
+    assert_eq!(life_of(&shell, 1), "start");
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn shared_log_equals_event_log() {
-    let directory = Directory::new(&["share_log = true\n", SERVICE, &steps(&["pause = 2"])]);
+    let shell = with_scenario(&["share_log = true\n", SERVICE, &steps(&["pause = 2"])]);
     let property = r#"grep -q '"event":"resumed"' $QUORATE_SHARED_DIR/log.jsonl"#;
-    printed(&directory.run(&["--log", "log", "--eventually", property]));
-    let shared = directory.read("kept/shared/log.jsonl");
-    assert_eq!(shared, directory.read("log"));
+    printed(&run_scenario(
+        &shell,
+        &["--log", "log", "--eventually", property],
+    ));
+    let shared = shell.read("kept/shared/log.jsonl");
+    assert_eq!(shared, shell.read("log"));
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn invariant_that_hangs_fails() {
-    let directory = Directory::new(&[SERVICE]);
-    printed(&directory.run(&["--invariant", "sleep 1"]));
+    let shell = with_scenario(&[SERVICE]);
+    printed(&run_scenario(&shell, &["--invariant", "sleep 1"]));
     assert_fails(
-        &directory.run(&["--invariant", "sleep 3600"]),
+        &run_scenario(&shell, &["--invariant", "sleep 3600"]),
         123,
         "it was still running after 10s",
     );
@@ -68,11 +89,14 @@ fn invariant_that_hangs_fails() {
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn properties_share_launcher_but_no_variables_or_output() {
-    let directory = Directory::new(&[SERVICE]);
+    let shell = with_scenario(&[SERVICE]);
     let record = "echo $PPID $QUORATE_NODE $(hostname) | tee -a $QUORATE_SHARED_DIR/runs";
-    let output = directory.run(&["--progress", record, "--eventually", "echo own; false"]);
+    let output = run_scenario(
+        &shell,
+        &["--progress", record, "--eventually", "echo own; false"],
+    );
     assert_fails(&output, 123, "was whole again\nown\n");
-    let runs = directory.read("kept/shared/runs");
+    let runs = shell.read("kept/shared/runs");
     let (launcher, _) = runs.split_once(' ').expect("the property has run");
     let expected = [1, 2, 3].map(|node| format!("{launcher} {node} node{node}\n"));
     assert_eq!(runs, expected.concat());
@@ -82,13 +106,18 @@ fn properties_share_launcher_but_no_variables_or_output() {
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn invariant_of_one_slow_process_sees_one_moment() {
     let counter = script("i=0; while sleep 1; do i=$((i + 1)); echo $i > count; done");
-    let directory = Directory::new(&[&counter, &steps(&["at = '5s'\nheal = true"])]);
+    let shell = with_scenario(&[
+        &counter,
+        &steps(&[indoc! {"
+            at = '5s'
+            heal = true"}]),
+    ]);
     let compute = "i=0; while test $i -lt 20000; do i=$((i + 1)); done";
     let invariant = format!("read a < count; {compute}; read b < count; test x$a = x$b");
-    printed(&directory.run(&["--invariant", &invariant]));
+    printed(&run_scenario(&shell, &["--invariant", &invariant]));
     let fails_late = format!("{compute}; false");
     assert_fails(
-        &directory.run(&["--invariant", &fails_late]),
+        &run_scenario(&shell, &["--invariant", &fails_late]),
         123,
         "it ended with 1",
     );
@@ -97,9 +126,9 @@ fn invariant_of_one_slow_process_sees_one_moment() {
 /// With a semicolon, a command needs the shell.
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn simple_command_runs_as_with_shell() {
-    let directory = Directory::new(&[SERVICE]);
+    let shell = with_scenario(&[SERVICE]);
     let output_of = |command: &str| {
-        let output = directory.run(&["--invariant", command]);
+        let output = run_scenario(&shell, &["--invariant", command]);
         assert_eq!(output.status.code(), Some(123), "{output:?}");
         let errors = errors(&output);
         let (_, printed) = errors.split_once("it ended with").expect("it has failed");
@@ -118,20 +147,23 @@ fn simple_command_runs_as_with_shell() {
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn invariant_applies_to_main_program_and_to_none() {
-    let directory = Directory::new(&[]);
+    let shell = with_scenario(&[]);
     let absent = "! test -e $QUORATE_SHARED_DIR/bad";
     let run =
-        |script| directory.quorate(&["run", "-q", "--invariant", absent, "--", "sh", "-c", script]);
+        |script| shell.quorate(&["run", "-q", "--invariant", absent, "--", "sh", "-c", script]);
     printed(&run("true"));
     assert_fails(
         &run("touch $QUORATE_SHARED_DIR/bad"),
         123,
         "invariant ! test -e",
     );
-    let directory = Directory::new(&[THREE, &steps(&["kill = 1", "up = 1"])]);
-    printed(&directory.run(&["--invariant", "true", "--eventually", "quorate status"]));
+    let shell = with_scenario(&[THREE, &steps(&["kill = 1", "up = 1"])]);
+    printed(&run_scenario(
+        &shell,
+        &["--invariant", "true", "--eventually", "quorate status"],
+    ));
     assert_fails(
-        &directory.run(&["--invariant", "quorate status"]),
+        &run_scenario(&shell, &["--invariant", "quorate status"]),
         123,
         "invariant quorate status",
     );
@@ -148,13 +180,21 @@ fn eventually_follows_repair_of_everything() {
         "link_down = { node = 2, link = 0 }",
         "partition = [[3]]",
     ];
-    let fault =
-        "[[fault]]\nname = 'busy'\non = false\nfunction = 'cpg_join'\nerror = 'CS_ERR_TRY_AGAIN'\n";
-    let directory = Directory::new(&[SERVICE, fault, &steps(&history)]);
+    let fault = indoc! {"
+        [[fault]]
+        name = 'busy'
+        on = false
+        function = 'cpg_join'
+        error = 'CS_ERR_TRY_AGAIN'
+    "};
+    let shell = with_scenario(&[SERVICE, fault, &steps(&history)]);
     let all = "test $(tail -qn 1 kept/node?/life | grep -c 'members 3') = 3";
-    printed(&directory.run(&["--eventually", all, "--eventually", "quorate status"]));
+    printed(&run_scenario(
+        &shell,
+        &["--eventually", all, "--eventually", "quorate status"],
+    ));
     assert_eq!(
-        [1, 2, 3].map(|node| directory.life(node)),
+        [1, 2, 3].map(|node| life_of(&shell, node)),
         ["start start", "start", "start start"]
     );
 }
@@ -169,27 +209,35 @@ fn progress_holds_on_quorate_nodes_before_healing() {
         "pause = 6",
         "partition = [[7]]",
     ];
-    let fault =
-        "[[fault]]\nname = 'busy'\non = false\nfunction = 'cpg_join'\nerror = 'CS_ERR_TRY_AGAIN'\n";
-    let directory = Directory::new(&[&SERVICE.replace('3', "7"), fault, &steps(&history)]);
+    let fault = indoc! {"
+        [[fault]]
+        name = 'busy'
+        on = false
+        function = 'cpg_join'
+        error = 'CS_ERR_TRY_AGAIN'
+    "};
+    let shell = with_scenario(&[&SERVICE.replace('3', "7"), fault, &steps(&history)]);
     let members = |count| format!("tail -n 1 $QUORATE_NODE_DIR/life | grep 'members {count}'");
     let progress = members(4) + " && echo $QUORATE_NODE >> $QUORATE_SHARED_DIR/held";
-    printed(&directory.run(&[
-        "--progress",
-        &progress,
-        "--eventually",
-        &members(7),
-        "--all-nodes",
-    ]));
-    assert_eq!(directory.read("kept/shared/held"), "1\n2\n3\n4\n");
+    printed(&run_scenario(
+        &shell,
+        &[
+            "--progress",
+            &progress,
+            "--eventually",
+            &members(7),
+            "--all-nodes",
+        ],
+    ));
+    assert_eq!(shell.read("kept/shared/held"), "1\n2\n3\n4\n");
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn progress_fails_where_healing_would_hide_it() {
-    let directory = Directory::new(&[SERVICE, &steps(&["power_off = 1"])]);
+    let shell = with_scenario(&[SERVICE, &steps(&["power_off = 1"])]);
     let all = "tail -n 1 $QUORATE_NODE_DIR/life | grep 'members 3'";
-    printed(&directory.run(&["--eventually", all]));
-    let output = directory.run(&["--progress", all, "--within", "20s"]);
+    printed(&run_scenario(&shell, &["--eventually", all]));
+    let output = run_scenario(&shell, &["--progress", all, "--within", "20s"]);
     assert_fails(&output, 123, "node 2: progress tail");
     assert_fails(&output, 123, "20s after the faults had ended");
 }
@@ -203,9 +251,9 @@ fn progress_without_quorate_node_is_not_examined() {
         "power_on = 3",
     ];
     for history in [&["power_off = [1, 2]"][..], &disagreement] {
-        let directory = Directory::new(&["progress = 'false'\n", SERVICE, &steps(history)]);
+        let shell = with_scenario(&["progress = 'false'\n", SERVICE, &steps(history)]);
         assert_fails(
-            &directory.run(&[]),
+            &run_scenario(&shell, &[]),
             0,
             "not examined: s.toml:1: progress false: none of its nodes was quorate",
         );
@@ -217,30 +265,42 @@ fn property_runs_on_all_nodes_with_power() {
     let command = "echo $QUORATE_NODE >> $QUORATE_SHARED_DIR/seen";
     for (nodes, expected) in [("'all'", "13"), ("[2, 3]", "3")] {
         let invariant = format!("invariant = {{ command = '{command}', nodes = {nodes} }}\n");
-        let directory = Directory::new(&[&invariant, SERVICE, "[[setup]]\npower_off = 2\n"]);
-        printed(&directory.run(&[]));
-        let seen = directory.read("kept/shared/seen");
+        let shell = with_scenario(&[
+            &invariant,
+            SERVICE,
+            indoc! {"
+                [[setup]]
+                power_off = 2
+            "},
+        ]);
+        printed(&run_scenario(&shell, &[]));
+        let seen = shell.read("kept/shared/seen");
         assert_eq!(
             String::from_iter(std::collections::BTreeSet::from_iter(seen.lines())),
             expected
         );
     }
-    let directory = Directory::new(&["progress = { command = 'true', nodes = 4 }\n", SERVICE]);
-    assert_fails(&directory.run(&[]), 64, "s.toml:1:12");
+    let shell = with_scenario(&["progress = { command = 'true', nodes = 4 }\n", SERVICE]);
+    assert_fails(&run_scenario(&shell, &[]), 64, "s.toml:1:12");
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn phase_file_has_name_and_date() {
     let copy = "cat $QUORATE_PHASE_FILE >> $QUORATE_SHARED_DIR/phases";
     let program = script(&format!("{copy}; exec sleep 999"));
-    let directory = Directory::new(&[
+    let shell = with_scenario(&[
         "date = '1970-01-02'\n",
         &program,
-        &steps(&["at = '100s'\npower_off = [2]"]),
+        &steps(&[indoc! {"
+            at = '100s'
+            power_off = [2]"}]),
     ]);
     let slow = format!("test $QUORATE_NODE = 1 || {{ {copy}; sleep 7; }}");
-    printed(&directory.run(&["--progress", &slow, "--eventually", copy]));
-    let text = directory.read("kept/shared/phases");
+    printed(&run_scenario(
+        &shell,
+        &["--progress", &slow, "--eventually", copy],
+    ));
+    let text = shell.read("kept/shared/phases");
     let phases = text.lines().filter_map(|line| line.split_once(' '));
     let phases = Vec::from_iter(phases.map(|(name, date)| {
         (
@@ -264,13 +324,16 @@ fn phase_file_has_name_and_date() {
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn client_need_not_connect() {
-    let program = "[[program]]\ncommand = 'sleep 999'\n";
+    let program = indoc! {"
+        [[program]]
+        command = 'sleep 999'
+    "};
     assert_fails(
-        &Directory::new(&[THREE, program]).run(&[]),
+        &run_scenario(&with_scenario(&[THREE, program]), &[]),
         123,
         "connects to corosync",
     );
-    let output = Directory::new(&[THREE, program, "client = true\n"]).run(&[]);
+    let output = run_scenario(&with_scenario(&[THREE, program, "client = true\n"]), &[]);
     assert!(
         output.status.success() && !errors(&output).contains("warning"),
         "{output:?}"
@@ -279,14 +342,18 @@ fn client_need_not_connect() {
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn eventually_fails_after_within() {
-    let late = "[[program]]\nnodes = 1\ncommand = 'sleep 40; touch $QUORATE_SHARED_DIR/done'\n";
-    let directory = Directory::new(&[
+    let late = indoc! {"
+        [[program]]
+        nodes = 1
+        command = 'sleep 40; touch $QUORATE_SHARED_DIR/done'
+    "};
+    let shell = with_scenario(&[
         "eventually = 'ls $QUORATE_SHARED_DIR/done'\n",
         SERVICE,
         late,
     ]);
-    printed(&directory.run(&[]));
-    let output = directory.run(&["--within", "30s"]);
+    printed(&run_scenario(&shell, &[]));
+    let output = run_scenario(&shell, &["--within", "30s"]);
     assert_fails(
         &output,
         123,
@@ -298,8 +365,8 @@ fn eventually_fails_after_within() {
 fn eventually_is_tried_and_ends_run_when_programs_have_settled() {
     let program = script("touch up; sleep 30; rm up; sleep 1000; exit 3");
     for history in [&[][..], &["kill = 2"]] {
-        let directory = Directory::new(&[&program, &steps(history)]);
-        printed(&directory.run(&["--eventually", "test -e up"]));
+        let shell = with_scenario(&[&program, &steps(history)]);
+        printed(&run_scenario(&shell, &["--eventually", "test -e up"]));
     }
 }
 
@@ -310,28 +377,32 @@ fn eventually_gets_programs_that_end_late_or_never_had_power() {
         (slow, steps(&["signal = { node = 1, signal = 'TERM' }"])),
         (
             "touch up; exec sleep 1000",
-            steps(&["up = 1"]) + "[[setup]]\npower_off = 1\n",
+            steps(&["up = 1"])
+                + indoc! {"
+                    [[setup]]
+                    power_off = 1
+                "},
         ),
     ] {
-        let directory = Directory::new(&[&script(program), &history]);
-        printed(&directory.run(&["--eventually", "test -e up"]));
+        let shell = with_scenario(&[&script(program), &history]);
+        printed(&run_scenario(&shell, &["--eventually", "test -e up"]));
     }
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn arguments_are_validated() {
-    let directory = Directory::new(&[SERVICE]);
+    let shell = with_scenario(&[SERVICE]);
     assert_fails(
-        &directory.run(&["--within", "1s"]),
+        &run_scenario(&shell, &["--within", "1s"]),
         64,
         "--within: requires --eventually",
     );
     assert_fails(
-        &directory.run(&["--invariant", ""]),
+        &run_scenario(&shell, &["--invariant", ""]),
         64,
         "expected a shell command",
     );
-    let serve = Directory::new(&["invariant = 'true'\n", SERVICE]).quorate(&[
+    let serve = with_scenario(&["invariant = 'true'\n", SERVICE]).quorate(&[
         "serve",
         "--scenario",
         "s.toml",

@@ -2,9 +2,10 @@
 
 use std::fs;
 
+use indoc::{formatdoc, indoc};
 use quorate_testkit::command::{errors, printed, quorate};
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{CProgram, Library, Scratch};
+use quorate_testkit::{CProgram, Library, Shell};
 
 /// The output of `multicaster.c` on node 1 of three.
 fn output(steps: &str, argument: &str) -> String {
@@ -14,10 +15,15 @@ fn output(steps: &str, argument: &str) -> String {
         .link("quorum")
         .link("votequorum")
         .build();
-    let scratch = Scratch::new("totem");
-    let scenario = scratch.path().join("scenario.toml");
-    fs::write(&scenario, format!("cluster = {{ nodes = 3 }}\n{steps}"))
-        .expect("the scenario can be written");
+    let shell = Shell::new("totem");
+    let scenario = shell.path("scenario.toml");
+    fs::write(
+        &scenario,
+        formatdoc! {"
+            cluster = {{ nodes = 3 }}
+            {steps}"},
+    )
+    .expect("the scenario can be written");
     let [original, ours] = Library::BOTH.map(|library| {
         let path = library.find().expect("the library is installed");
         let path = format!("LD_LIBRARY_PATH={}", path.display());
@@ -47,7 +53,11 @@ fn output(steps: &str, argument: &str) -> String {
 }
 
 fn flow_control(node: u32) -> String {
-    format!("[[step]]\nat = \"2900ms\"\nflow_control = {{ node = {node}, for = \"10s\" }}\n")
+    formatdoc! {r#"
+        [[step]]
+        at = "2900ms"
+        flow_control = {{ node = {node}, for = "10s" }}
+    "#}
 }
 
 #[quorate_testkit::test("dropin cc corosync/cpg.h")]
@@ -76,10 +86,23 @@ fn flow_control_of_other_node_refuses_nothing() {
 
 #[quorate_testkit::test("dropin cc corosync/cpg.h")]
 fn ring_numbers_pass_32_bits() {
-    let steps = "[[step]]\nat = \"1s\"\nring_seq = { node = 2, seq = 4294967288 }\n\
-        [[step]]\nat = \"2500ms\"\nleave = 3\n[[step]]\nat = \"4500ms\"\nup = 3\n\
-        [[step]]\nat = \"9500ms\"\nleave = 2\n\
-        [[step]]\nat = \"11s\"\nexpect = { node = 1, members = [1, 3] }\n";
+    let steps = indoc! {r#"
+        [[step]]
+        at = "1s"
+        ring_seq = { node = 2, seq = 4294967288 }
+        [[step]]
+        at = "2500ms"
+        leave = 3
+        [[step]]
+        at = "4500ms"
+        up = 3
+        [[step]]
+        at = "9500ms"
+        leave = 2
+        [[step]]
+        at = "11s"
+        expect = { node = 1, members = [1, 3] }
+    "#};
     let output = output(steps, "sleep");
     for service in ["cpg ", "quorum ", "votequorum "] {
         let mut rings: Vec<_> = output

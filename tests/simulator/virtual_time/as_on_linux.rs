@@ -1,11 +1,11 @@
 //! Programs print the same without Quorate, in plain virtual time, in turns, and with stalls.
 
-use std::fs;
 use std::process::{Command, Output};
 use std::sync::LazyLock;
 
+use indoc::{formatdoc, indoc};
 use quorate_testkit::command::{errors, executable, finish, printed, spawn};
-use quorate_testkit::{Requirements, Scratch, Suite};
+use quorate_testkit::{Requirements, Shell, Suite};
 
 use super::ways::build;
 
@@ -24,12 +24,16 @@ fn cases(suite: &mut Suite) {
 
 /// Runs a program under the usual limit of open files; in a cluster if there are keys for a scenario.
 fn run(keys: Option<&str>, program: &[&str]) -> Output {
-    let scratch = Scratch::new("linux");
+    let shell = Shell::new("linux");
     let mut command = Command::new("sh");
     command.args(["-ec", "ulimit -Sn 1024; exec \"$@\"", "sh"]);
     if let Some(keys) = keys {
-        let scenario = format!("{keys}\ncluster.nodes = 1\nexpect.allow = ['no-connection']\n");
-        fs::write(scratch.path().join("s.toml"), scenario).unwrap();
+        let scenario = formatdoc! {"
+            {keys}
+            cluster.nodes = 1
+            expect.allow = ['no-connection']
+        "};
+        shell.write("s.toml", scenario);
         command.args([
             executable(),
             "run",
@@ -39,7 +43,7 @@ fn run(keys: Option<&str>, program: &[&str]) -> Output {
             "--",
         ]);
     }
-    finish(spawn(command.args(program).current_dir(scratch.path())))
+    finish(spawn(command.args(program).current_dir(shell.directory())))
 }
 
 /// A seeded run puts the time, the node and the program before each line.
@@ -54,7 +58,13 @@ fn without_labels(output: &Output) -> String {
 fn compare(program: &[&str]) {
     let expected = printed(&run(None, program));
     assert_ne!(expected, "");
-    for keys in ["", SEEDED, "schedule = 'seeded'\nstalls = true"] {
+    for keys in [
+        "",
+        SEEDED,
+        indoc! {"
+            schedule = 'seeded'
+            stalls = true"},
+    ] {
         let output = run(Some(keys), program);
         assert_eq!(without_labels(&output), expected, "{keys}");
         assert!(!errors(&output).contains("out of turn"), "{output:?}");

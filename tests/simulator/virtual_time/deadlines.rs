@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 use quorate_testkit::command::{errors, printed, quorate};
-use quorate_testkit::{CProgram, Scratch};
+use quorate_testkit::{CProgram, Shell};
 
 /// The cluster changes while programs wait; the first step lasts until it is idle again.
 const STEPS: &str = r#"
@@ -47,8 +47,8 @@ fn assert_exact(header: &str, wrapper: &[&str], seeds: u32, lateness_ns: &str) {
             .build()
     });
     let text = |path: &Path| path.to_str().expect("a path in UTF-8").to_owned();
-    let scratch = Scratch::new("deadlines");
-    let file = scratch.path().join("scenario.toml");
+    let shell = Shell::new("deadlines");
+    let file = shell.path("scenario.toml");
     fs::write(&file, format!("{header}{STEPS}")).expect("the scenario can be written");
     let (file, program) = (text(&file), text(&PROGRAM));
     let factor = std::env::var_os("QUORATE_LONG").map_or(1, |_| 25);

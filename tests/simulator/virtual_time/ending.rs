@@ -2,10 +2,11 @@
 
 use std::io::{BufRead as _, BufReader, Read as _};
 
+use indoc::{formatdoc, indoc};
 use quorate_testkit::command::{errors, printed, spawn};
 use quorate_testkit::{CProgram, Process};
 
-use super::member::{Run, program};
+use super::member::{command_on_nodes, program, run_on_nodes, with_scenario};
 
 const TO_THE_END: [&str; 3] = ["--stop-at-end", "--timeout", "60"];
 
@@ -48,8 +49,13 @@ fn last(printed: &str, text: &str) -> u64 {
 #[quorate_testkit::test(NEEDS)]
 fn heartbeats_end_after_settle_time() {
     for schedule in SCHEDULES {
-        let run = Run::new(&format!("{schedule}{STEPS}"));
-        let printed = printed(&run.output(&TO_THE_END, 2, &[program(), "heartbeat"]));
+        let shell = with_scenario(&format!("{schedule}{STEPS}"));
+        let printed = printed(&run_on_nodes(
+            &shell,
+            &TO_THE_END,
+            2,
+            &[program(), "heartbeat"],
+        ));
         // Five seconds before the last step, and five after it.
         let lasted = last(&printed, "beat") - last(&printed, "ring of 2");
         assert!((8_000_000..=11_000_000).contains(&lasted), "{printed}");
@@ -61,8 +67,10 @@ fn heartbeats_end_after_settle_time() {
 fn endless_echoes_let_scenario_end() {
     for schedule in SCHEDULES {
         let steps = STEPS.replace("at = \"1s\"\n", "");
-        let run = Run::new(&format!("settle = \"100ms\"\n{schedule}{steps}"));
-        let printed = printed(&run.output(&TO_THE_END, 2, &[program(), "echo"]));
+        let shell = with_scenario(&formatdoc! {r#"
+            settle = "100ms"
+            {schedule}{steps}"#});
+        let printed = printed(&run_on_nodes(&shell, &TO_THE_END, 2, &[program(), "echo"]));
         assert_eq!(printed.matches("ring of 2").count(), 2, "{printed}");
     }
 }
@@ -70,8 +78,8 @@ fn endless_echoes_let_scenario_end() {
 #[quorate_testkit::test(NEEDS)]
 fn retries_without_pause_let_time_pass() {
     for schedule in SCHEDULES {
-        let run = Run::new(&format!("{schedule}{STEPS}"));
-        let output = run.output(&TO_THE_END, 3, &[program(), "spin"]);
+        let shell = with_scenario(&format!("{schedule}{STEPS}"));
+        let output = run_on_nodes(&shell, &TO_THE_END, 3, &[program(), "spin"]);
         let text = printed(&output);
         assert!(
             last(&text, "message from") > last(&text, "group of 2"),
@@ -82,7 +90,7 @@ fn retries_without_pause_let_time_pass() {
             "{}",
             errors(&output)
         );
-        let output = run.output(&TO_THE_END, 1, &[program(), "rejoin"]);
+        let output = run_on_nodes(&shell, &TO_THE_END, 1, &[program(), "rejoin"]);
         assert!(printed(&output).contains("joined again: 1"));
         assert!(
             !errors(&output).contains("real time"),
@@ -95,8 +103,11 @@ fn retries_without_pause_let_time_pass() {
 #[quorate_testkit::test(NEEDS)]
 fn bursts_without_pause_are_delivered() {
     for schedule in SCHEDULES {
-        let run = Run::new(&format!("{schedule}[cluster]\nnodes = 1\n"));
-        let output = run.output(&TO_THE_END, 1, &[program(), "burst"]);
+        let shell = with_scenario(&formatdoc! {"
+            {schedule}[cluster]
+            nodes = 1
+        "});
+        let output = run_on_nodes(&shell, &TO_THE_END, 1, &[program(), "burst"]);
         assert_eq!(printed(&output).matches("message from").count(), 400);
     }
 }
@@ -104,13 +115,20 @@ fn bursts_without_pause_are_delivered() {
 #[quorate_testkit::test(NEEDS)]
 fn wrapper_that_restarts_its_daemon_is_terminated() {
     let script = format!("while :; do {} silent; sleep 1; done", program());
-    let run = Run::new(&format!("{}{STEPS}", SCHEDULES[1]));
-    printed(&run.output(&TO_THE_END, 1, &["sh", "-c", &script]));
+    let shell = with_scenario(&format!("{}{STEPS}", SCHEDULES[1]));
+    printed(&run_on_nodes(
+        &shell,
+        &TO_THE_END,
+        1,
+        &["sh", "-c", &script],
+    ));
 }
 
 #[quorate_testkit::test(NEEDS)]
 fn timeout_names_waiting_step() {
-    let settles_for_a_day = format!("settle = \"86400s\"\n{STEPS}");
+    let settles_for_a_day = formatdoc! {r#"
+        settle = "86400s"
+        {STEPS}"#};
     let cases = [
         (
             NEVER_DUE,
@@ -123,9 +141,14 @@ fn timeout_names_waiting_step() {
         (STEPS, "the scenario is over"),
     ];
     let started = cases.map(|(scenario, expected)| {
-        let run = Run::new(scenario);
-        let child = spawn(&mut run.command(&["--timeout", "4"], 2, &[program(), "heartbeat"]));
-        (Process::new(child), run, expected)
+        let shell = with_scenario(scenario);
+        let child = spawn(&mut command_on_nodes(
+            &shell,
+            &["--timeout", "4"],
+            2,
+            &[program(), "heartbeat"],
+        ));
+        (Process::new(child), shell, expected)
     });
     for (process, _run, expected) in started {
         let output = process.output();
@@ -136,11 +159,21 @@ fn timeout_names_waiting_step() {
 
 #[quorate_testkit::test(NEEDS)]
 fn time_waits_for_reader_of_output() {
-    let run = Run::new(
-        "[cluster]\nnodes = 1\n[[step]]\nat = '1000s'\nkill = 1\n[expect]\nallow = ['no-connection']",
-    );
+    let shell = with_scenario(indoc! {"
+        [cluster]
+        nodes = 1
+        [[step]]
+        at = '1000s'
+        kill = 1
+        [expect]
+        allow = ['no-connection']"});
     let script = "start=$(date +%s); head -c 1000000 /dev/zero; echo $(($(date +%s) - start)) >&2; sleep 2000";
-    let process = Process::new(spawn(&mut run.command(&[], 1, &["sh", "-c", script])));
+    let process = Process::new(spawn(&mut command_on_nodes(
+        &shell,
+        &[],
+        1,
+        &["sh", "-c", script],
+    )));
     std::thread::sleep(std::time::Duration::from_secs(1));
     assert_eq!(errors(&process.output()), "0\n");
 }
@@ -151,7 +184,15 @@ fn polling_of_corosync_is_no_wait_in_real_time() {
     let program = CProgram::new("votequorum-calls").source("tests/dropin/votequorum/calls.c");
     let program = program.link("votequorum").build();
     let words = [program.to_str().expect("text"), "settle"];
-    let output = Run::new("[cluster]\nnodes = 3\n").output(&[], 1, &words);
+    let output = run_on_nodes(
+        &with_scenario(indoc! {"
+            [cluster]
+            nodes = 3
+        "}),
+        &[],
+        1,
+        &words,
+    );
     assert!(printed(&output).contains("--- settle\ndispatch(ALL) = CS_OK"));
     assert!(
         !errors(&output).contains("waits in real time"),
@@ -163,10 +204,15 @@ fn polling_of_corosync_is_no_wait_in_real_time() {
 fn endless_run_is_reported() {
     let cases = [(NEVER_DUE, "call 1 of cpg_leave"), (STEPS, "--stop-at-end")];
     let started = cases.map(|(scenario, expected)| {
-        let run = Run::new(scenario);
-        let mut child = spawn(&mut run.command(&["--timeout", "60"], 1, &[program(), "silent"]));
+        let shell = with_scenario(scenario);
+        let mut child = spawn(&mut command_on_nodes(
+            &shell,
+            &["--timeout", "60"],
+            1,
+            &[program(), "silent"],
+        ));
         let errors = child.stderr.take().expect("standard error is a pipe");
-        (Process::new(child), run, BufReader::new(errors), expected)
+        (Process::new(child), shell, BufReader::new(errors), expected)
     });
     for (_process, _run, errors, expected) in started {
         let line = errors
@@ -185,7 +231,7 @@ fn endless_run_is_reported() {
 #[quorate_testkit::test(NEEDS)]
 fn awaited_property_is_no_endless_run() {
     let options = ["--pace=real", "--eventually=false", "--within=7s"];
-    let output = Run::new(STEPS).output(&options, 1, &[program(), "silent"]);
+    let output = run_on_nodes(&with_scenario(STEPS), &options, 1, &[program(), "silent"]);
     assert!(errors(&output).contains("eventually false"), "{output:?}");
     assert!(!errors(&output).contains("may never end"), "{output:?}");
 }
@@ -193,7 +239,7 @@ fn awaited_property_is_no_endless_run() {
 #[quorate_testkit::test(NEEDS)]
 fn program_that_ignores_sigterm_is_no_endless_run() {
     let words = ["sh", "-c", "trap '' TERM; exec sleep infinity"];
-    let output = Run::new(STEPS).output(&TO_THE_END, 1, &words);
+    let output = run_on_nodes(&with_scenario(STEPS), &TO_THE_END, 1, &words);
     assert!(!output.status.success(), "{output:?}");
     assert!(!errors(&output).contains("may never end"), "{output:?}");
 }
@@ -205,8 +251,17 @@ fn program_has_virtual_time_to_follow_sigterm() {
     let script = format!(
         "trap 'for i in 1 2 3; do sleep 1; head -c {CHUNK} /dev/zero; done; exit 0' TERM; sleep infinity & wait"
     );
-    let run = Run::new("[cluster]\nnodes = 1\n[expect]\nallow = ['no-connection']");
-    let mut child = spawn(&mut run.command(&TO_THE_END, 1, &["sh", "-c", &script]));
+    let shell = with_scenario(indoc! {"
+        [cluster]
+        nodes = 1
+        [expect]
+        allow = ['no-connection']"});
+    let mut child = spawn(&mut command_on_nodes(
+        &shell,
+        &TO_THE_END,
+        1,
+        &["sh", "-c", &script],
+    ));
     let mut output = child.stdout.take().expect("standard output is a pipe");
     let process = Process::new(child);
     let mut chunk = vec![0; CHUNK];

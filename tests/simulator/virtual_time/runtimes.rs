@@ -9,7 +9,7 @@ use std::process::Command;
 use quorate_testkit::command::{errors, finish, printed, spawn};
 use quorate_testkit::compile::rust_program;
 use quorate_testkit::random::is_long;
-use quorate_testkit::{Outcome, Scratch, source_root};
+use quorate_testkit::{Outcome, Shell, source_root};
 
 use super::ways::{assert_reported, run, run_timed};
 
@@ -52,18 +52,18 @@ fn python_asyncio_keeps_time() {
 
 #[quorate_testkit::test("javac")]
 fn java_keeps_time() {
-    let classes = Scratch::new("java-timers");
+    let classes = Shell::new("java-timers");
     let mut javac = Command::new("javac");
     printed(&finish(spawn(
         javac
             .arg("-d")
-            .arg(classes.path())
+            .arg(classes.directory())
             .arg(source("Timers.java")),
     )));
     assert_keeps_time(&[
         "java".as_ref(),
         "-cp".as_ref(),
-        classes.path().as_ref(),
+        classes.directory().as_ref(),
         "Timers".as_ref(),
     ]);
 }
@@ -84,8 +84,8 @@ fn tokio_keeps_time() -> Outcome {
 
 #[quorate_testkit::test("go")]
 fn go_is_reported() {
-    let scratch = Scratch::new("go-timers");
-    let program = scratch.path().join("timers");
+    let shell = Shell::new("go-timers");
+    let program = shell.path("timers");
     let mut go = Command::new("go");
     printed(&finish(spawn(
         go.arg("build")

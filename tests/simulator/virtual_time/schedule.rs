@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use indoc::indoc;
 use quorate_testkit::Library;
+use quorate_testkit::Shell;
 use quorate_testkit::command::printed;
 
-use super::member::{Run, program};
+use super::member::{program, run_on_nodes, with_scenario};
 use super::waits::keep_processors_busy;
 
 /// Every way to wake a program: handshakes, replies that wait for a paused node, events, closed connections, timeouts.
@@ -40,7 +42,7 @@ kill = 3
 
 const NEEDS: &str = "cc corosync/cpg.h corosync/quorum.h";
 
-fn output(run: &Run, seed: u32, nodes: u32, program: &[&str]) -> String {
+fn output(shell: &Shell, seed: u32, nodes: u32, program: &[&str]) -> String {
     let options = [
         "--stop-at-end",
         "--timeout",
@@ -48,18 +50,18 @@ fn output(run: &Run, seed: u32, nodes: u32, program: &[&str]) -> String {
         "--seed",
         &seed.to_string(),
     ];
-    printed(&run.output(&options, nodes, program))
+    printed(&run_on_nodes(shell, &options, nodes, program))
 }
 
-fn assert_repeats(run: &Run, program: &[&str]) {
+fn assert_repeats(shell: &Shell, program: &[&str]) {
     let is_long = std::env::var_os("QUORATE_LONG").is_some();
     let (seeds, runs) = if is_long { (4, 50) } else { (2, 4) };
     let _busy = keep_processors_busy();
     for seed in 0..seeds {
-        let first = [output(run, seed, 3, program), run.log()];
+        let first = [output(shell, seed, 3, program), shell.read("log")];
         assert!(first[0].lines().count() > 20, "{}", first[0]);
         for number in 1..runs {
-            let again = [output(run, seed, 3, program), run.log()];
+            let again = [output(shell, seed, 3, program), shell.read("log")];
             for (first, again) in first.iter().zip(&again) {
                 let differing = first.lines().zip(again.lines()).find(|(a, b)| a != b);
                 assert!(first == again, "seed {seed}, run {number}: {differing:#?}");
@@ -70,26 +72,32 @@ fn assert_repeats(run: &Run, program: &[&str]) {
 
 #[quorate_testkit::test(NEEDS)]
 fn same_seed_repeats_run() {
-    assert_repeats(&Run::new(HISTORY), &[program(), "heartbeat"]);
+    assert_repeats(&with_scenario(HISTORY), &[program(), "heartbeat"]);
 }
 
 #[quorate_testkit::test(NEEDS, "dropin")]
 fn same_seed_repeats_run_with_our_libraries() {
-    let mut run = Run::new(HISTORY);
-    run.library = Library::Ours;
-    assert_repeats(&run, &[program(), "heartbeat"]);
+    let shell = with_scenario(HISTORY);
+    let directory = Library::Ours.find().expect("the libraries are built");
+    let ours = format!("LD_LIBRARY_PATH={}", directory.display());
+    assert_repeats(&shell, &["env", &ours, program(), "heartbeat"]);
 }
 
 #[quorate_testkit::test(NEEDS, "corosync-quorumtool")]
 fn same_seed_repeats_script_with_parallel_children() {
     let script = "q() { corosync-quorumtool -s 2>&1 | grep -c Yes; }; while :; do q & q; wait; sleep 3; done";
-    let steps = KILL.replace("kill = 3", "at = \"4s\"\npartition = [[1], [2, 3]]");
-    assert_repeats(&Run::new(&steps), &["sh", "-c", script]);
+    let steps = KILL.replace(
+        "kill = 3",
+        indoc! {r#"
+            at = "4s"
+            partition = [[1], [2, 3]]"#},
+    );
+    assert_repeats(&with_scenario(&steps), &["sh", "-c", script]);
 }
 
 #[quorate_testkit::test(NEEDS)]
 fn seeds_choose_orders_and_batches() {
-    let run = Run::new(KILL);
+    let shell = with_scenario(KILL);
     let mut seen = BTreeSet::new();
     let wanted = [
         "cpg first",
@@ -99,13 +107,13 @@ fn seeds_choose_orders_and_batches() {
         "node 2 first",
     ];
     for seed in 0..60 {
-        let text = output(&run, seed, 3, &[program(), "silent"]);
+        let text = output(&shell, seed, 3, &[program(), "silent"]);
         let (_, after) = text.split_once("lost corosync").expect("node 3 is killed");
         let at = |line: &str| after.find(line).unwrap_or_else(|| panic!("{line}: {text}"));
         let is_cpg_first = at("node 1: group of 2") < at("node 1: ring of 2");
         // The log has the program's order, which is its own for events that arrive together.
         if !after.contains("node 1: together") {
-            let log = run.log();
+            let log = shell.read("log");
             let (_, log) = log.split_once("\"killed\"").expect("node 3 is killed");
             let events = log
                 .lines()

@@ -5,9 +5,10 @@ use std::fs;
 use std::process::{Command, Output};
 use std::sync::LazyLock;
 
+use indoc::{formatdoc, indoc};
 use quorate_testkit::command::{errors, executable, finish, printed, spawn};
 use quorate_testkit::random::is_long;
-use quorate_testkit::{CProgram, Process, Scratch};
+use quorate_testkit::{CProgram, Process, Shell};
 
 use super::waits::keep_processors_busy;
 use super::ways::build;
@@ -17,27 +18,29 @@ const STALLS: &str = "stalls = true\n";
 
 static PROGRAM: LazyLock<String> = LazyLock::new(|| build("turns", "turns", &["-g"]));
 
-/// A run of a scenario that begins with `head`.
-struct Run(Command, Scratch);
-
-impl Run {
-    fn new(head: &str, options: &[&str], program: &[&str]) -> Self {
-        let scratch = Scratch::new("turns");
-        let text = format!("{head}\n[cluster]\nnodes = 1\n[expect]\nallow = [\"no-connection\"]\n");
-        fs::write(scratch.path().join("test.toml"), text).expect("the scenario can be written");
-        let mut command = Command::new(executable());
-        command.current_dir(scratch.path());
-        command.args(["run", "--quiet", "--pace=idle", "--scenario=test.toml"]);
-        if !options.contains(&"--timeout") {
-            command.args(["--timeout", "120"]);
-        }
-        command.args(options).arg("--").args(program);
-        Self(command, scratch)
+/// Writes a scenario that begins with `head`, and returns the command that runs it.
+fn command_in(shell: &Shell, head: &str, options: &[&str], program: &[&str]) -> Command {
+    let text = formatdoc! {r#"
+        {head}
+        [cluster]
+        nodes = 1
+        [expect]
+        allow = ["no-connection"]
+    "#};
+    shell.write("test.toml", text);
+    let mut command = Command::new(executable());
+    command.current_dir(shell.directory());
+    command.args(["run", "--quiet", "--pace=idle", "--scenario=test.toml"]);
+    if !options.contains(&"--timeout") {
+        command.args(["--timeout", "120"]);
     }
+    command.args(options).arg("--").args(program);
+    command
+}
 
-    fn output(&mut self) -> Output {
-        finish(spawn(&mut self.0))
-    }
+fn run_scenario(head: &str, options: &[&str], program: &[&str]) -> Output {
+    let shell = Shell::new("turns");
+    finish(spawn(&mut command_in(&shell, head, options, program)))
 }
 
 /// The last line of a program, without its label.
@@ -58,7 +61,7 @@ fn calls_behave_as_on_the_kernel() {
     for way in ways_of(&PROGRAM) {
         printed(&finish(spawn(Command::new(&*PROGRAM).arg(&way))));
         for head in ["", SEEDED, STALLS] {
-            let output = Run::new(head, &[], &[&PROGRAM, &way]).output();
+            let output = run_scenario(head, &[], &[&PROGRAM, &way]);
             assert!(output.status.success(), "{head}{way}: {output:?}");
             let may_compute = way == "loops_end";
             assert!(
@@ -77,7 +80,7 @@ fn loop_of_yields_ends_on_busy_processor() {
     rival.args(["-c", processor, "sh", "-c", "while :; do :; done"]);
     let _rival = Process::new(rival.spawn().expect("taskset starts"));
     let program = ["taskset", "-c", processor, &PROGRAM, "loops_end"];
-    printed(&Run::new("", &[], &program).output());
+    printed(&run_scenario("", &[], &program));
 }
 
 #[quorate_testkit::test("cc /usr/bin/python3")]
@@ -87,7 +90,7 @@ fn seed_alone_decides_order() {
         .iter()
         .filter(|way| way.starts_with("order"))
     {
-        let run = |head, seed| Run::new(head, &["--seed", seed], &[&PROGRAM, way]).output();
+        let run = |head, seed| run_scenario(head, &["--seed", seed], &[&PROGRAM, way]);
         let mut orders = BTreeSet::new();
         for (head, seed) in [(SEEDED, "1"), (SEEDED, "2"), (STALLS, "3")] {
             let first = run(head, seed);
@@ -110,7 +113,7 @@ fn timed_waits_are_right_in_turns() {
     for source in ["waits", "timers", "sockets", "rare_waits", "pools"] {
         let program = build(source, &format!("{source}_in_turns"), &[]);
         for way in ways_of(&program) {
-            let output = Run::new(SEEDED, &[], &[&program, &way]).output();
+            let output = run_scenario(SEEDED, &[], &[&program, &way]);
             let seconds = output
                 .status
                 .success()
@@ -128,7 +131,7 @@ fn timed_waits_are_right_in_turns() {
 
 #[quorate_testkit::test("cc /usr/bin/python3")]
 fn stalls_take_a_tenth_at_most() {
-    let most = |head| last_line(&Run::new(head, &[], &[&PROGRAM, "time_of_locks"]).output());
+    let most = |head| last_line(&run_scenario(head, &[], &[&PROGRAM, "time_of_locks"]));
     assert_eq!(most(SEEDED), "0");
     let milliseconds: u32 = most(STALLS).parse().expect("a number");
     assert!((50..=102).contains(&milliseconds), "{milliseconds}");
@@ -138,37 +141,44 @@ fn stalls_take_a_tenth_at_most() {
 fn checks_take_no_time() {
     let check =
         "'a=$(date +%s%N); for i in $(seq 30); do echo | cat; done; test $a = $(date +%s%N)'";
-    let head = format!(
-        "{STALLS}invariant = {check}\neventually = {check}\n[[step]]\nafter = \"1s\"\ncheck = {check}"
-    );
-    printed(&Run::new(&head, &["--stop-at-end"], &["sleep", "1000"]).output());
+    let head = formatdoc! {r#"
+        {STALLS}invariant = {check}
+        eventually = {check}
+        [[step]]
+        after = "1s"
+        check = {check}"#};
+    printed(&run_scenario(&head, &["--stop-at-end"], &["sleep", "1000"]));
 }
 
 #[quorate_testkit::test("cc /usr/bin/python3")]
 fn start_precedes_steps_and_invariants() {
     let yields = "import os\nfor _ in range(3000): os.sched_yield()";
-    let steps = "[[step]]\nat = '0s'\nheal = true\n[[step]]\nat = '1ms'\nheal = true";
-    printed(
-        &Run::new(
-            &format!("{SEEDED}{steps}"),
-            &[],
-            &["/usr/bin/python3", "-c", yields],
-        )
-        .output(),
-    );
+    let steps = indoc! {"
+        [[step]]
+        at = '0s'
+        heal = true
+        [[step]]
+        at = '1ms'
+        heal = true"};
+    printed(&run_scenario(
+        &format!("{SEEDED}{steps}"),
+        &[],
+        &["/usr/bin/python3", "-c", yields],
+    ));
 
-    let head = format!(
-        "{STALLS}invariant = 'test -e started'\n[[step]]\nat = '0s'\nsignal = {{ node = 1, signal = 'TERM' }}"
-    );
+    let head = formatdoc! {"
+        {STALLS}invariant = 'test -e started'
+        [[step]]
+        at = '0s'
+        signal = {{ node = 1, signal = 'TERM' }}"};
     let script = "trap 'echo caught; exit' TERM; sleep 0; touch started; while :; do sleep 1; done";
-    let output = Run::new(&head, &[], &["sh", "-c", script]).output();
+    let output = run_scenario(&head, &[], &["sh", "-c", script]);
     assert_eq!(last_line(&output), "caught");
 }
 
 #[quorate_testkit::test("cc /usr/bin/python3")]
 fn timeout_names_threads() {
-    let report =
-        |program: &[&str]| errors(&Run::new(SEEDED, &["--timeout", "3"], program).output());
+    let report = |program: &[&str]| errors(&run_scenario(SEEDED, &["--timeout", "3"], program));
     let text = report(&[&PROGRAM, "deadlock"]);
     let lines = text
         .lines()
@@ -182,7 +192,7 @@ fn timeout_names_threads() {
 #[quorate_testkit::test("cc /usr/bin/python3")]
 fn determinism_check_names_wake_up() {
     let script = "if test -e seen; then sleep 1; else : > seen; sleep 2; fi; echo done";
-    let output = Run::new(SEEDED, &["--check-determinism"], &["sh", "-c", script]).output();
+    let output = run_scenario(SEEDED, &["--check-determinism"], &["sh", "-c", script]);
     let text = errors(&output);
     assert!(text.contains("is the first that differs: at 2."), "{text}");
     assert!(
@@ -207,10 +217,14 @@ fn time_is_right_if_kernel_hides_files() {
         ("/wchan /syscall", ""),
         ("/wchan /syscall", SEEDED),
     ] {
-        let head = format!("{head}[[step]]\nat = \"1000s\"\nheal = true");
-        let mut run = Run::new(&head, &[], &["sh", "-c", &script]);
-        run.0.env("LD_PRELOAD", &library).env("HIDDEN", hidden);
-        let output = run.output();
+        let head = formatdoc! {r#"
+            {head}[[step]]
+            at = "1000s"
+            heal = true"#};
+        let shell = Shell::new("turns");
+        let mut run = command_in(&shell, &head, &[], &["sh", "-c", &script]);
+        run.env("LD_PRELOAD", &library).env("HIDDEN", hidden);
+        let output = finish(spawn(&mut run));
         let seconds: u32 = last_line(&output).parse().expect("a number");
         assert!((100..500).contains(&seconds), "{hidden}: {output:?}");
         let is_said = errors(&output).contains("the kernel hides the system calls");
@@ -221,7 +235,11 @@ fn time_is_right_if_kernel_hides_files() {
 #[quorate_testkit::test("root cc /usr/bin/python3 /dev/fuse")]
 fn client_of_fuse_counts_as_blocked() {
     for head in ["", SEEDED] {
-        let text = printed(&Run::new(head, &[], &[&PROGRAM, "daemon_of_fuse_sleeps"]).output());
+        let text = printed(&run_scenario(
+            head,
+            &[],
+            &[&PROGRAM, "daemon_of_fuse_sleeps"],
+        ));
         assert_eq!(
             text.contains("read in a new turn"),
             head == SEEDED,
@@ -233,7 +251,10 @@ fn client_of_fuse_counts_as_blocked() {
 #[quorate_testkit::test("cc gdb /usr/bin/python3")]
 fn breakpoint_holds_time() {
     for head in ["", SEEDED] {
-        let head = format!("{head}[[step]]\nat = \"1000s\"\nheal = true");
+        let head = formatdoc! {r#"
+            {head}[[step]]
+            at = "1000s"
+            heal = true"#};
         // gdb waits in real time, for a FIFO that a process outside of the run writes to.
         let commands = [
             "break nap",
@@ -245,12 +266,13 @@ fn breakpoint_holds_time() {
         let mut words = vec!["gdb", "-batch", "-nx"];
         words.extend(commands.iter().flat_map(|command| ["-ex", command]));
         words.extend(["--args", &PROGRAM, "descriptors_are_closed"]);
-        let mut run = Run::new(&head, &[], &words);
+        let shell = Shell::new("turns");
+        let mut run = command_in(&shell, &head, &[], &words);
         let mut writer = Command::new("sh");
-        writer.current_dir(run.1.path());
+        writer.current_dir(shell.directory());
         printed(&finish(spawn(writer.args(["-c", "mkfifo fifo"]))));
-        let gdb = spawn(&mut run.0);
-        let fifo = fs::File::create(run.1.path().join("fifo")).expect("gdb's shell opens it");
+        let gdb = spawn(&mut run);
+        let fifo = fs::File::create(shell.path("fifo")).expect("gdb's shell opens it");
         std::thread::sleep(std::time::Duration::from_millis(300));
         drop(fifo);
         let text = printed(&finish(gdb));

@@ -6,22 +6,29 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use indoc::{formatdoc, indoc};
 use quorate_testkit::command::{
     errors, executable, finish, printed, quorate, quorate_command, spawn, unprivileged,
 };
 use quorate_testkit::random::is_long;
-use quorate_testkit::{CProgram, Process, Scratch, wait_until};
+use quorate_testkit::{CProgram, Process, Shell, wait_until};
 
 use crate::commands::serve::ServedCluster;
 
 /// Runs of which each must be equal to the first.
 const RUNS: usize = 5;
 
-fn scenario(scratch: &Scratch, steps: &str) -> PathBuf {
-    let file = scratch.path().join("scenario.toml");
+fn scenario(shell: &Shell, steps: &str) -> PathBuf {
+    let file = shell.path("scenario.toml");
     // Programs that only wait need no corosync.
-    let allow = "[expect]\nallow = [\"no-connection\"]\n";
-    let text = format!("[cluster]\nnodes = 3\n{allow}{steps}");
+    let allow = indoc! {r#"
+        [expect]
+        allow = ["no-connection"]
+    "#};
+    let text = formatdoc! {"
+        [cluster]
+        nodes = 3
+        {allow}{steps}"};
     fs::write(&file, text).expect("a file can be written");
     file
 }
@@ -40,8 +47,8 @@ fn every_wait_takes_three_virtual_seconds() {
         .output()
         .expect("it runs");
     let list = printed(&list);
-    let scratch = Scratch::new("waits");
-    let file = scenario(&scratch, "");
+    let shell = Shell::new("waits");
+    let file = scenario(&shell, "");
     let wrong: Vec<_> = list
         .lines()
         .map(|function| {
@@ -60,8 +67,15 @@ fn daemon_reconnects_after_restart() {
         .source("tests/simulator/virtual_time/reconnects.c")
         .link("votequorum")
         .build();
-    let scratch = Scratch::new("reconnects");
-    let file = scenario(&scratch, "[[step]]\npace = \"idle\"\nrestart = 1\n");
+    let shell = Shell::new("reconnects");
+    let file = scenario(
+        &shell,
+        indoc! {r#"
+            [[step]]
+            pace = "idle"
+            restart = 1
+        "#},
+    );
     let output = quorate(&arguments(&file, &[program.to_str().expect("text")]));
     let text = printed(&output);
     assert_eq!(text.matches("connected\n").count(), 2, "{text}");
@@ -86,12 +100,16 @@ const POLLING_SCRIPT: &str =
 
 #[quorate_testkit::test("corosync-quorumtool")]
 fn polling_script_is_deterministic_on_busy_machine() {
-    let scratch = Scratch::new("polling");
-    let steps = "[[step]]\nat = \"2s\"\nkill = [2, 3]\n";
-    let file = scenario(&scratch, steps);
+    let shell = Shell::new("polling");
+    let steps = indoc! {r#"
+        [[step]]
+        at = "2s"
+        kill = [2, 3]
+    "#};
+    let file = scenario(&shell, steps);
     let _busy = keep_processors_busy();
     let run = |number: usize| {
-        let log = scratch.path().join(format!("log{number}"));
+        let log = shell.path(format!("log{number}"));
         let script = ["sh", "-c", POLLING_SCRIPT];
         let mut all = vec!["--log", log.to_str().expect("text")];
         all.extend(arguments(&file, &script));
@@ -141,8 +159,15 @@ fn waits(name: &str, flags: &[&str]) -> PathBuf {
 
 /// Runs a command as nobody, and says with what reason time slowed down. No step was skipped.
 fn assert_slows_time_down(command: &str, reason: &str) {
-    let scratch = Scratch::new("real-time");
-    let file = scenario(&scratch, "[[step]]\nat = \"100s\"\nkill = 1\n");
+    let shell = Shell::new("real-time");
+    let file = scenario(
+        &shell,
+        indoc! {r#"
+            [[step]]
+            at = "100s"
+            kill = 1
+        "#},
+    );
     let script = format!("{command}; corosync-quorumtool -s");
     let output = unprivileged(&arguments(&file, &["sh", "-c", &script]));
     assert!(printed(&output).contains("Quorate:          Yes"));
@@ -162,12 +187,13 @@ fn static_program_slows_time_down() {
 #[quorate_testkit::test("cc corosync-quorumtool")]
 fn served_static_program_is_reported() {
     let program = waits("served", &["-static"]);
-    let scratch = Scratch::new("served");
-    let programs = format!(
-        "[[program]]\nnodes = 1\ncommand = 'while {} sleep; do :; done'\n",
-        program.display()
-    );
-    let file = scenario(&scratch, &programs);
+    let shell = Shell::new("served");
+    let programs = formatdoc! {"
+        [[program]]
+        nodes = 1
+        command = 'while {} sleep; do :; done'
+    ", program.display()};
+    let file = scenario(&shell, &programs);
     let name = format!("static-{}", std::process::id());
     let mut serve = Command::new(executable());
     serve.args(["serve", "-q", "--pace", "manual", "--name", &name]);
@@ -191,8 +217,8 @@ fn served_static_program_is_reported() {
 #[quorate_testkit::test("cc corosync-quorumtool")]
 fn determinism_check_names_program_in_real_time() {
     let program = waits("real_time", &["-static"]);
-    let scratch = Scratch::new("determinism");
-    let file = scenario(&scratch, "");
+    let shell = Shell::new("determinism");
+    let file = scenario(&shell, "");
     let script = format!("{} sleep; corosync-quorumtool -s", program.display());
     let mut words = vec!["--check-determinism"];
     words.extend(arguments(&file, &["sh", "-c", &script]));
@@ -222,12 +248,25 @@ fn polling_program_slows_time_down() {
 
 #[quorate_testkit::test("cc corosync-quorumtool")]
 fn busy_program_does_not_delay_idle_steps() {
-    let scratch = Scratch::new("idle-steps");
-    let steps = "[[step]]\npace = \"idle\"\nleave = 3\n[[step]]\npace = \"idle\"\nexpect = { quorate = true }\n";
-    let file = scenario(&scratch, steps);
+    let shell = Shell::new("idle-steps");
+    let steps = indoc! {r#"
+        [[step]]
+        pace = "idle"
+        leave = 3
+        [[step]]
+        pace = "idle"
+        expect = { quorate = true }
+    "#};
+    let file = scenario(&shell, steps);
     // Time follows the wall clock.
     let text = fs::read_to_string(&file).expect("the scenario was written");
-    fs::write(&file, format!("settle = '200ms'\n{text}")).expect("a file can be written");
+    fs::write(
+        &file,
+        formatdoc! {"
+            settle = '200ms'
+            {text}"},
+    )
+    .expect("a file can be written");
     let mut words = vec!["--stop-at-end"];
     words.extend(arguments(&file, &["sh", "-c", "while :; do :; done"]));
     printed(&unprivileged(&words));
@@ -235,8 +274,8 @@ fn busy_program_does_not_delay_idle_steps() {
 
 #[quorate_testkit::test("root cc corosync-quorumtool setpriv")]
 fn set_user_id_program_slows_time_down() {
-    let scratch = Scratch::new("set-user-id");
-    let program = scratch.path().join("waits");
+    let shell = Shell::new("set-user-id");
+    let program = shell.path("waits");
     fs::copy(waits("set_user_id_waits", &[]), &program).expect("it can be copied");
     fs::set_permissions(&program, Permissions::from_mode(0o4755)).expect("it is ours");
     let reason = "waits in real time: it runs with another user's rights";

@@ -4,8 +4,9 @@ use std::ffi::OsStr;
 use std::fs;
 use std::process::{Command, Output};
 
+use indoc::formatdoc;
 use quorate_testkit::command::{errors, finish, printed, quorate, spawn};
-use quorate_testkit::{CProgram, Outcome, Scratch};
+use quorate_testkit::{CProgram, Outcome, Shell};
 
 /// A program that takes this long, although it waits for seconds, has been passed by virtual time.
 const SCENARIO_SECONDS: f64 = 600.0;
@@ -25,11 +26,17 @@ pub(crate) fn build(source: &str, name: &str, flags: &[&str]) -> String {
 
 /// Runs a command in a scenario whose only step is far away.
 pub(super) fn run<S: AsRef<OsStr>>(command: &[S]) -> Output {
-    let scratch = Scratch::new("ways");
-    let file = scratch.path().join("scenario.toml");
-    let text = format!(
-        "[cluster]\nnodes = 1\n[expect]\nallow = [\"no-connection\"]\n[[step]]\nat = \"{SCENARIO_SECONDS}s\"\nheal = true\n"
-    );
+    let shell = Shell::new("ways");
+    let file = shell.path("scenario.toml");
+    let text = formatdoc! {r#"
+        [cluster]
+        nodes = 1
+        [expect]
+        allow = ["no-connection"]
+        [[step]]
+        at = "{SCENARIO_SECONDS}s"
+        heal = true
+    "#};
     fs::write(&file, text).expect("the scenario can be written");
     let options = ["--quiet", "--timeout", "120", "--scenario"].map(OsStr::new);
     let rest = [file.as_os_str(), OsStr::new("--")]
@@ -172,9 +179,9 @@ fn static_program_without_timer_lets_time_skip() {
 
 #[quorate_testkit::test("flock")]
 fn flock_gives_up_after_its_timeout() {
-    let scratch = Scratch::new("flock");
+    let shell = Shell::new("flock");
     let script = "exec 3>\"$0\"; flock 3; start=$(date +%s); flock -w 30 \"$0\" true; echo $? $(($(date +%s) - start))";
-    let file = scratch.path().join("lock");
+    let file = shell.path("lock");
     let output = run(&["sh", "-c", script, file.to_str().expect("the path is text")]);
     assert_eq!(printed(&output), "1 30\n");
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Output;
 
 use serde_json::Value;
@@ -139,8 +139,8 @@ impl File {
     }
 
     /// Writes the scenarios of its rows; none if corosync refuses it.
-    pub fn scenarios(&self, scratch: &Scratch) -> Vec<PathBuf> {
-        let directory = scratch.path().join("rows");
+    pub fn scenarios(&self, parent: &impl AsRef<Path>) -> Vec<PathBuf> {
+        let directory = parent.as_ref().join("rows");
         let verdict = json(
             &self.text(),
             &["--scenarios", directory.to_str().expect("UTF-8")],

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::LazyLock;
 
-use crate::{Process, Scratch};
+use crate::Process;
 
 /// The command under test. `make check` names the optimized one, which is shipped, and several times as fast.
 pub fn executable() -> &'static str {
@@ -31,21 +31,21 @@ const CONFIG: &str = "totem {\nversion: 2\ncluster_name: quorate\ntransport: kne
     token_coefficient: 0\ncrypto_cipher: none\ncrypto_hash: none\n}\n";
 
 /// Writes the configuration of a private cluster.
-pub fn config(scratch: &Scratch, nodes: usize) -> PathBuf {
-    config_with(scratch, nodes, "")
+pub fn config(parent: &impl AsRef<Path>, nodes: usize) -> PathBuf {
+    config_with(parent, nodes, "")
 }
 
 /// Like [`config`], with additional lines in the section `quorum`.
-pub fn config_with(scratch: &Scratch, nodes: usize, quorum: &str) -> PathBuf {
-    config_of(scratch, &Vec::from_iter((1..).take(nodes)), quorum)
+pub fn config_with(parent: &impl AsRef<Path>, nodes: usize, quorum: &str) -> PathBuf {
+    config_of(parent, &Vec::from_iter((1..).take(nodes)), quorum)
 }
 
 /// Like [`config_with`], with the ids of the nodes.
-pub fn config_of(scratch: &Scratch, nodes: &[u32], quorum: &str) -> PathBuf {
+pub fn config_of(parent: &impl AsRef<Path>, nodes: &[u32], quorum: &str) -> PathBuf {
     let node =
         |n: &u32| format!("node {{\nname: node{n}\nnodeid: {n}\nring0_addr: 10.77.0.{n}\n}}\n");
     let list: String = nodes.iter().map(node).collect();
-    let file = scratch.path().join("corosync.conf");
+    let file = parent.as_ref().join("corosync.conf");
     let quorum = format!("quorum {{\nprovider: corosync_votequorum\n{quorum}\n}}\n");
     fs::write(&file, format!("{CONFIG}{quorum}nodelist {{\n{list}}}\n"))
         .expect("it can be written");

@@ -1,6 +1,7 @@
 //! Shell scripts that use the command `quorate`, in a directory of their own.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
@@ -9,7 +10,13 @@ use crate::command::{errors, executable, finish, spawn};
 
 /// A temporary working directory for bash, with the command under test first in PATH.
 #[derive(Debug)]
-pub struct Shell(pub Scratch);
+pub struct Shell(Scratch);
+
+impl AsRef<Path> for Shell {
+    fn as_ref(&self) -> &Path {
+        self.directory()
+    }
+}
 
 impl Shell {
     /// An empty directory.
@@ -31,9 +38,31 @@ impl Shell {
         shell
     }
 
+    /// An empty directory in which the user nobody may write too.
+    #[must_use]
+    pub fn open_to_all(purpose: &str) -> Self {
+        let shell = Self::new(purpose);
+        fs::set_permissions(&shell, fs::Permissions::from_mode(0o777)).expect("it is ours");
+        shell
+    }
+
+    /// The path of the directory.
+    #[must_use]
+    pub fn directory(&self) -> &Path {
+        self.0.path()
+    }
+
+    /// Runs `quorate` in the directory, with arguments that would need quoting in a script.
+    #[must_use]
+    pub fn quorate(&self, arguments: &[&str]) -> Output {
+        finish(spawn(
+            Command::new(executable()).current_dir(self).args(arguments),
+        ))
+    }
+
     /// The path of a file in it.
     #[must_use]
-    pub fn path(&self, name: &str) -> PathBuf {
+    pub fn path(&self, name: impl AsRef<Path>) -> PathBuf {
         self.0.path().join(name)
     }
 

@@ -1,6 +1,6 @@
-//! Effects of the attacks of `crates/ipc/tests` and `simulator/model/cluster/tests/hostile` on the original server,
-//! corosync 3.1.7 with libqb 2.0.6. Each attack has its own daemon. The number in a test's
-//! name is that of the weakness in the comments of `crates/ipc/tests`.
+//! What a misbehaving client does to corosync 3.1.7 with libqb 2.0.6. Each case proves the column
+//! "corosync" of a row in the manual's table of misbehaving programs, and has its own daemon.
+//! The number in a test's name is that of the weakness in the comments of `crates/ipc/tests`.
 
 mod requests;
 mod resources;

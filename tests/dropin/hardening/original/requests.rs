@@ -1,27 +1,18 @@
 //! Requests that are malformed or truncated, or whose clients disconnect before the reply.
 
-use std::fs;
-use std::io::Write as _;
 use std::os::unix::fs::FileExt as _;
-use std::path::Path;
 use std::time::Duration;
 
 use quorate_ipc::Service;
 use quorate_proto::votequorum;
+use quorate_testkit::Cluster;
 use quorate_testkit::hostile::raw_client::{COMMITTED, RawClient, SEMAPHORE};
-use quorate_testkit::random::rounds;
-use quorate_testkit::{Cluster, Node, wait_until};
 use zerocopy::IntoBytes as _;
 
-use super::{Attacker, Case, Held, connect, daemon_crashes, descriptors, send_getinfo, stream};
+use super::{Attacker, Case, Held, connect, daemon_crashes, send_getinfo};
 
 pub(super) const DEVICE: &str = "8_reply_to_disconnected_qdevice_uses_freed_memory";
-pub(super) const CASES: [Case; 5] = [
-    (
-        "1_closed_connections_leak_nothing",
-        open_and_close_connections,
-        nothing_is_leaked,
-    ),
+pub(super) const CASES: [Case; 4] = [
     (
         "5_short_request_is_read_beyond_its_end",
         short_request,
@@ -50,40 +41,6 @@ pub(super) const CASES: [Case; 5] = [
         },
     ),
 ];
-
-const CONNECTIONS: usize = 10_000;
-
-/// A third of the clients sends nothing, a third half a handshake, and a third connects.
-fn open_and_close_connections() -> Held {
-    for n in 0..rounds(CONNECTIONS) {
-        match n % 3 {
-            0 => drop(stream(Service::VoteQuorum)),
-            1 => drop(stream(Service::VoteQuorum).write_all(&[0; 12])),
-            _ => drop(connect(Service::VoteQuorum)),
-        }
-    }
-    Box::new(())
-}
-
-fn nothing_is_leaked(node: &Node, attacker: &Attacker) {
-    let process = Path::new("/proc").join(node.daemon_pid().to_string());
-    let shared = process.join("root/dev/shm");
-    wait_until("all descriptors and rings to be released", || {
-        let entries = fs::read_dir(&shared).expect("a directory").flatten();
-        let rings = entries.filter(|entry| {
-            let name = entry.file_name();
-            entry.path().is_dir() && name.to_string_lossy().starts_with("qb-")
-        });
-        let (more, rings) = (
-            descriptors(node) as i64 - attacker.descriptors_before as i64,
-            rings.count(),
-        );
-        match (more, rings) {
-            (0, 0) => Ok(()),
-            left => Err(format!("{left:?}")),
-        }
-    });
-}
 
 /// The request's header claims 24 bytes, but its chunk has 16. The daemon reads the node id from the bytes
 /// after the chunk.

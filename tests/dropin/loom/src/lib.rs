@@ -22,13 +22,13 @@ mod handles;
 mod memory;
 #[path = "../../../../src/per_process.rs"]
 mod per_process;
+mod raw;
 #[path = "../../../../crates/ipc/src/sys/recv_buf.rs"]
 mod recv_buf;
 #[path = "../../../../crates/ipc/src/ring.rs"]
 mod ring;
 #[path = "../../../../crates/ipc/src/semaphore.rs"]
 mod semaphore;
-mod raw;
 mod stubs;
 #[path = "../../../../src/sync.rs"]
 mod sync;

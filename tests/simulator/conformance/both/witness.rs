@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
+use indoc::formatdoc;
 use quorate_cluster::synchrony::{Checker, Error};
 use quorate_engine::{NodeId, RingId};
 use quorate_scenario::log::{LogEvent, Record};
@@ -14,10 +15,18 @@ const MARK: &str = "end=$(($(date +%s) + 7)); \
 
 /// The scenario with a witness on every node, and a mark before the first step and after each.
 pub(super) fn added_to(scenario: &str) -> String {
-    let marked = format!("[[step]]\ncheck = '{MARK}'\n");
+    let marked = formatdoc! {"
+        [[step]]
+        check = '{MARK}'
+    "};
     let steps = scenario.replace("[[step]]\n", &marked);
     let steps = steps.replacen("[[step]]\n", &format!("{marked}[[step]]\n"), 1);
-    format!("settle = '1s'\n{steps}\n[[program]]\ncommand = ['./witness']\n")
+    formatdoc! {"
+        settle = '1s'
+        {steps}
+        [[program]]
+        command = ['./witness']
+    "}
 }
 
 /// A line for each step and node that has received a change.

@@ -4,10 +4,12 @@
 use std::fs;
 use std::path::Path;
 
+use indoc::{formatdoc, indoc};
+use quorate_testkit::Shell;
 use quorate_testkit::command::{as_nobody, config, executable, finish, printed, spawn};
 use quorate_testkit::compare::fails;
 
-use super::{program, shared_scratch};
+use super::program;
 
 /// The messages that a program received in one view.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -80,11 +82,14 @@ fn words(program: &Path, arguments: &str) -> Vec<String> {
 /// The logs of three programs in a run with this option and these steps.
 fn logs(option: &str, steps: &str, arguments: &str) -> [String; 3] {
     let program = program("stream");
-    let scratch = shared_scratch();
-    let scenario = scratch.path().join("scenario.toml");
-    let text = format!("[cluster]\nconfig = {:?}\n{steps}", config(&scratch, 3));
+    let shell = Shell::open_to_all("cpg");
+    let scenario = shell.path("scenario.toml");
+    let text = formatdoc! {"
+        [cluster]
+        config = {:?}
+        {steps}", config(&shell, 3)};
     fs::write(&scenario, text).expect("it can be written");
-    let log = |node: u32| scratch.path().join(format!("{node}.log"));
+    let log = |node: u32| shell.path(format!("{node}.log"));
     let scenario = scenario.display().to_string();
     let start = ["run", "--quiet", option, "--scenario", &scenario];
     let mut all = start.map(str::to_owned).to_vec();
@@ -107,7 +112,7 @@ fn logs(option: &str, steps: &str, arguments: &str) -> [String; 3] {
     }
     let mut command = as_nobody(executable());
     printed(&finish(spawn(
-        command.args(all).current_dir(scratch.path()),
+        command.args(all).current_dir(shell.directory()),
     )));
     [1, 2, 3].map(|node| fs::read_to_string(log(node)).expect("text"))
 }
@@ -131,17 +136,33 @@ const ON_CALL: &str = "on_call = { function = \"cpg_mcast_joined\", nth = 400, n
 /// The network is partitioned and healed while all programs send.
 #[quorate_testkit::test("cluster user-namespaces corosync/cpg.h")]
 fn messages_during_partition_agree() {
-    let steps = format!(
-        "[[step]]\n{ON_CALL}\npartition = [[1], [2, 3]]\n[[step]]\n{ON_CALL}\nheal = true\n"
-    );
+    let steps = formatdoc! {"
+        [[step]]
+        {ON_CALL}
+        partition = [[1], [2, 3]]
+        [[step]]
+        {ON_CALL}
+        heal = true
+    "};
     check_in_flight(&logs("--pace=idle", &steps, FEWER_IN_FLIGHT), "2,3");
     // Real daemons show no calls.
     let step = |operation: &str, printed: &str| {
         let check = format!("[ $(grep -l '{printed}' ?.log | wc -l) = 3 ]");
-        format!("[[step]]\nafter = '0s'\n{operation}\ncheck = {check:?}\nwithin = '60s'\n")
+        formatdoc! {"
+            [[step]]
+            after = '0s'
+            {operation}
+            check = {check:?}
+            within = '60s'
+        "}
     };
     let steps = step("", "all here") + &step("partition = [[1], [2, 3]]", "view 1,2,3 ");
-    let steps = steps + "[[step]]\nafter = '0s'\nheal = true\n";
+    let steps = steps
+        + indoc! {"
+            [[step]]
+            after = '0s'
+            heal = true
+        "};
     check_in_flight(&logs("--real", &steps, IN_FLIGHT), "2,3");
 }
 

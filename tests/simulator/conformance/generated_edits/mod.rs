@@ -18,11 +18,11 @@ use std::path::PathBuf;
 use quorate_testkit::check_files::list;
 use quorate_testkit::command::{printed, quorate};
 use quorate_testkit::random::is_long;
-use quorate_testkit::{Random, Suite, source_root};
+use quorate_testkit::{Random, Shell, Suite, source_root};
 use serde_json::Value;
 
 use super::check_edits::{check_on, run_on_real_daemons, running_nodes, verifications};
-use crate::commands::check_edit::Files;
+use crate::commands::check_edit::{check_edit, with_edit};
 use crate::programs::qnetd;
 use generate::Edit;
 
@@ -53,7 +53,7 @@ fn own_file(name: &str) -> PathBuf {
 /// An edit for which `quorate check` recommends a procedure, and says that the result survives a failure.
 struct Advised {
     edit: Edit,
-    files: Files,
+    shell: Shell,
     verdict: Value,
     /// The scenario of the procedure, and the steps of the failure.
     procedure: String,
@@ -70,10 +70,10 @@ impl Advised {
 
     fn attempt(seed: u64, random: &mut Random) -> Option<Self> {
         let edit = Edit::random(random);
-        let files = Files::new(&edit.before(), &edit.after());
+        let shell = with_edit(&edit.before(), &edit.after());
         let mut options = vec!["--json", "--scenarios", "rows"];
         options.extend(edit.down.iter().flat_map(|down| ["--down", down]));
-        let output = files.check(&options);
+        let output = check_edit(&shell, &options);
         match output.status.code() {
             Some(0) => {}
             Some(2 | 64) => return None,
@@ -81,9 +81,7 @@ impl Advised {
         }
         let verdict: Value = serde_json::from_slice(&output.stdout).unwrap();
         let scenario = |number: usize| {
-            let mut all = fs::read_dir(files.scratch.path().join("rows"))
-                .ok()?
-                .flatten();
+            let mut all = fs::read_dir(shell.path("rows")).ok()?.flatten();
             let file = all.find(|file| {
                 file.file_name()
                     .to_string_lossy()
@@ -109,7 +107,7 @@ impl Advised {
             failure: row[row.find("[[step]]")?..].to_owned(),
             recording: own_file(&format!("recorded/{seed:02}.toml")),
             edit,
-            files,
+            shell,
             verdict,
         })
     }
@@ -138,7 +136,7 @@ impl Advised {
             "real daemons have not confirmed this advice; see {}:\n{advised}",
             file!()
         );
-        let scenario = self.files.scratch.path().join("rows/recorded.toml");
+        let scenario = self.shell.path("rows/recorded.toml");
         fs::write(&scenario, recorded).unwrap();
         printed(&quorate(&["--scenario".as_ref(), scenario.as_os_str()]));
     }
@@ -165,7 +163,7 @@ impl Advised {
             }
         }
         text += &self.failure;
-        run_on_real_daemons(&self.files.scratch, "rows/real.toml", &text);
+        run_on_real_daemons(&self.shell, "rows/real.toml", &text);
         if std::env::var("QUORATE_RECORD").is_ok_and(|value| value == "1") {
             fs::write(&self.recording, self.operations_and_states()).unwrap();
         }

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use indoc::formatdoc;
 use quorate_random::Rng;
 use quorate_scenario::{Device, DeviceAction, NodeId, Operation, Reload, Scenario, Votes};
 use quorate_search::histories::{BaseScenario, Generator, StepKind};
@@ -107,12 +108,21 @@ impl World {
     /// A step of the search; `None` if it is unsuitable in this state.
     fn draw(&self, rng: &mut Rng) -> Option<Operation> {
         // A scenario that leads to this state.
-        let mut text = format!("[cluster]\nnodes = {}\n", self.nodes);
+        let mut text = formatdoc! {"
+            [cluster]
+            nodes = {}
+        ", self.nodes};
         for node in (1..=self.nodes).filter(|node| !self.running.contains(node)) {
-            text += &format!("[[step]]\nkill = {node}\n");
+            text += &formatdoc! {"
+                [[step]]
+                kill = {node}
+            "};
         }
         if !self.groups.is_empty() {
-            text += &format!("[[step]]\npartition = {:?}\n", self.groups);
+            text += &formatdoc! {"
+                [[step]]
+                partition = {:?}
+            ", self.groups};
         }
         let no_files = |name: &str| Err(format!("no file {name}"));
         let base = BaseScenario::parse("base", &text, &no_files).expect("the base is valid");

@@ -3,6 +3,7 @@
 use std::fmt::{self, Write as _};
 use std::time::Duration;
 
+use indoc::{formatdoc, indoc};
 use quorate_random::Rng;
 use quorate_scenario::KNET_BACKOFF;
 
@@ -53,13 +54,6 @@ impl History {
         history
     }
 
-    /// A node with a quorum device ends, and starts again after the other has dropped it.
-    pub(super) fn of_restart(algorithm: &str, [end, start]: [&str; 2], node: u64) -> Self {
-        Self::parse(&format!(
-            "knet links=1 device={algorithm} token=1000\n0 {end} = {node}\n14000 {start} = {node}"
-        ))
-    }
-
     /// The operations that begin and end an outage.
     fn outage(&self, rng: &mut Rng) -> [String; 2] {
         let node = 1 + rng.below(self.nodes());
@@ -103,11 +97,6 @@ impl History {
     /// With `token_coefficient` for the third node.
     fn token_timeout(&self) -> u64 {
         self.token + (self.nodes() - 2) * 650
-    }
-
-    /// The default of `knet_ping_interval`.
-    pub(super) fn ping_interval(&self) -> Duration {
-        Duration::from_millis(self.token_timeout() / 4)
     }
 
     /// Those of knet's pings, of the token, of a node with and without the time that links take to come up, and of the device.
@@ -182,11 +171,19 @@ impl History {
 
     /// Its steps begin at `start`, and stand between two checks.
     pub(super) fn scenario(&self, start: Duration) -> String {
-        let mut text = format!(
-            "settle = '100ms'\n[cluster]\nconfig = 'c'\n[files]\nc = '''\n{}'''\n",
-            self.config()
-        );
-        text += "[expect]\nviolations = 'any'\nallow = ['lost-connection', 'unread-events']\n";
+        let mut text = formatdoc! {"
+            settle = '100ms'
+            [cluster]
+            config = 'c'
+            [files]
+            c = '''
+            {}'''
+        ", self.config()};
+        text += indoc! {"
+            [expect]
+            violations = 'any'
+            allow = ['lost-connection', 'unread-events']
+        "};
         for name in ["events", "calls"] {
             writeln!(
                 text,

@@ -126,17 +126,6 @@ impl Seen {
         })
     }
 
-    /// Whether a node that has not just started has lost quorum for a moment only.
-    pub(super) fn has_brief_split(&self) -> bool {
-        self.0.values().any(|events| {
-            events.iter().enumerate().any(|(at, event)| {
-                event.text.starts_with("quorum - ")
-                    && !event.is_early
-                    && is_optional(&events[at..], 0)
-            })
-        })
-    }
-
     /// The states of quorum that have lasted, on each node that has run throughout: what decides about fencing.
     pub(super) fn outcome(&self, starts: &[(&str, u64)]) -> BTreeSet<String> {
         let was_started = |name: &str| starts.iter().any(|(node, _)| name.starts_with(node));
@@ -214,14 +203,4 @@ fn brief_states_are_optional_and_order_is_not() {
     assert!(!is_like("nodelist 12 @2000, quorum + 12 @2700", 900));
     assert!(!is_like("nodelist 12 @2000, quorum + 12 @2100", 1_500));
     assert!(!Seen::parse("nothing").is_like(&real, 500));
-}
-
-#[quorate_testkit::test]
-fn only_short_loss_of_quorum_is_brief_split() {
-    let seen = |callbacks: &str| Seen::parse(&format!("2 libquorum: {callbacks}"));
-    let brief = seen("quorum - 2 @4954, nodelist 123 @5023, quorum + 123 @5035");
-    assert!(brief.has_brief_split());
-    assert!(!brief.with_starts(&[("2", 4_000)]).has_brief_split());
-    assert!(!seen("quorum - 2 @3600, quorum + 123 @5035").has_brief_split());
-    assert!(!seen("quorum + 12 @4954, quorum + 123 @5035").has_brief_split());
 }

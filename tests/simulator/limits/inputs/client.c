@@ -22,8 +22,6 @@ int main(int argc, char **argv)
         for (; cpg_initialize(&cpg, NULL) != CS_OK; calls++) {
             if (IS("retry")) usleep(100000);
         }
-        /* With the plain schedule, a run can miss a process that exits right after it connects. */
-        usleep(1000);
     }
     if (IS("send") && cpg_initialize(&cpg, NULL) == CS_OK) {
         cpg_join(cpg, &(struct cpg_name){1, "g"});

@@ -2,6 +2,7 @@
 //!
 //! Each script in `campaign/` is a further test.
 
+use indoc::indoc;
 use quorate_testkit::Shell;
 
 /// The program of node 1 fails if it loses quorum, and any if it starts twice. None fails once `fixed` exists.
@@ -15,7 +16,16 @@ fn project() -> Shell {
             test $QUORATE_NODE != 1 || quorate status > /dev/null 2>&1 || { echo "no quorum at $(date +%s)"; exit 3; }
         done"#,
     );
-    shell.write("s.toml", "cluster.nodes = 3\nexpect.allow = ['no-connection']\n[[program]]\ncommand = 'sh daemon'\nnodes = [1, 2]\n");
+    shell.write(
+        "s.toml",
+        indoc! {"
+            cluster.nodes = 3
+            expect.allow = ['no-connection']
+            [[program]]
+            command = 'sh daemon'
+            nodes = [1, 2]
+        "},
+    );
     shell
 }
 
@@ -123,8 +133,14 @@ fn duration_ends_search_without_limit_of_runs() {
 #[quorate_testkit::test]
 fn clients_get_no_signals() {
     let shell = Shell::new("campaign");
-    let text = "cluster.nodes = 2\nexpect.allow = ['no-connection']\n[[program]]\ncommand = 'sleep 999999'\n\
-        [[program]]\ncommand = 'mkdir $QUORATE_NODE_DIR/once && exec sleep 999999'\n";
+    let text = indoc! {"
+        cluster.nodes = 2
+        expect.allow = ['no-connection']
+        [[program]]
+        command = 'sleep 999999'
+        [[program]]
+        command = 'mkdir $QUORATE_NODE_DIR/once && exec sleep 999999'
+    "};
     let search = "quorate search --scenario s.toml --seed 1 --runs 8 --operations sigkill,sigterm";
     shell.write("s.toml", format!("{text}client = true\n"));
     shell.expect(search, 0, &["none of 8 runs failed"]);
@@ -136,8 +152,13 @@ fn clients_get_no_signals() {
 fn find_is_confirmed_on_real_daemons() {
     let shell = project();
     let search = "quorate search --scenario s.toml --seed 1 --steps 2 --operations sigkill --confirm -o found.toml";
-    let witness = "\n[[program]]\nname = 'witness'\nnodes = 1\nclient = true\n\
-        command = 'test -z \"$QUORATE_REAL_DIR\" || echo run >> real; exec sleep 100000'";
+    let witness = indoc! {r#"
+
+        [[program]]
+        name = 'witness'
+        nodes = 1
+        client = true
+        command = 'test -z "$QUORATE_REAL_DIR" || echo run >> real; exec sleep 100000'"#};
     shell.write("s.toml", shell.read("s.toml") + witness);
     shell.expect(search, 123, &["3 of 3 runs on real daemons failed"]);
     assert_eq!(shell.read("real"), "run\n".repeat(3));

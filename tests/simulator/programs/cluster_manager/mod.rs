@@ -1,8 +1,9 @@
 //! What a cluster manager needs of its machines: an address that moves, and time to stop.
 
+use indoc::{formatdoc, indoc};
 use quorate_testkit::Shell;
 
-const INPUTS: &str = "tests/simulator/commands/machines";
+const INPUTS: &str = "tests/simulator/programs/cluster_manager";
 
 const NEEDS: &str = "user-namespaces cc corosync ip python3 corosync/quorum.h";
 
@@ -23,10 +24,11 @@ fn only_manager_gets_sigterm_and_has_its_stop_timeout() {
     for (timeout, status, words) in [("1m", 0, "the resource was alive"), ("2s", 137, late)] {
         shell.write(
             "s.toml",
-            format!(
-                "settle = '100ms'\ncluster.nodes = 1\nstep = [{{ connected = 1, within = '1m' }}]\n\
-             program = [{{ command = './manager', stop_timeout = '{timeout}' }}]"
-            ),
+            formatdoc! {"
+                settle = '100ms'
+                cluster.nodes = 1
+                step = [{{ connected = 1, within = '1m' }}]
+                program = [{{ command = './manager', stop_timeout = '{timeout}' }}]"},
         );
         for real in ["", "--real"] {
             shell.expect(
@@ -44,8 +46,11 @@ fn manager_whose_name_is_cut_within_a_character_is_recognized() {
     let shell = Shell::with_inputs(INPUTS, "cc -o datenbestand-wächter manager.c -lquorum");
     shell.write(
         "s.toml",
-        "settle = '100ms'\ncluster.nodes = 1\nstep = [{ connected = 1, within = '1m' }]\n\
-         program = [{ command = './datenbestand-wächter', stop_timeout = '1m' }]",
+        indoc! {"
+            settle = '100ms'
+            cluster.nodes = 1
+            step = [{ connected = 1, within = '1m' }]
+            program = [{ command = './datenbestand-wächter', stop_timeout = '1m' }]"},
     );
     for real in ["", "--real"] {
         let command = format!("quorate run --scenario s.toml {real}");

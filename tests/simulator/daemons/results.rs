@@ -1,5 +1,7 @@
 //! What a result says first, and what it warns of.
 
+use indoc::{formatdoc, indoc};
+
 use super::inputs;
 
 const RUN: &str = "ulimit -c 0; quorate run -q --timeout 300 --scenario";
@@ -111,7 +113,10 @@ fn main_program_is_judged_through_power_cuts() {
     for step in ["power_off = 1", "power_on = 1"] {
         shell.write(
             "loss.toml",
-            format!("{}[[step]]\n{step}\n", shell.read("loss.toml")),
+            formatdoc! {"
+                {}[[step]]
+                {step}
+            ", shell.read("loss.toml")},
         );
         shell.expect(&run, 0, &[]);
         shell.expect(&format!("{run} -b loss"), 134, &[]);
@@ -124,10 +129,9 @@ fn daemon_that_is_not_followed_causes_warning() {
     for keys in ["", "expect.exit_code = 0\n"] {
         shell.write(
             "s.toml",
-            format!(
-                "{keys}expect.allow = ['unread-events']\n{}",
-                shell.read("heal.toml")
-            ),
+            formatdoc! {"
+                {keys}expect.allow = ['unread-events']
+                {}", shell.read("heal.toml")},
         );
         shell.expect(
             &format!("{RUN} s.toml -- ./service connects-first"),
@@ -144,7 +148,9 @@ fn search_of_ended_program_fails_without_property_or_fault() {
     let shell = inputs();
     shell.write(
         "slow.toml",
-        "cluster.nodes = 3\nfault = [{ delay = '1us', nth = 2, function = 'votequorum_getinfo' }]",
+        indoc! {"
+            cluster.nodes = 3
+            fault = [{ delay = '1us', nth = 2, function = 'votequorum_getinfo' }]"},
     );
     let search = "quorate search --seed 1 --runs 2 --steps 2 --timeout 300 --operations partition";
     for program in ["quorate status", "sh -c 'sleep 1000 & quorate status'"] {
@@ -167,7 +173,9 @@ fn evicted_program_causes_warning_once_node_has_quorum() {
     shell.write("cut.toml", heal.replace("heal = true", "kill = 3"));
     shell.write(
         "allowed.toml",
-        format!("expect.allow = ['lost-connection']\n{heal}"),
+        formatdoc! {"
+            expect.allow = ['lost-connection']
+            {heal}"},
     );
     for (scenario, bug, warns) in [
         ("heal", "evicted", true),

@@ -50,7 +50,7 @@ fn cases(suite: &mut Suite) {
 
 fn find_gets_true_verdicts(release: Option<&str>) {
     let shell = Shell::new("life");
-    let inputs = source_root().join("tests/simulator/commands/life");
+    let inputs = source_root().join("tests/simulator/commands/search_stored_finds");
     shell.expect(
         &format!("cp -r {inputs:?}/* .; cc -w -o service service.c -lquorum; echo broken > build"),
         0,

@@ -6,7 +6,7 @@ use quorate_testkit::command::config;
 /// Searches in `project` for a history in which node 2 has no quorum, at which `./daemon` exits with 3.
 fn search(options: &str) -> Shell {
     let shell = Shell::new("finds");
-    config(&shell.0, 3);
+    config(&shell, 3);
     shell.write("daemon", "#!/bin/sh\nwhile sleep 4; do quorate status > /dev/null || exit $((QUORATE_NODE == 2 ? 3 : 0)); done\n");
     let script = format!(
         "mkdir -p project/out; chmod +x daemon; mv daemon corosync.conf project; cd project

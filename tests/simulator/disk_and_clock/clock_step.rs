@@ -2,10 +2,11 @@
 
 use std::process::Command;
 
+use indoc::formatdoc;
 use quorate_testkit::CProgram;
 use quorate_testkit::command::{finish, printed, spawn};
 
-use super::{Test, program, step};
+use super::{program, run_scenario, step, with_scenario};
 use crate::virtual_time::build;
 
 /// The ways that wait until a time of `CLOCK_REALTIME`.
@@ -22,12 +23,18 @@ fn step_concerns_one_node_and_lasts() {
     let script = "echo $(date -u +%H:%M) $(cut -c1-3 /proc/uptime); sleep 100";
     let scenario = [
         program(script).replace("nodes = 1", "nodes = 'all'"),
-        format!("[[setup]]\n{}\n", clock_step("-30m")),
+        formatdoc! {"
+            [[setup]]
+            {}
+        ", clock_step("-30m")},
         step("1s", &clock_step("+2h")),
         step("1s", "power_off = 1"),
         step("1s", "power_on = 1"),
     ];
-    let output = Test::new("date = '2030-01-01T12:00:00Z'", &scenario.concat()).run(&[]);
+    let output = run_scenario(
+        &with_scenario("date = '2030-01-01T12:00:00Z'", &scenario.concat()),
+        &[],
+    );
     let text = printed(&output);
     let mut lines = Vec::from_iter(
         text.lines()
@@ -48,8 +55,10 @@ fn only_waits_for_dates_follow_step() {
         let list = printed(&finish(spawn(Command::new(&program).arg("--list"))));
         for way in list.lines() {
             let seconds = [("", "-1s"), ("schedule = 'seeded'", "+1s")].map(|(head, by)| {
-                let output = Test::new(head, &step("500ms", &clock_step(by)))
-                    .run(&["-q", "--", &program, way]);
+                let output = run_scenario(
+                    &with_scenario(head, &step("500ms", &clock_step(by))),
+                    &["-q", "--", &program, way],
+                );
                 let text = String::from_utf8_lossy(&output.stdout);
                 let last = text
                     .split_whitespace()
@@ -70,10 +79,12 @@ fn only_waits_for_dates_follow_step() {
 #[quorate_testkit::test("cc")]
 fn timers_overrun_and_are_cancelled() {
     let program = CProgram::new("dates")
-        .source("tests/simulator/machines/dates.c")
+        .source("tests/simulator/disk_and_clock/dates.c")
         .build();
-    let output =
-        Test::new("", &step("1s", &clock_step("1h"))).run(&["--", &program.to_string_lossy()]);
+    let output = run_scenario(
+        &with_scenario("", &step("1s", &clock_step("1h"))),
+        &["--", &program.to_string_lossy()],
+    );
     let expected =
         "relative EAGAIN 8\nperiodic 360 8\ncancelled ECANCELED 398\ncancelled EAGAIN 398\n";
     assert_eq!(printed(&output), expected);

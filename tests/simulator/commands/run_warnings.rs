@@ -1,12 +1,19 @@
 //! A run that has not examined something fails or warns, and never looks like one that has.
 
-use quorate_testkit::Shell;
-
 fn with_scenario(text: &str) -> Shell {
     let shell = Shell::new("unexamined");
-    shell.write("s.toml", format!("cluster.nodes = 3\n{text}\n"));
+    shell.write(
+        "s.toml",
+        formatdoc! {"
+            cluster.nodes = 3
+            {text}
+        "},
+    );
     shell
 }
+
+use indoc::{formatdoc, indoc};
+use quorate_testkit::Shell;
 
 #[quorate_testkit::test("prove")]
 fn missing_program_fails_in_spite_of_restart() {
@@ -16,13 +23,17 @@ fn missing_program_fails_in_spite_of_restart() {
         ("['./s.toml']", 126),
     ] {
         for rest in [
-            "step = [{ kill = 3 }]\nexpect.allow = ['restart']",
-            "setup = [{ kill = [1, 2, 3] }]\nstep = [{ up = [1, 2, 3] }]",
+            indoc! {"
+                step = [{ kill = 3 }]
+                expect.allow = ['restart']"},
+            indoc! {"
+                setup = [{ kill = [1, 2, 3] }]
+                step = [{ up = [1, 2, 3] }]"},
             "step = [{ at = '0s', power_off = [1, 2, 3] }]",
         ] {
-            let shell = with_scenario(&format!(
-                "program = [{{ command = {command}, restart_after = '1s' }}]\n{rest}"
-            ));
+            let shell = with_scenario(&formatdoc! {"
+                program = [{{ command = {command}, restart_after = '1s' }}]
+                {rest}"});
             shell.expect(
                 "quorate run -q --scenario s.toml",
                 status,
@@ -80,7 +91,9 @@ fn signal_after_expectations_leaves_status_to_program() {
 #[quorate_testkit::test("prove")]
 fn empty_check_is_refused() {
     for check in ["''", "' '", "\"\"\"\n# later\n\"\"\""] {
-        let shell = with_scenario(&format!("[[step]]\ncheck = {check}"));
+        let shell = with_scenario(&formatdoc! {"
+            [[step]]
+            check = {check}"});
         shell.expect(
             "quorate run --scenario s.toml",
             64,
@@ -106,14 +119,17 @@ fn unexamined_parts_warn_and_are_skipped() {
             "exit_code = 0: no program has run",
         ),
         (
-            &format!(
-                "program = [{{ command = '{daemon}' }}]\nstep = [{{ heal = true }}]\nexpect.allow = ['lost-connection']"
-            ),
+            &formatdoc! {"
+                program = [{{ command = '{daemon}' }}]
+                step = [{{ heal = true }}]
+                expect.allow = ['lost-connection']"},
             run,
             "it ended with 0 before the first step",
         ),
         (
-            "program = [{ command = 'quorate status' }]\nsetup = [{ power_off = 3 }]",
+            indoc! {"
+                program = [{ command = 'quorate status' }]
+                setup = [{ power_off = 3 }]"},
             run,
             "node 3: quorate: runs during the steps: it was never started",
         ),
@@ -155,9 +171,9 @@ fn unexamined_parts_warn_and_are_skipped() {
 
 #[quorate_testkit::test("prove")]
 fn complete_runs_do_not_warn() {
-    let shell = with_scenario(
-        "step = [{ kill = 3 }]\nexpect = { exit_code = 0, allow = ['no-connection'] }",
-    );
+    let shell = with_scenario(indoc! {"
+        step = [{ kill = 3 }]
+        expect = { exit_code = 0, allow = ['no-connection'] }"});
     for command in [
         "run -q --node all -- quorate status",
         "run -q -- true",
@@ -171,7 +187,9 @@ fn complete_runs_do_not_warn() {
 
 #[quorate_testkit::test("prove")]
 fn served_steps_that_are_not_reached_warn() {
-    let shell = with_scenario("step = [{ after = '1m', kill = 3 },\n{ expect.quorate = false }]");
+    let shell = with_scenario(indoc! {"
+        step = [{ after = '1m', kill = 3 },
+        { expect.quorate = false }]"});
     let script = "mkfifo ready
         quorate serve -q --name late-$$ --owner $$ --pace manual --scenario s.toml > ready 2> served &
         read < ready; quorate ctl --name late-$$ stop; wait $!; cat served";

@@ -1,6 +1,6 @@
-//! `examples/ncs_locks`: libncssdk keeps its guarantees in random histories, and in those that once broke them.
+//! `tests/ncs_guarantees`: libncssdk keeps its guarantees in random histories, and in those that once broke them.
 //!
-//! `ncs_locks/NAME.jsonl` is the log of `regressions/NAME.toml` with the library of 539228f5, without the lines that
+//! `known_defects/NAME.jsonl` is the log of `regressions/NAME.toml` with the library of 539228f5, without the lines that
 //! the checker skips, and only up to the violation. These logs prove that the checker still notices each defect.
 
 use std::process::Command;
@@ -35,7 +35,7 @@ const DEFECTS: [(&str, &str, &str); 9] = [
 
 fn script(name: &str) -> Command {
     let mut command = Command::new("python3");
-    command.current_dir(source_root().join("examples/ncs_locks"));
+    command.current_dir(source_root().join("tests/ncs_guarantees"));
     command.args(["-B", name]);
     command
 }
@@ -67,7 +67,7 @@ fn library_passes_random_histories() {
 #[quorate_testkit::test("python3")]
 fn checker_rejects_logs_of_known_defects() {
     for (name, cluster, rule) in DEFECTS {
-        let log = source_root().join(format!("tests/simulator/programs/ncs_locks/{name}.jsonl"));
+        let log = source_root().join(format!("tests/ncs_guarantees/known_defects/{name}.jsonl"));
         let mut command = script("check.py");
         command.arg(format!("clusters/{cluster}.conf")).arg(log);
         let output = command.output().expect("python3 starts");

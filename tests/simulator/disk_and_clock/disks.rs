@@ -7,18 +7,19 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::LazyLock;
 
+use indoc::formatdoc;
 use quorate_random::Rng;
 use quorate_testkit::command::{as_nobody, errors, executable, finish, printed, spawn};
 use quorate_testkit::random::is_long;
-use quorate_testkit::{CProgram, Requirements, Suite, source_root};
+use quorate_testkit::{CProgram, Requirements, Shell, Suite, source_root};
 
-use super::{Test, program, step};
+use super::{program, run_scenario, run_scenario_by, step, with_scenario};
 use crate::commands::serve::ServedCluster;
 
 const LOSING: &str = "lose_writes = true";
 
 static FILES: LazyLock<PathBuf> = LazyLock::new(|| {
-    let program = CProgram::new("files").source("tests/simulator/machines/files.c");
+    let program = CProgram::new("files").source("tests/simulator/disk_and_clock/files.c");
     program.build()
 });
 
@@ -32,8 +33,8 @@ fn cases(suite: &mut Suite) {
         ("WAL", "OFF"),
     ] {
         let name = format!("sqlite_keeps_its_promise/{journal}_{synchronous}");
-        let test = move || sqlite_keeps_its_promise(journal, synchronous);
-        suite.test_with(&name, &none.clone().and("sqlite3"), test);
+        let shell = move || sqlite_keeps_its_promise(journal, synchronous);
+        suite.test_with(&name, &none.clone().and("sqlite3"), shell);
     }
 }
 
@@ -55,16 +56,16 @@ fn content(file: &Path) -> String {
 
 /// What each of these files of node 1 has after runs with many seeds. `examine` gets the log and the files of each.
 fn outcomes<'a>(
-    test: &Test,
+    shell: &Shell,
     names: impl IntoIterator<Item = &'a str> + Clone,
     seeds: u32,
     examine: impl Fn(&str, &BTreeMap<&str, String>),
 ) -> BTreeMap<&'a str, BTreeSet<String>> {
     let mut all: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
     for seed in 0..seeds {
-        let output = test.run(&["--seed", &seed.to_string()]);
+        let output = run_scenario(shell, &["--seed", &seed.to_string()]);
         printed(&output);
-        let read = |name| (name, content(&test.path("kept/node1").join(name)));
+        let read = |name| (name, content(&shell.path("kept/node1").join(name)));
         let files = BTreeMap::from_iter(names.clone().into_iter().map(read));
         examine(&errors(&output), &files);
         for (name, content) in files {
@@ -113,8 +114,8 @@ fn power_cut_loses_only_what_was_not_synced() {
         ),
     ]);
     expected.extend(synced.split_whitespace().map(|name| (name, vec!["1200n"])));
-    let test = Test::new(LOSING, &(files("write") + &step("40s", "power_off = 1")));
-    let found = outcomes(&test, expected.keys().copied(), 80, |log, files| {
+    let shell = with_scenario(LOSING, &(files("write") + &step("40s", "power_off = 1")));
+    let found = outcomes(&shell, expected.keys().copied(), 80, |log, files| {
         for (name, content) in files {
             let is_logged = log.contains(&format!("node 1     lost writes: {name} "));
             assert_eq!(
@@ -123,7 +124,7 @@ fn power_cut_loses_only_what_was_not_synced() {
                 "{name}: {content}\n{log}"
             );
         }
-        let mode = fs::metadata(test.path("kept/node1/appended")).expect("it was synced");
+        let mode = fs::metadata(shell.path("kept/node1/appended")).expect("it was synced");
         assert_eq!(mode.permissions().mode() & 0o777, 0o640);
     });
     for (name, contents) in expected {
@@ -144,8 +145,8 @@ fn only_listed_files_of_power_cuts_suffer() {
             Some("replaced"),
         ),
     ] {
-        let test = Test::new(head, &(files("write") + &step("40s", operation)));
-        for (name, found) in outcomes(&test, ["unsynced", "rewritten", "replaced"], 6, |_, _| ()) {
+        let shell = with_scenario(head, &(files("write") + &step("40s", operation)));
+        for (name, found) in outcomes(&shell, ["unsynced", "rewritten", "replaced"], 6, |_, _| ()) {
             let is_intact = found == BTreeSet::from(["1200n".to_owned()]);
             assert_eq!(
                 is_intact,
@@ -163,11 +164,13 @@ fn sync_lasts_only_after_its_end() {
             "cd \"$QUORATE_NODE_DIR\"; sleep 1; printf n | tee file ../shared/file; {command}; sleep 100"
         );
         for (cut, is_safe) in [("1.9ms", false), ("10.1ms", true)] {
-            let steps = format!(
-                "[[step]]\non_event = {{ event = 'fsync', delay = '{cut}' }}\npower_off = 1\n"
-            );
-            let test = Test::new(LOSING, &(program(&script) + &steps));
-            let found = outcomes(&test, ["file", "../shared/file"], 4, |_, _| ());
+            let steps = formatdoc! {"
+                [[step]]
+                on_event = {{ event = 'fsync', delay = '{cut}' }}
+                power_off = 1
+            "};
+            let shell = with_scenario(LOSING, &(program(&script) + &steps));
+            let found = outcomes(&shell, ["file", "../shared/file"], 4, |_, _| ());
             let intact = BTreeSet::from(["1n".to_owned()]);
             assert_eq!(
                 found["file"] == intact,
@@ -184,13 +187,13 @@ fn private_paths_lose_writes_without_root() {
     let script = "cd /var/lib/x; for n in 1 2 3 4 5 6; do printf n >$n; done; mkdir d; printf n >d/kept; sync d/kept; \
                   printf n >/run/volatile; printf n >d/lost; chmod 0 1 d/lost; chmod 500 d; sleep 100";
     let program = program(script) + "private = ['/var/lib/x', '/run']\n";
-    let test = Test::new(LOSING, &(program + &step("2s", "power_off = 1")));
+    let shell = with_scenario(LOSING, &(program + &step("2s", "power_off = 1")));
     let mut logs = String::new();
     for seed in ["1", "2", "3"] {
-        let output = test.run_by(as_nobody(executable()), &["--seed", seed]);
+        let output = run_scenario_by(&shell, as_nobody(executable()), &["--seed", seed]);
         printed(&output);
         logs += &errors(&output);
-        assert_eq!(content(&test.path("kept/node1/var/lib/x/d/kept")), "1n");
+        assert_eq!(content(&shell.path("kept/node1/var/lib/x/d/kept")), "1n");
     }
     assert!(logs.contains("lost writes: var/lib/x/d/lost is "), "{logs}");
     assert!(!logs.contains("lost writes: run"), "{logs}");
@@ -202,17 +205,17 @@ fn restoring_stays_inside_directory() {
     let script = "out=$PWD/outside; cd \"$QUORATE_NODE_DIR\"; mkdir dir mounted; printf o >dir/file; ln $out/file hard; sync; \
                   rm -r dir; ln -s $out dir; ln -s $out/file soft; mount --bind $out mounted; \
                   printf n >>hard; printf n >mounted/new; sleep 100";
-    let test = Test::new(LOSING, &(program(script) + &step("2s", "power_off = 1")));
+    let shell = with_scenario(LOSING, &(program(script) + &step("2s", "power_off = 1")));
     let mut logs = String::new();
     for seed in 0..8 {
-        fs::create_dir_all(test.path("outside")).expect("a directory can be made");
-        fs::write(test.path("outside/file"), "o").expect("a file can be written");
+        fs::create_dir_all(shell.path("outside")).expect("a directory can be made");
+        shell.write("outside/file", "o");
         let mut unshare = Command::new("unshare");
         unshare.args(["--mount", executable()]);
-        let output = test.run_by(unshare, &["--seed", &seed.to_string()]);
+        let output = run_scenario_by(&shell, unshare, &["--seed", &seed.to_string()]);
         printed(&output);
         logs += &errors(&output);
-        let outside = ["outside/file", "outside/new"].map(|name| content(&test.path(name)));
+        let outside = ["outside/file", "outside/new"].map(|name| content(&shell.path(name)));
         assert_eq!(outside, ["1o 1n", "1n"], "{logs}");
     }
     for loss in [
@@ -233,7 +236,7 @@ fn sqlite_keeps_its_promise(journal: &str, synchronous: &str) {
 }
 
 fn cut_power_under_sqlite(journal: &str, synchronous: &str, cuts: usize, mut rng: Rng) {
-    let script = source_root().join("tests/simulator/machines/rows.sh");
+    let script = source_root().join("tests/simulator/disk_and_clock/rows.sh");
     let mut scenario = program(&format!(
         "exec {} {journal} {synchronous}",
         script.display()
@@ -242,15 +245,20 @@ fn cut_power_under_sqlite(journal: &str, synchronous: &str, cuts: usize, mut rng
         scenario += &step(&format!("{}us", 5000 + rng.below(150_000)), "power_off = 1");
         scenario += &step("1ms", "power_on = 1");
     }
-    let test = Test::new(&format!("{LOSING}\nrandom = 'seeded'"), &scenario);
-    let output = test.run(&[]);
+    let shell = with_scenario(
+        &formatdoc! {"
+            {LOSING}
+            random = 'seeded'"},
+        &scenario,
+    );
+    let output = run_scenario(&shell, &[]);
     let (text, log) = (printed(&output), errors(&output));
     assert!(log.matches("lost writes: db").count() > cuts / 4, "{log}");
     if synchronous == "OFF" {
         assert!(text.contains("p: lost"), "{text}");
     } else {
         assert_eq!(text, "");
-        let committed = fs::read_to_string(test.path("kept/shared/committed")).expect("it has run");
+        let committed = shell.read("kept/shared/committed");
         let rows = committed.lines().last().and_then(|last| last.parse().ok());
         assert!(rows > Some(cuts), "{committed}");
     }
@@ -263,7 +271,10 @@ fn failing_disk_refuses_writes_and_syncs() {
     for (seed, error) in ["ENOSPC", "EIO"].into_iter().cycle().take(8).enumerate() {
         let fail = format!("disk_error = {{ node = 1, error = '{error}', for = '5s' }}");
         let steps = step("500ms", &fail) + &step("10s", "heal = true");
-        let output = Test::new("", &(files("fail") + &steps)).run(&["--seed", &seed.to_string()]);
+        let output = run_scenario(
+            &with_scenario("", &(files("fail") + &steps)),
+            &["--seed", &seed.to_string()],
+        );
         let text = printed(&output);
         let mut lines = text
             .lines()
@@ -297,10 +308,10 @@ fn assert_refused(output: &Output, status: i32, text: &str) {
 
 #[quorate_testkit::test("cc")]
 fn static_program_is_refused() {
-    let built = CProgram::new("static_files").source("tests/simulator/machines/files.c");
+    let built = CProgram::new("static_files").source("tests/simulator/disk_and_clock/files.c");
     let built = built.flag("-static").build();
     for prefix in ["exec", "true; exec"] {
-        let test = Test::new(
+        let shell = with_scenario(
             LOSING,
             &program(&format!("{prefix} {} write", built.display())),
         );
@@ -308,21 +319,21 @@ fn static_program_is_refused() {
             "lose_writes: the syncs of {} cannot be seen, because it is a static",
             built.display()
         );
-        assert_refused(&test.run(&[]), 125, &reason);
+        assert_refused(&run_scenario(&shell, &[]), 125, &reason);
     }
 }
 
 #[quorate_testkit::test("go")]
 fn go_program_is_refused() {
-    let test = Test::new(LOSING, &program("exec ./go"));
+    let shell = with_scenario(LOSING, &program("exec ./go"));
     let mut go = Command::new("go");
     go.args(["build", "-buildmode=pie", "-o"])
-        .arg(test.path("go"));
+        .arg(shell.path("go"));
     printed(&finish(spawn(go.arg(
         source_root().join("tests/simulator/virtual_time/runtimes/timers.go"),
     ))));
     assert_refused(
-        &test.run(&[]),
+        &run_scenario(&shell, &[]),
         125,
         "go cannot be seen, because it is written in Go",
     );
@@ -330,7 +341,7 @@ fn go_program_is_refused() {
 
 #[quorate_testkit::test("cc")]
 fn unseen_syncs_last() {
-    let test = Test::new(LOSING, &(files("unseen") + &step("5s", "power_off = 1")));
+    let shell = with_scenario(LOSING, &(files("unseen") + &step("5s", "power_off = 1")));
     let names = [
         "stdio-o_sync",
         "aio_fsync",
@@ -339,23 +350,25 @@ fn unseen_syncs_last() {
         "mkostemp",
         "io_submit",
     ];
-    for (name, found) in outcomes(&test, names, 8, |_, _| ()) {
+    for (name, found) in outcomes(&shell, names, 8, |_, _| ()) {
         assert_eq!(Vec::from_iter(found), ["1200n"], "{name}");
     }
 }
 
 #[quorate_testkit::test("/usr/bin/python3")]
 fn random_operations_obey_manual() {
-    let script = source_root().join("tests/simulator/machines/random_files.py");
+    let script = source_root().join("tests/simulator/disk_and_clock/random_files.py");
     let runs = if is_long() { 500 } else { 20 };
     let losses = (0..runs).map(|seed| {
-        let programs =
-            format!("[[program]]\ncommand = ['/usr/bin/python3', {script:?}, 'write', '{seed}']\n");
-        let test = Test::new(LOSING, &(programs + &step("8s", "power_off = [1, 2]")));
-        printed(&test.run(&["--seed", &seed.to_string()]));
+        let programs = formatdoc! {"
+            [[program]]
+            command = ['/usr/bin/python3', {script:?}, 'write', '{seed}']
+        "};
+        let shell = with_scenario(LOSING, &(programs + &step("8s", "power_off = [1, 2]")));
+        printed(&run_scenario(&shell, &["--seed", &seed.to_string()]));
         let mut judge = Command::new("/usr/bin/python3");
         let verdict = finish(spawn(
-            judge.arg(&script).arg("judge").arg(test.path("kept")),
+            judge.arg(&script).arg("judge").arg(shell.path("kept")),
         ));
         assert!(
             verdict.status.success(),
@@ -373,8 +386,8 @@ fn old_writes_last_among_many_files() {
     let script = "cd \"$QUORATE_NODE_DIR\"; seq 300 | split -l 1; sync; sleep 20.1; printf n > file; \
                   while sleep 0.5; do :; done";
     for (cut, is_safe) in [("29s", false), ("50.2s", true)] {
-        let test = Test::new(LOSING, &(program(script) + &step(cut, "power_off = 1")));
-        let found = outcomes(&test, ["file"], 4, |_, _| ());
+        let shell = with_scenario(LOSING, &(program(script) + &step(cut, "power_off = 1")));
+        let found = outcomes(&shell, ["file"], 4, |_, _| ());
         let is_intact = found["file"] == BTreeSet::from(["1n".to_owned()]);
         assert_eq!(is_intact, is_safe, "{cut}: {found:?}");
     }
@@ -383,12 +396,12 @@ fn old_writes_last_among_many_files() {
 #[quorate_testkit::test("/usr/bin/python3")]
 fn ten_thousand_files_work_under_usual_limit() {
     let script = "cd \"$QUORATE_NODE_DIR\"; seq 10000 | split -l 1 -a 3; sync x*; sleep 1000";
-    let test = Test::new(LOSING, &(program(script) + &step("200s", "power_off = 1")));
+    let shell = with_scenario(LOSING, &(program(script) + &step("200s", "power_off = 1")));
     let mut limited = Command::new("sh");
     limited.args(["-ec", "ulimit -Sn 1024; exec \"$@\"", "sh", executable()]);
-    printed(&test.run_by(limited, &[]));
+    printed(&run_scenario_by(&shell, limited, &[]));
     assert_eq!(
-        fs::read_dir(test.path("kept/node1")).unwrap().count(),
+        fs::read_dir(shell.path("kept/node1")).unwrap().count(),
         10_000
     );
 }
@@ -397,10 +410,10 @@ fn ten_thousand_files_work_under_usual_limit() {
 fn sparse_file_stays_sparse() {
     let script =
         "cd \"$QUORATE_NODE_DIR\"; truncate -s 1T big; sync big; env printf n >>big; sleep 100";
-    let test = Test::new(LOSING, &(program(script) + &step("2s", "power_off = 1")));
+    let shell = with_scenario(LOSING, &(program(script) + &step("2s", "power_off = 1")));
     let lengths = (0..8).map(|seed| {
-        printed(&test.run(&["--seed", &seed.to_string()]));
-        let metadata = fs::metadata(test.path("kept/node1/big")).unwrap();
+        printed(&run_scenario(&shell, &["--seed", &seed.to_string()]));
+        let metadata = fs::metadata(shell.path("kept/node1/big")).unwrap();
         assert!(metadata.blocks() < 1000);
         metadata.len()
     });
@@ -414,11 +427,11 @@ fn faults_that_hit_nothing_are_reported() {
     let warnings = |name: &str, pause: &str| {
         let script =
             format!("while sleep {pause}; do echo >>$QUORATE_NODE_DIR/log; done 2>/dev/null");
-        let test = Test::new(
+        let shell = with_scenario(
             &format!("lose_writes = ['node1/{name}']"),
             &(program(&script) + &steps),
         );
-        errors(&test.run(&["-q"]))
+        errors(&run_scenario(&shell, &["-q"]))
     };
     assert_eq!(warnings("log", "0.3"), "");
     assert!(warnings("log", "3").contains("disk_error: no call failed"));
@@ -427,12 +440,12 @@ fn faults_that_hit_nothing_are_reported() {
 
 #[quorate_testkit::test]
 fn files_elsewhere_are_reported() {
-    let test = Test::new(
+    let shell = with_scenario(
         LOSING,
         &(program("echo >file; sleep 100") + &step("1s", "power_off = 1")),
     );
     assert_refused(
-        &test.run(&[]),
+        &run_scenario(&shell, &[]),
         0,
         "no node that lost its power had a file in $QUORATE_NODE_DIR",
     );
@@ -503,7 +516,7 @@ fn invalid_keys_are_refused() {
         ),
     ] {
         assert_refused(
-            &Test::new(head, &step("1s", operation)).run(&[option]),
+            &run_scenario(&with_scenario(head, &step("1s", operation)), &[option]),
             status,
             text,
         );
