@@ -1,4 +1,4 @@
-# Runs the benchmarks; docs/internals/benchmarks.md describes them. The Makefile includes this file.
+# Runs the benchmarks; benches/README.md describes them. The Makefile includes this file.
 
 .PHONY: bench bench-client bench-ncssdk bench-sim bench-search
 

@@ -21,14 +21,22 @@ fn files_below(directory: &Path, extensions: &[&str], found: &mut Vec<PathBuf>) 
 /// The documents, with their text.
 fn documents() -> Vec<(PathBuf, String)> {
     let mut paths = Vec::new();
-    files_below(&source_root().join("docs"), &["md"], &mut paths);
+    for directory in [
+        "benches",
+        "crates",
+        "docs",
+        "examples",
+        "packaging",
+        "simulator",
+        "tests",
+    ] {
+        files_below(&source_root().join(directory), &["md"], &mut paths);
+    }
     for name in [
         "README.md",
         "CONTRIBUTING.md",
         "CHANGELOG.md",
-        "crates/README.md",
-        "simulator/README.md",
-        "tests/README.md",
+        "SECURITY.md",
     ] {
         paths.push(source_root().join(name));
     }
@@ -90,33 +98,13 @@ fn index_links_every_page() {
 }
 
 #[test]
-fn python_page_has_every_method() {
-    let root = &quorate_testkit::source_root();
-    let page = fs::read_to_string(root.join("docs/reference/python.md")).unwrap();
-    for module in ["_cluster", "_operations", "_node"] {
-        let source = fs::read_to_string(root.join(format!("python/quorate/{module}.py"))).unwrap();
-        let methods = source
-            .lines()
-            .filter_map(|line| line.strip_prefix("    def ")?.split('(').next());
-        for method in methods.filter(|name| !name.starts_with('_')) {
-            assert!(
-                ["(", "`"]
-                    .iter()
-                    .any(|end| page.contains(&format!("| `{method}{end}"))),
-                "{method}"
-            );
-        }
-    }
-}
-
-#[test]
 fn troubleshooting_quotes_messages_that_exist() {
     let mut paths = Vec::new();
     for directory in ["crates/cli/src", "simulator"] {
         files_below(&source_root().join(directory), &["rs"], &mut paths);
     }
     let sources = String::from_iter(paths.iter().map(|path| fs::read_to_string(path).unwrap()));
-    let page = include_str!("../docs/reference/troubleshooting.md");
+    let page = include_str!("../docs/troubleshooting.md");
     let messages = Vec::from_iter(
         page.lines()
             .filter_map(|line| line.strip_prefix("| `")?.split_once('`'))

@@ -1,4 +1,4 @@
-//! `docs/reference/scenario.md` is generated from quorate-scenario(5). `QUORATE_WRITE_PAGE=1` writes it.
+//! `docs/scenario.md` is generated from quorate-scenario(5). `QUORATE_WRITE_PAGE=1` writes it.
 //!
 //! The conversion knows only the few macros that the manual page uses, and fails on any other.
 
@@ -11,7 +11,7 @@ const SOURCE: &str = include_str!("../man/quorate-scenario.5");
 const HEAD: &str = "<!-- Generated from man/quorate-scenario.5 by tests/scenario_page.rs. -->
 # Scenario reference
 
-This page lists every key of a scenario, as `man quorate-scenario` does. For an introduction, see [Scenarios](../guide/scenarios.md).
+This page lists every key of a scenario, as `man quorate-scenario` does. For an introduction, see the [tutorial](tutorial.md).
 ";
 
 const ESCAPES: [(&str, &str); 8] = [
@@ -98,7 +98,7 @@ fn markdown() -> String {
 
 #[test]
 fn page_is_generated_from_manual_page() {
-    let file = source_root().join("docs/reference/scenario.md");
+    let file = source_root().join("docs/scenario.md");
     if env::var_os("QUORATE_WRITE_PAGE").is_some() {
         fs::write(&file, markdown()).unwrap();
     }

@@ -8,7 +8,7 @@ body:
       label: What does the program do with each library?
       description: >
         `LD_PRELOAD=/path/to/libvotequorum.so.8 program` runs it with this project's library, without installing that.
-        docs/reference/differences-libraries.md lists the intended differences.
+        docs/differences.md lists the intended differences.
     validations:
       required: true
   - type: textarea

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Tests PostgreSQL under Pacemaker on three real nodes. docs/guide/postgresql.md explains the files.
+# Tests PostgreSQL under Pacemaker on three real nodes. README.md explains the files.
 #
 #     ./run.sh async partition         loses acknowledged writes
 #     ./run.sh sync partition          passes

@@ -1,4 +1,4 @@
-"""Compares what the application saw with what happened, by the rules of docs/reference/guarantees-ncssdk.md.
+"""Compares what the application saw with what happened, by the rules of docs/novell-sdk.md.
 
 Each registration is followed through the rings of its node. A callback is correct if any ring explains it. A *path*
 is the list of a node's visits from the ring of one callback to the ring of the next, both included.

@@ -10,7 +10,7 @@ use quorate_testkit::{Scratch, source_root};
 
 use crate::{notices, output_of};
 
-const GUIDE: &str = "docs/guide/tests-in-code.md";
+const GUIDE: &str = "docs/callbacks.md";
 /// `make deps` installs it.
 const OLDEST_PYTEST: &str = "build/pytest-6.2.5";
 

@@ -1,11 +1,11 @@
-//! The commands and files of "Unit-test your callbacks" work with an installation in a private prefix.
+//! The commands and files of "Test callbacks" work with an installation in a private prefix.
 
 use std::fs;
 
 use quorate_testkit::compile::make;
 use quorate_testkit::{Requirements, Shell, Suite, source_root};
 
-const GUIDE: &str = include_str!("../../docs/guide/unit-test-callbacks.md");
+const GUIDE: &str = include_str!("../../docs/callbacks.md");
 
 #[quorate_testkit::test_table]
 fn cases(suite: &mut Suite) {
@@ -69,7 +69,7 @@ fn text_in(language: &str) -> String {
 #[quorate_testkit::test("build make cc pkg-config")]
 fn excerpts_are_in_example() {
     let files = example().expect("cat *.*", 0, &[]);
-    for (_, excerpt) in blocks().filter(|(language, _)| !["sh", "text"].contains(language)) {
+    for (_, excerpt) in blocks().filter(|(language, _)| ["c", "toml"].contains(language)) {
         assert!(
             files.contains(excerpt),
             "the example does not contain:\n{excerpt}"

@@ -272,7 +272,7 @@ fn sonames_and_dependencies_match_original() {
 }
 
 /// A program may call a function of a library that it does not link, because the original loads that
-/// library. libqb is the exception: `docs/reference/differences-libraries.md` says so.
+/// library. libqb is the exception: `docs/differences.md` says so.
 #[quorate_testkit::test("build nm readelf corosync/votequorum.h")]
 fn needed_libraries_include_the_originals() {
     let directory = Library::Original.find().expect("checked before");

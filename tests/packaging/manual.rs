@@ -87,29 +87,6 @@ fn every_function_has_manual_page() {
     }
 }
 
-/// In a row of a status table, without the prefix that the table's head gives.
-#[quorate_testkit::test]
-fn status_tables_name_every_function() {
-    let text = fs::read_to_string(source_root().join("docs/reference/libraries.md")).expect("text");
-    let rows = text.lines().filter(|line| line.starts_with("| `"));
-    let named: BTreeSet<_> = rows
-        .flat_map(|row| row.split('|').nth(1).unwrap_or_default().split('`'))
-        .flat_map(str::split_whitespace)
-        .collect();
-    let lists = LIBRARIES.iter().filter(|library| library.0 != "quorate.h");
-    let functions: Vec<_> = lists.flat_map(|library| exports(library.2)).collect();
-    assert!(functions.len() >= 30, "{functions:?}");
-    for (name, _) in functions {
-        let prefix = ["votequorum_", "quorum_", "cmap_", "corosync_cfg_", "cpg_"].into_iter();
-        let short = prefix.filter_map(|prefix| name.strip_prefix(prefix)).next();
-        let short = short.unwrap_or(name);
-        assert!(
-            named.contains(short),
-            "{name} is in no table of docs/reference/libraries.md"
-        );
-    }
-}
-
 /// Including those that only other implementations return, since programs check them.
 #[quorate_testkit::test]
 fn initialize_page_lists_errors_of_original() {

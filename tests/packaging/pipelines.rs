@@ -1,4 +1,4 @@
-//! The files of `docs/guide/ci.md`, and `action.yml`, pass with a correct daemon and fail with a broken one.
+//! The files of `examples/ci`, and `action.yml`, pass with a correct daemon and fail with a broken one.
 //!
 //! Their commands run as they are written, except that releases are downloaded from a directory, that `cargo install` takes the
 //! command from there too, and that no packages are installed.
@@ -12,7 +12,7 @@ use quorate_testkit::compile::make;
 use quorate_testkit::{Scratch, source_root};
 use yaml_rust2::{Yaml, YamlLoader};
 
-const DOCUMENT: &str = include_str!("../../docs/guide/ci.md");
+const DOCUMENT: &str = include_str!("../../examples/ci/README.md");
 const ACTION: &str = include_str!("../../action.yml");
 const REPOSITORY: &str = "YOUR_ORGANIZATION/quorate";
 const TAG: &str = concat!("v", env!("CARGO_PKG_VERSION"));
@@ -117,7 +117,8 @@ fn pipelines_fail_only_with_broken_daemon() {
         .expect("the directory is writable");
     make("dist", &[format!("DIST={}", latest.display())]);
     assert_c_test_runs_after_action(server.path());
-    let download = file("replaces `cargo install`");
+    let download = DOCUMENT.lines().find(|line| line.contains("curl "));
+    let download = download.expect("the document shows the download");
     let pipelines = [github("cluster.yml"), gitlab(), jenkins()].map(|script| {
         assert!(script.contains(INSTALL), "{script}");
         script.replace(INSTALL, download)
@@ -136,11 +137,7 @@ fn pipelines_fail_only_with_broken_daemon() {
 }
 
 fn assert_c_test_runs_after_action(server: &Path) {
-    let guide = include_str!("../../docs/guide/tests-in-code.md");
-    let test = guide
-        .split("```")
-        .find_map(|block| block.strip_prefix("c\n"))
-        .expect("the guide has a test in C");
+    let test = include_str!("../../examples/minimal_test.c");
     let script = format!(
         "export RUNNER_TEMP=$PWD GITHUB_PATH=$PWD/path GITHUB_ENV=$PWD/env\n{}export $(cat env) PATH=$(cat path):$PATH
         cc my_daemon.c $(pkg-config --cflags --libs quorate libvotequorum) -o test; ./test",
@@ -155,6 +152,8 @@ fn run_pipeline(script: &str, server: &Path, daemon: &str) -> (Option<i32>, Stri
     let repository = Scratch::new("repository");
     let repository = repository.path();
     fs::write(repository.join("my_daemon.c"), daemon).expect("it can be written");
+    fs::write(repository.join("partition.toml"), file("partition.toml"))
+        .expect("it can be written");
     let makefile = source_root().join("examples/quorumd/Makefile");
     fs::copy(makefile, repository.join("Makefile")).expect("it can be copied");
     let server = format!("file://{}", server.display());
@@ -177,11 +176,8 @@ fn run_pipeline(script: &str, server: &Path, daemon: &str) -> (Option<i32>, Stri
     (output.status.code(), text, report)
 }
 
-/// The block of code after the name of a file.
-fn file(name: &str) -> &'static str {
-    let (_, rest) = DOCUMENT.split_once(name).expect("the document has it");
-    let block = rest.split("```").nth(1).expect("a block follows");
-    block.split_once('\n').expect("it names its language").1
+fn file(name: &str) -> String {
+    fs::read_to_string(source_root().join("examples/ci").join(name)).expect("the example has it")
 }
 
 fn parse(text: &str) -> Yaml {
@@ -195,7 +191,7 @@ fn text(value: &Yaml) -> &str {
 }
 
 fn github(name: &str) -> String {
-    let workflow = parse(file(name));
+    let workflow = parse(&file(name));
     let this_action = format!("{REPOSITORY}@{TAG}");
     let mut script = String::new();
     for step in workflow["jobs"]["cluster"]["steps"].clone() {
@@ -245,24 +241,17 @@ fn action_step(number: usize, inputs: &Yaml) -> String {
 }
 
 fn gitlab() -> String {
-    let commands = parse(file(".gitlab-ci.yml"))["cluster"]["script"].clone();
+    let commands = parse(&file(".gitlab-ci.yml"))["cluster"]["script"].clone();
     let lines = commands
         .into_iter()
         .map(|line| text(&line).to_owned() + "\n");
     lines.collect()
 }
 
-/// Its steps are shell commands, except for the one that writes the scenario.
 fn jenkins() -> String {
     let pipeline = file("Jenkinsfile");
-    let scenario = pipeline.split("'''").nth(1).expect("it has a scenario");
-    let commands =
-        pipeline.lines().filter_map(
-            |line| match line.trim().split('\'').collect::<Vec<_>>()[..] {
-                ["sh ", command, ""] => Some(format!("{command}\n")),
-                ["writeFile file: ", name, ..] => Some(format!("echo '{scenario}' > {name}\n")),
-                _ => None,
-            },
-        );
-    commands.collect()
+    let commands = pipeline
+        .lines()
+        .filter_map(|line| line.trim().strip_prefix("sh '")?.strip_suffix('\''));
+    commands.flat_map(|command| [command, "\n"]).collect()
 }

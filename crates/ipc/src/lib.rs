@@ -4,7 +4,7 @@
 //!
 //! Corosync's daemon and its client libraries use a Unix stream socket for the handshake and
 //! one-byte notifications, and three rings in shared memory (requests, responses, events) or two
-//! datagram sockets for messages. `docs/internals/protocol.md` describes the protocol.
+//! datagram sockets for messages. `crates/ipc/README.md` describes the protocol.
 //!
 //! The peer is untrusted: lengths and indexes are loaded once, checked and kept privately. A peer
 //! can make a call fail, but cannot make it read out of bounds, loop forever or panic.

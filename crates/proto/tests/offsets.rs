@@ -1,4 +1,4 @@
-//! Fields have the offsets of corosync's structures, which `docs/internals/protocol.md` lists.
+//! Fields have the offsets of corosync's structures, which `crates/proto/README.md` lists.
 
 use quorate_proto::votequorum::RingId;
 use quorate_proto::{cfg, cmap, cpg, quorum, votequorum};

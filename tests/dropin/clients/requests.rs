@@ -145,7 +145,7 @@ fn every_function_sends_same_requests() {
     assert_same("requests", &expected, &record(Library::Ours, "same"));
 }
 
-/// The entries of "Requests" in docs/reference/differences-libraries.md: a part of the program, and what only the original and only ours sends.
+/// The entries of "Requests" in docs/differences.md: a part of the program, and what only the original and only ours sends.
 #[quorate_testkit::test("root dropin cc corosync/cpg.h")]
 fn listed_requests_differ() {
     for (part, of_original, of_ours) in [

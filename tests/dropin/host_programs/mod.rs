@@ -1,5 +1,5 @@
 //! Unusual host programs with the original library and with ours: both must behave as
-//! `docs/reference/differences-libraries.md` documents.
+//! `docs/differences.md` documents.
 //!
 //! Each `TEST` in a C file of this directory is a test. The modules here run the programs of `programs/`, which need more
 //! than a node: a faulty daemon, another user, a sandbox.

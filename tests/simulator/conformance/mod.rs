@@ -31,7 +31,7 @@ fn start_steady(cluster: Builder) -> Cluster {
     cluster.token(10_000).start()
 }
 
-/// Repeats a run in which corosync 3.1.7 aborts at its start, by the defect that docs/reference/finds.md lists.
+/// Repeats a run in which corosync 3.1.7 aborts at its start, by the defect that docs/real-clusters.md lists.
 fn until_corosync_starts(run: impl FnMut() -> std::process::Output) -> std::process::Output {
     const DEFECT: &str = "Assertion `sender_node != NULL' failed";
     let mut outputs = std::iter::repeat_with(run).take(5);

@@ -45,7 +45,7 @@ const DAEMONS: &str = "user-namespaces corosync corosync-qdevice corosync-qnetd 
 /// The earliest time at which the first outage begins.
 const START: Duration = Duration::from_secs(10);
 
-/// The histories that show limits of docs/reference/limits.md. In 26 and 68 links come up one by
+/// The histories that show limits of docs/model.md. In 26 and 68 links come up one by
 /// one while the nodes gather. In 34 a quorum device waits for TCP to retransmit, and in 60 the
 /// time that one takes to start decides who wins. Their recordings are expected to fail. Real
 /// daemons differ from the model only in some runs of 26, and its recording is one of those.

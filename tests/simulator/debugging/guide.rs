@@ -1,9 +1,9 @@
-//! The commands of the tutorial and of the guide "Debug a find", and the output that they show.
+//! The commands of the tutorial and of the guide "Search and debug", and the output that they show.
 
 use quorate_testkit::{Shell, source_root};
 
-const GUIDE: &str = include_str!("../../../docs/guide/debug-a-find.md");
-const TUTORIAL: &str = include_str!("../../../docs/guide/tutorial.md");
+const GUIDE: &str = include_str!("../../../docs/search.md");
+const TUTORIAL: &str = include_str!("../../../docs/tutorial.md");
 
 const NEEDS: &str = "cc gdb gcov make patch corosync/cpg.h corosync/quorum.h";
 

@@ -123,7 +123,14 @@ fn crash_names_core_file() -> Outcome {
 #[quorate_testkit::test]
 fn short_help_has_options_of_guides() {
     let shell = Shell::new("help");
-    let guides = shell.expect(&format!("cat {:?}/docs/guide/*.md", source_root()), 0, &[]);
+    let guides = shell.expect(
+        &format!(
+            "cat {:?}/docs/{{tutorial,callbacks,search,real-clusters,check}}.md",
+            source_root()
+        ),
+        0,
+        &[],
+    );
     assert!(!guides.contains("--check ") && !guides.contains("--always"));
     for verb in ["run", "search"] {
         let short = shell.expect(

@@ -12,18 +12,10 @@ use quorate_testkit::{command, source_root, wait_until};
 
 const NAMES: [&str; 2] = ["original", "ours"];
 
-/// The C program of `docs/guide/tests-in-code.md`.
 #[quorate_testkit::test("build cc corosync/votequorum.h")]
 fn documented_example_succeeds() {
-    let page = source_root().join("docs/guide/tests-in-code.md");
-    let page = std::fs::read_to_string(page).expect("committed");
-    let (_, rest) = page.split_once("```c\n").expect("the page shows a program");
-    let (code, _) = rest.split_once("```").expect("the program ends");
-    let shell = Shell::new("documented");
-    let source = shell.path("test.c");
-    std::fs::write(&source, code).expect("a file can be written");
     let path = CProgram::new("documented")
-        .source(&source.to_string_lossy())
+        .source("examples/minimal_test.c")
         .ours()
         .link("quorate")
         .link("votequorum")

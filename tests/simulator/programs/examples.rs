@@ -417,18 +417,22 @@ fn ncs_worker_fails_over() {
 
 #[quorate_testkit::test("build cc")]
 fn novell_guide_fails_over_only_with_majority() {
-    let text = fs::read_to_string(source_root().join("docs/guide/novell-sdk.md")).expect("text");
+    let text = fs::read_to_string(source_root().join("docs/novell-sdk.md")).expect("text");
     let between = |start: &str, end: &str| {
         let (_, rest) = text.split_once(start).expect("the page has the part");
         rest.split_once(end).expect("the part ends").0
     };
     let shell = Shell::new("novell");
     let path = |name: &str| shell.path(name);
-    symlink(source_root().join("examples"), path("examples")).expect("a link");
+    shell.expect(
+        &format!("mkdir examples; cp {:?}/ncs_worker.c examples", examples()),
+        0,
+        &[],
+    );
     fs::create_dir_all(path("bin")).expect("a directory");
     symlink(executable(), path("bin/quorate")).expect("a link");
     let workers = |scenario: &str| {
-        fs::write(path("failover.toml"), scenario).expect("it can be written");
+        fs::write(path("examples/ncs-failover.toml"), scenario).expect("it can be written");
         let mut sh = Command::new("sh");
         sh.args(["-ec", between("run the scenario:\n\n", "\n\n")]);
         sh.env("PATH", format!("{}:/usr/bin:/bin", path("bin").display()));
@@ -441,7 +445,7 @@ fn novell_guide_fails_over_only_with_majority() {
         let is_first: Vec<_> = jobs.map(|line| line.contains("first")).collect();
         (output.status.success(), is_first)
     };
-    let scenario = between("```toml\n", "```");
+    let scenario = include_str!("../../../examples/ncs-failover.toml");
     assert_eq!(workers(scenario), (true, vec![true, false]));
     assert_eq!(
         workers(&scenario.replace("[2, 3]", "[2], [3]")),

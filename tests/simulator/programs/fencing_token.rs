@@ -77,8 +77,8 @@ fn tokens_are_compared_across_the_wrap() {
 
 #[quorate_testkit::test("dropin cc")]
 fn guide_scenario_prints_what_the_guide_shows() {
-    let guide = fs::read_to_string(source_root().join("docs/guide/novell-sdk.md")).expect("text");
-    let (_, section) = guide.split_once("`frozen.toml`").expect("the section");
+    let guide = fs::read_to_string(source_root().join("docs/novell-sdk.md")).expect("text");
+    let (_, section) = guide.split_once("ncs-frozen.toml").expect("the section");
     let block = |start: &str| {
         let (_, rest) = section.split_once(start).expect("the block");
         rest.split_once("```").expect("the block ends").0
@@ -87,7 +87,10 @@ fn guide_scenario_prints_what_the_guide_shows() {
     let program = CProgram::new("ncs_worker").source("examples/ncs_worker.c");
     let program = program.ours().link("ncssdk").build();
     symlink(program, shell.path("ncs_worker")).expect("a link");
-    shell.write("frozen.toml", block("```toml\n"));
+    shell.write(
+        "frozen.toml",
+        include_str!("../../../examples/ncs-frozen.toml"),
+    );
     let script = "quorate run -q --scenario frozen.toml > out; sed 's/.*node . *//' out";
     assert_eq!(shell.expect(script, 0, &[]), block("```text\n"));
 }

@@ -65,7 +65,7 @@ fn quorate(shell: &Shell, words: &str, scenario: &str, library: Library) -> Outp
 #[quorate_testkit::test(NEEDS)]
 fn fenced_node_reboots_and_takes_resource_back() {
     let shell = with_example(FENCING);
-    // Pacemaker's defect "pending node" in docs/reference/finds.md: node 3 has joined, but is expected to be down.
+    // Pacemaker's defect "pending node" in docs/real-clusters.md: node 3 has joined, but is expected to be down.
     let is_pending =
         r#"cibadmin --query --xpath '//node_state[@id=3 and @join="member" and @expected="down"]'"#;
     let runs_on = |node| format!("crm_resource --resource service --locate | grep node{node}");

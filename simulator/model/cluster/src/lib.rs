@@ -24,7 +24,7 @@
 //!
 //! [`replay`] makes a scenario from a recording, and [`daemon`] serves corosync's sockets to programs.
 //!
-//! `docs/reference/model.md` describes the model, and `limits.md` what it leaves out.
+//! `docs/model.md` describes the model, and what it leaves out.
 #![forbid(unsafe_code)]
 
 mod apply;

@@ -5,7 +5,7 @@
 //! The crate is internal to Quorate: any release may change everything except [`Pace`].
 //!
 //! [`Scheduler`] makes the decisions. It sees the programs through [`Threads`]: the clock that they
-//! read, their waits and timers, and whether they are blocked. `docs/internals/virtual-time.md`
+//! read, their waits and timers, and whether they are blocked. `simulator/runtime/README.md`
 //! explains how that works.
 #![deny(unsafe_code)]
 

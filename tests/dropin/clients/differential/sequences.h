@@ -2,7 +2,7 @@
  * What the parts of the differential program share. main.c explains the program.
  *
  * A comment that starts with "Difference" marks code that avoids a row of
- * docs/reference/differences-libraries.md.
+ * docs/differences.md.
  */
 #ifndef QUORATE_TESTS_SEQUENCES_H
 #define QUORATE_TESTS_SEQUENCES_H

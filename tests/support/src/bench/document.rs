@@ -4,7 +4,7 @@ use std::fs;
 
 use crate::source_root;
 
-const PAGE: &str = "docs/reference/performance.md";
+const PAGE: &str = "docs/performance.md";
 
 /// Writes a file of results, and says where it is.
 pub fn save(name: &str, text: &str) {

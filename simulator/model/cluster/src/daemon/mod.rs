@@ -35,7 +35,7 @@
 //! can enter. Root can admit other users: [`SimDaemons::allow_other_users`].
 //!
 //! **cmap** has the keys of corosync.conf and those that corosync sets itself, except `resources.*`.
-//! Its map `stats` has all keys; `docs/reference/limits.md` says which count.
+//! Its map `stats` has all keys; `docs/model.md` says which count.
 //! `runtime.services.*.rx` and `tx` are always 0.
 //!
 //! **cfg.** Links go up and down with the simulated network at once; corosync first waits for

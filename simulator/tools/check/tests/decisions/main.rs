@@ -1,7 +1,7 @@
 //! Tests the decisions of `quorate check`, without starting the command.
 //!
 //! Expected values come from quorum arithmetic, or from the promises in `man/quorate.1`,
-//! `docs/guide/check-configuration.md` and `docs/guide/proxmox-and-pacemaker.md`.
+//! `docs/check.md`.
 
 mod advice;
 mod down;

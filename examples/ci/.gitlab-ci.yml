@@ -1,0 +1,11 @@
+cluster:
+  image: debian:trixie
+  script:
+    - apt-get update && apt-get install --yes ca-certificates cargo gcc make libvotequorum-dev
+    - cargo install --locked --root tools --git "$QUORATE_URL" quorate-cli
+    - make my_daemon
+    - tools/bin/quorate run --scenario partition.toml --stop-at-end --timeout 300 --junit quorate.xml -- ./my_daemon --foreground
+  artifacts:
+    when: always
+    reports:
+      junit: quorate.xml

@@ -1,0 +1,15 @@
+on: [push, pull_request]
+jobs:
+  cluster:
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v5
+      - run: sudo apt-get update && sudo apt-get install --yes libvotequorum-dev
+      - run: make my_daemon
+      - uses: YOUR_ORGANIZATION/quorate@v0.1.3
+        with:
+          program: ./my_daemon --foreground
+          scenario: partition.toml
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with: { name: cluster, path: quorate.xml }
