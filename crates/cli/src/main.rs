@@ -42,9 +42,19 @@ use std::process::ExitCode;
 
 use exit::{CommandError, Exit};
 
+const HELP: &str = "\
+Examples:
+  quorate run --nodes 3 -- quorate status
+  quorate search --nodes 3 -- ./my_daemon
+  quorate check --other-machine corosync.conf
+  # Write the libraries to sdk, and take a compiled program through a scenario:
+  quorate export sdk
+  LD_PRELOAD=$PWD/sdk/lib/libquorate_preload.so QUORATE_SCENARIO=failover.toml \
+QUORATE_OPTIONS=--stop-at-end ./my_daemon";
+
 /// Test programs in simulated corosync clusters, and observe real ones.
 #[derive(Debug, Parser)]
-#[command(name = "quorate", version)]
+#[command(name = "quorate", version, after_help = HELP)]
 struct Arguments {
     #[command(subcommand)]
     command: Command,
@@ -53,18 +63,18 @@ struct Arguments {
 #[derive(Debug, Subcommand)]
 enum Command {
     Run(run::Arguments),
+    Search(search::Arguments),
     Check(check::Arguments),
+    Export(export::Arguments),
     Record(record::Arguments),
     Serve(serve::Arguments),
     Exec(served::Exec),
     Env(served::Env),
     Ctl(served::Ctl),
     Fence(fence::Arguments),
-    Search(search::Arguments),
     Status(status::Arguments),
     Watch(watch::Arguments),
     Timeline(timeline::Arguments),
-    Export(export::Arguments),
     Completions(completions::Arguments),
     #[command(hide = true)]
     Sweep,

@@ -213,6 +213,7 @@ fn readme_commands_print_what_it_shows() {
     fs::create_dir_all(shell.path("target/debug")).expect("the directory is writable");
     symlink(executable(), shell.path("target/debug/quorate")).expect("the directory is writable");
     shell.write("watch.c", blocks("c\n").concat());
+    shell.write("failover.toml", blocks("toml\n").concat());
 
     // Both builds of the program go through the test.
     let script =
