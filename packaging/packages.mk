@@ -42,6 +42,7 @@ dist: optimized ## build an archive for use in any directory in build/dist
 	$(MAKE) install DESTDIR=$(DIST)/$(RELEASE) PREFIX= PROFILE=$(PACKAGE_PROFILE)
 	sed -i 's|^prefix=.*|prefix=$${pcfiledir}/../..|; s,^\(libdir\|includedir\|preload\)=/,\1=$${prefix}/,' \
 		$(DIST)/$(RELEASE)/lib/pkgconfig/*.pc
+	sed -i 's|-L$${libdir}|& $(RUN_PATH)|' $(DIST)/$(RELEASE)/lib/pkgconfig/*.pc
 	tar -c --exclude=target LICENSE-APACHE LICENSE-MIT THIRD-PARTY-NOTICES README.md docs examples | tar -x -C $(DIST)/$(RELEASE)
 	cd $(DIST) && tar --owner=0 --group=0 --sort=name -czf $(RELEASE).tar.gz $(RELEASE)
 	cd $(DIST) && sha256sum $(RELEASE).tar.gz > $(RELEASE).tar.gz.sha256

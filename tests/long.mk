@@ -54,7 +54,7 @@ check-ncs-upgrade: dropin $(RELEASED_NCSSDK)
 
 # The longest groups of tests are parts of their own, and check-long-suites runs all others.
 LONG_GROUPS := both timed edits rows virtual-time replicated replicated-default replicated-all pacemaker \
-	races threads-c threads-py threads-rs install bindings
+	races threads-c threads-py threads-rs install bindings readme
 
 # Each part is a target check-PART, and a job of .github/workflows/long.yml.
 LONG_PARTS := long-crates long-suites $(LONG_GROUPS:%=long-%) long-random long-histories long-postgresql \
@@ -85,6 +85,7 @@ TESTS_threads-c := races/correct_service_passes_and_repeats/c
 TESTS_threads-py := races/correct_service_passes_and_repeats/py
 TESTS_threads-rs := races/correct_service_passes_and_repeats/rs
 TESTS_install := command/works_from_
+TESTS_readme := readme/program_passes/debian
 TESTS_bindings := bindings/
 TESTS_suites := $(foreach group,$(LONG_GROUPS),$(TESTS_$(group):%=--skip %))
 

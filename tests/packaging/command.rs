@@ -163,7 +163,7 @@ fn works_from_cargo_install_path() {
 #[quorate_testkit::test("long cluster build make git")]
 fn works_from_packaged_crates() {
     installed_by_cargo(
-        r#"cargo package --workspace --exclude quorate-testkit --exclude quorate-suites --allow-dirty
+        r#"cargo package --workspace --exclude 'quorate-testkit*' --exclude quorate-suites --allow-dirty
         mkdir "$ROOT/crates"; cd "$ROOT/crates"
         for crate in "$CARGO_TARGET_DIR"/package/*.crate; do tar -xf "$crate"; done
         for crate in *; do

@@ -20,6 +20,7 @@ mod manual;
 mod ncssdk;
 mod notices;
 mod pipelines;
+mod readme;
 mod rpm;
 mod static_linking;
 mod types;
