@@ -1,6 +1,6 @@
 # Builds the packages, the archive and the wheel. The Makefile includes this file.
 
-.PHONY: notices optimized deb rpm dist wheel check-deb packages
+.PHONY: notices optimized deb rpm dist wheel check-deb check-booted packages
 
 RPM ?= $(BUILD)/rpm
 DIST ?= $(BUILD)/dist
@@ -55,6 +55,11 @@ wheel: $(VENV) ## build the Python package with the command in build/dist
 # Test the packages in a chroot; requires root and debootstrap.
 check-deb: deb
 	tests/packaging/deb.sh
+
+# Install the packages under a running cluster in a virtual machine; requires root and x86-64.
+check-booted: deb
+	tests/deps.sh mmdebstrap qemu-system-x86 e2fsprogs
+	tests/packaging/booted/admin.sh $(CURDIR) $(BUILD)/booted
 
 # Build all packages for ARCH in build/ARCH/source/build; requires root and debootstrap.
 packages:

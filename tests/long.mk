@@ -58,7 +58,8 @@ LONG_GROUPS := both timed edits rows virtual-time replicated replicated-default 
 
 # Each part is a target check-PART, and a job of .github/workflows/long.yml.
 LONG_PARTS := long-crates long-suites $(LONG_GROUPS:%=long-%) long-random long-histories long-postgresql \
-	instrumented toolchain outside old-kernel other-releases ncs-model ncs-search ncs-real ncs-upgrade
+	instrumented toolchain outside old-kernel other-releases ncs-model ncs-search ncs-real ncs-upgrade \
+	deb booted
 .PHONY: $(LONG_PARTS:%=check-%) long-parts
 
 check-long: deps ## run all long checks, one part after another
