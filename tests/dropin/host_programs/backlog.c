@@ -163,6 +163,16 @@ static void count_text(cpg_handle_t handle, const struct cpg_name *name, uint32_
 	count(handle, name, node, pid, message, len);
 }
 
+/* Leaves no zeros where the next call has its variables. The original's message lies far deeper. */
+__attribute__((noinline)) static void fill_stack(void)
+{
+	volatile char bytes[32 << 10];
+
+	for (size_t at = 0; at < sizeof(bytes); at++) {
+		bytes[at] = 'x';
+	}
+}
+
 /* The lengths rise, because the original leaves the end of a longer message in its buffer. */
 TEST(message_in_backlog_can_be_read_as_string, .original = "done\n", .ours = "done\n")
 {
@@ -171,6 +181,7 @@ TEST(message_in_backlog_can_be_read_as_string, .original = "done\n", .ours = "do
 		send_texts(50, len);
 		usleep(20000);
 		for (delivered = 0; delivered < 50;) {
+			fill_stack();
 			cpg_dispatch(sender, CS_DISPATCH_ONE);
 		}
 	}

@@ -8,6 +8,8 @@ enum { NUMBERS = 500 };
 static const int required[] = {
 	SYS_connect, SYS_exit,     SYS_exit_group, SYS_mmap,   SYS_openat,
 	SYS_ppoll,   SYS_recvfrom, SYS_recvmsg,    SYS_sendto, SYS_socket,
+	/* glibc takes the error of a refused brk for an address, and crashes when the heap grows. */
+	SYS_brk,
 #ifdef SYS_poll
 	SYS_poll,
 #endif

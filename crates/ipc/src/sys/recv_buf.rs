@@ -160,8 +160,12 @@ impl<const N: usize> RecvArray<N> {
         }
     }
 
-    /// The last message.
+    /// The last message. A NUL follows it if there is room, because programs read a cpg message as
+    /// a string, which usually works in the large buffer of corosync's own library.
     pub fn filled(&mut self) -> &mut [u8] {
+        if let Some(next) = self.bytes.get_mut(self.filled) {
+            next.write(0);
+        }
         let filled = &mut self.bytes[..self.filled];
         // SAFETY: a `RecvBuf` has initialized the first `filled` bytes.
         unsafe { &mut *(std::ptr::from_mut(filled) as *mut [u8]) }
