@@ -43,7 +43,7 @@ pub fn ncs(data: &[u8]) {
                 machine.handle(Event::Deliver { from: other, bytes })
             }
             4..=7 => {
-                let Some(mut bytes) = pick(&mut sent, input.u8()) else {
+                let Some(mut bytes) = pick(&sent, input.u8()) else {
                     continue;
                 };
                 if kind & 15 == 7 {
@@ -109,7 +109,7 @@ fn carry_out(effects: Vec<Effect>, sent: &mut Vec<Vec<u8>>) {
     assert!(sent.len() < 10_000, "a member sends messages without end");
 }
 
-fn pick(sent: &mut Vec<Vec<u8>>, number: u8) -> Option<Vec<u8>> {
+fn pick(sent: &[Vec<u8>], number: u8) -> Option<Vec<u8>> {
     let at = usize::from(number).checked_rem(sent.len())?;
     Some(sent[at].clone())
 }

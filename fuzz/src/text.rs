@@ -49,7 +49,7 @@ fn play(scenario: &Scenario) {
     if scenario.config.nodes().len() > 6 {
         return;
     }
-    let Ok(mut cluster) = quorate_player::start(&scenario) else {
+    let Ok(mut cluster) = quorate_player::start(scenario) else {
         return;
     };
     let mut player = ScenarioPlayer::new(scenario);

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{CProgram, Library, Load, Process, Shell};
+use quorate_testkit::{CProgram, Library, Load, Process};
 use quorate_testkit::{command, source_root, wait_until};
 
 const NAMES: [&str; 2] = ["original", "ours"];
