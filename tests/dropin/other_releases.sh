@@ -24,7 +24,9 @@ END
     ln -s "/usr/lib/${libraries##*/}" "$root/prefix/lib"
     "$root/prefix/sbin/corosync" -v | head -n 1
     export QUORATE_COROSYNC="$root/prefix"
-    cargo test --workspace --test dropin -- quorum/ cmap/ cfg/ cpg/ --skip votequorum/ --skip host_programs/
+    for library in quorum cmap cfg cpg; do
+        cargo test --workspace --test dropin -- $library/ --skip votequorum/ --skip host_programs/
+    done
     cargo test --workspace --test dropin -- votequorum/calls/
     cargo test --workspace --test sim -- programs/notifyd
 done

@@ -50,10 +50,12 @@ fn example() -> Shell {
     shell
 }
 
-/// The language and the text of each block of code.
+/// The language and the text of each block of code about the example in C.
 fn blocks() -> impl Iterator<Item = (&'static str, &'static str)> {
-    GUIDE
-        .split("```")
+    let (in_c, _) = GUIDE
+        .split_once("## Tests in Python")
+        .expect("the page has this heading");
+    in_c.split("```")
         .skip(1)
         .step_by(2)
         .filter_map(|block| block.split_once('\n'))

@@ -27,10 +27,6 @@ mod types;
 mod unwinding;
 
 fn main() -> ExitCode {
-    // Cargo builds the command only for the tests of its own package.
-    if std::env::var_os("QUORATE_UNDER_TEST").is_none() {
-        quorate_testkit::compile::update("debug-programs");
-    }
     Suite::declared().run()
 }
 

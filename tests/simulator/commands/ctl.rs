@@ -1,7 +1,7 @@
 //! `quorate ctl`: all commands and their errors.
 
 use std::fs;
-use std::os::unix::process::ExitStatusExt as _;
+use std::io::{BufRead as _, BufReader};
 use std::process::Command;
 
 use quorate_testkit::command::{errors, executable, printed, spawn};
@@ -162,9 +162,12 @@ fn signal_ends_call_while_time_stands() {
     let mut command = Command::new(executable());
     Library::Ours.apply(&mut command, Load::Path);
     command.args(["exec", "--name", &cluster.name, "--node", "1", "--"]);
-    let program = Process::new(spawn(command.args(["corosync-quorumtool", "-s"])));
+    command.args(["sh", "-c", "echo $$; exec corosync-quorumtool -s"]);
+    let mut program = Process::new(spawn(&mut command));
+    let output = BufReader::new(program.stdout.as_mut().expect("it is piped"));
+    let id = output.lines().next().expect("the shell prints").unwrap();
     quorate_testkit::wait_until("the program to wait for the paused node", || {
-        let status = std::fs::read_to_string(format!("/proc/{}/stat", program.id())).unwrap();
+        let status = std::fs::read_to_string(format!("/proc/{id}/stat")).unwrap();
         if status.contains("(corosync-quorum) S") {
             Ok(())
         } else {
@@ -172,10 +175,7 @@ fn signal_ends_call_while_time_stands() {
         }
     });
     program.signal(Signal::SIGTERM);
-    assert_eq!(
-        program.output().status.signal(),
-        Some(Signal::SIGTERM as i32)
-    );
+    assert_eq!(program.output().status.code(), Some(143));
 }
 
 /// Output that is closed or full causes an error, not a panic.

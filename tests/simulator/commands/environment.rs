@@ -68,7 +68,7 @@ fn log_fifo_without_reader_ends_by_sigterm() {
     reader.read_exact(&mut [0]).expect("the log has begun");
     run.signal(Signal::SIGTERM);
     let output = run.output();
-    assert_eq!(output.status.code(), Some(143), "{output:?}");
+    assert_eq!(output.status.code(), Some(125), "{output:?}");
     let message = "the event log is incomplete";
     assert!(errors(&output).contains(message), "{}", errors(&output));
 }

@@ -30,6 +30,11 @@ fn assert_refused(directory: &Shell, script: &str, status: i32, part: &str) {
     assert!(text.len() < 50_000, "{script}: {} bytes", text.len());
 }
 
+/// The exit status of a subcommand for a file that it cannot read.
+fn unreadable(subcommand: &str) -> i32 {
+    if subcommand == "timeline" { 1 } else { 64 }
+}
+
 fn variants(text: &str) -> [Vec<u8>; 5] {
     let marked = format!("\u{feff}{text}").replace('\n', "\r\n");
     [
@@ -60,7 +65,12 @@ fn encodings_give_same_result() {
     }
     for words in ["run --scenario", "run --replay", "timeline", "check"] {
         let script = format!("gzip < s.toml > packed; quorate {words} packed");
-        assert_refused(&directory, &script, 64, "packed: is compressed with gzip");
+        assert_refused(
+            &directory,
+            &script,
+            unreadable(words),
+            "packed: is compressed with gzip",
+        );
     }
 }
 
@@ -80,7 +90,7 @@ fn cut_log_is_read_with_warning() {
     assert_refused(
         &directory,
         "quorate timeline log",
-        64,
+        1,
         "a second recording or log begins",
     );
 }
@@ -118,7 +128,7 @@ fn invisible_cause_is_named() {
         (spaced, "a no-break space"),
     ] {
         directory.write("bad.conf", text);
-        assert_refused(&directory, "quorate check bad.conf", 1, cause);
+        assert_refused(&directory, "quorate check bad.conf", 2, cause);
     }
     directory.write("nul.conf", [clean.as_bytes(), &[0; 3000]].concat());
     printed(&directory.run("quorate check nul.conf"));
@@ -255,7 +265,7 @@ fn excess_is_refused_briefly() {
         assert_refused(
             &directory,
             &format!("quorate {words} /dev/zero"),
-            64,
+            unreadable(words),
             "the limit of 16 MiB",
         );
     }
@@ -269,7 +279,7 @@ fn excess_is_refused_briefly() {
     assert_refused(
         &directory,
         "quorate check deep.conf",
-        1,
+        2,
         "128:1: the names of the open sections",
     );
     directory.write("s.toml", format!("cluster.nodes = {}", "[".repeat(100_000)));

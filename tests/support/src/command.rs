@@ -14,6 +14,10 @@ use crate::Process;
 pub fn executable() -> &'static str {
     static PATH: LazyLock<String> = LazyLock::new(|| {
         env::var("QUORATE_UNDER_TEST").unwrap_or_else(|_| {
+            // Cargo builds the command only for the tests of the command's own package.
+            if env::var("CARGO_PKG_NAME").is_ok_and(|name| name == "quorate-suites") {
+                crate::compile::update("debug-programs");
+            }
             // Cargo's is beside the directory `deps`, which has the test programs.
             let test = env::current_exe().expect("the test program has a path");
             let profile = test.ancestors().nth(2).expect("cargo built the test");
