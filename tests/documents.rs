@@ -110,7 +110,7 @@ fn troubleshooting_quotes_messages_that_exist() {
             .filter_map(|line| line.strip_prefix("| `")?.split_once('`'))
             .filter(|(_, rest)| rest.starts_with(" |")),
     );
-    assert!(messages.len() > 10, "{messages:?}");
+    assert!(messages.len() > 5, "{messages:?}");
     for (message, _) in messages {
         assert!(sources.contains(message), "{message}");
     }

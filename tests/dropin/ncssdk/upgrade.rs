@@ -15,7 +15,7 @@ use super::member::{Callbacks, Member};
 fn cases(suite: &mut Suite) {
     let needs = Requirements::of("cluster dropin");
     if let Some(library) = released_library() {
-        let needs = needs.clone().file(library);
+        let needs = needs.file(library);
         suite.test_with(
             "upgrade_evicts_nobody_and_brings_the_guarantees",
             &needs,

@@ -30,7 +30,7 @@ fn exit_status_is_that_of_program() {
     }
 }
 
-/// A scenario and the reports of its run.
+/// A directory with `scenario.toml`.
 fn with_scenario(name: &str, scenario: &str) -> Shell {
     let shell = Shell::new(name);
     shell.write("scenario.toml", scenario);

@@ -1,6 +1,4 @@
 //! `quorate search` for a whole night: `--finds`, `--duration`, `--shard`, `--confirm`, and derived histories.
-//!
-//! Each script in `campaign/` is a further test.
 
 use indoc::indoc;
 use quorate_testkit::Shell;
