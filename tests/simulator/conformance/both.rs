@@ -49,7 +49,8 @@ const SLOW: [&str; 2] = ["device-hangs", "renumber"];
 /// The libraries of programs on real daemons, as directories. That of corosync's own does not exist.
 const LIBRARIES: &[&str] = &["theirs", "ours"];
 
-const NEEDS: &str = "user-namespaces dropin corosync corosync-qdevice corosync-qnetd ip cc corosync/cpg.h corosync/quorum.h corosync/votequorum.h";
+const NEEDS: &str = "user-namespaces dropin corosync corosync-qdevice corosync-qnetd ip cc \
+    corosync/cpg.h corosync/quorum.h corosync/votequorum.h";
 
 #[quorate_testkit::test_table]
 fn cases(suite: &mut Suite) {

@@ -5,9 +5,7 @@
 #include "common.h"
 #include "rounds.h"
 
-/* Most that one call delivers. */
-#define MOST 16384
-
+static struct pollfd ready = {.events = POLLIN};
 static unsigned long events;
 
 static void count_nodes(votequorum_handle_t handle, uint64_t context, votequorum_ring_id_t ring,
@@ -15,8 +13,8 @@ static void count_nodes(votequorum_handle_t handle, uint64_t context, votequorum
 {
 	(void)handle, (void)context, (void)ring, (void)entries, (void)list;
 	events++;
-	/* Longer than the daemon needs for the next one. */
-	usleep(50);
+	/* Waits for the next event, so that the queue is never empty, however slow the daemon is. */
+	ppoll(&ready, 1, NULL, NULL);
 }
 
 /* How often a call may look. */
@@ -55,7 +53,6 @@ static int unknown(votequorum_handle_t handle)
 int main(int count, char **arguments)
 {
 	votequorum_callbacks_t callbacks = {.votequorum_nodelist_notify_fn = count_nodes};
-	struct pollfd ready = {.events = POLLIN};
 	votequorum_handle_t handle;
 	cs_error_t result;
 
@@ -64,17 +61,17 @@ int main(int count, char **arguments)
 	if (votequorum_initialize(&handle, &callbacks) != CS_OK) {
 		return 1;
 	}
+	votequorum_fd_get(handle, &ready.fd);
 	if (strcmp(arguments[count - 1], "unknown") == 0) {
 		return unknown(handle);
 	}
 	printf("trackstart %s", cs_error_name(votequorum_trackstart(handle, 7, CS_TRACK_CHANGES)));
-	/* On a busy machine the daemon may not keep up. */
-	do {
-		events = 0;
-		result = votequorum_dispatch(handle, CS_DISPATCH_ALL);
-	} while (result == CS_OK && events < MOST);
+	/* The first events include one without a callback. */
+	while (events < 2 && votequorum_dispatch(handle, CS_DISPATCH_ONE) == CS_OK) {
+	}
+	events = 0;
+	result = votequorum_dispatch(handle, CS_DISPATCH_ALL);
 	printf(", dispatch %s after %lu events", cs_error_name(result), events);
-	votequorum_fd_get(handle, &ready.fd);
 	printf(", more to come %d", poll(&ready, 1, 10000));
 	printf(", finalize %s\n", cs_error_name(votequorum_finalize(handle)));
 	return 0;
