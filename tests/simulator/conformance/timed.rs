@@ -37,7 +37,7 @@ const LIVE_AT_ONCE: u64 = 10;
 
 /// The share of live runs that the simulation must explain. It cannot explain all, because it
 /// lacks what [`BEYOND_THE_MODEL`] lists.
-const FLOOR_PERCENT: u64 = 85;
+const FLOOR_PERCENT: u64 = 90;
 
 const NEEDS: &str = "cc corosync/cpg.h corosync/quorum.h corosync/votequorum.h";
 const DAEMONS: &str = "user-namespaces corosync corosync-qdevice corosync-qnetd ip";
