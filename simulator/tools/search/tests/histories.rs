@@ -113,6 +113,22 @@ fn histories_of_programs_have_few_kinds_and_end_whole() {
 }
 
 #[test]
+fn clock_of_frozen_node_often_jumps_back() {
+    let text = "[cluster]\nnodes = 3\n[[program]]\ncommand = 'a'\n";
+    let generator = generator(text, &StepKind::ALL, 12);
+    let has_pair = |seed: &u64| {
+        let steps = scenario(&generator.history(*seed)).steps;
+        steps.windows(2).any(|pair| {
+            matches!((&pair[0].operation, &pair[1].operation),
+                (Some(Operation::Pause(nodes)), Some(Operation::ClockStep(jump)))
+                    if nodes.contains(&jump.node) && jump.by.micros < 0)
+        })
+    };
+    let count = (0..300).filter(has_pair).count();
+    assert!(count >= 20, "{count}");
+}
+
+#[test]
 fn generator_is_deterministic() {
     let generator = generator("[cluster]\nnodes = 3\n", &StepKind::ALL, 20);
     let text = |seed| generator.history(seed).to_toml();

@@ -64,9 +64,8 @@ const KILL_PEERS_ONE_IN: u64 = 2;
 /// as flow control.
 const HANDICAP_ONE_IN: u64 = 3;
 
-/// The chance, as 1 in N, that pauses of corosync are added to a subset of step kinds that has
-/// clock jumps.
-const PAUSE_WITH_CLOCK_STEP_ONE_IN: u64 = 2;
+/// The chance that a node's corosync is paused before the node's clock jumps back.
+const PAUSE_BEFORE_CLOCK_STEP_PERCENT: usize = 60;
 
 /// The chance, as 1 in N, that a clock jump is chosen as the first step, or right after a freeze or
 /// a partition.
@@ -125,7 +124,7 @@ pub(super) struct RandomSteps<'a> {
     has_raised_ring: bool,
     /// Whether the step being drawn must be a lasting failure of a preselected node, not a repair.
     is_aimed: bool,
-    /// The remaining operations of an administrator's procedure, such as adding a node.
+    /// The remaining operations of a sequence, such as an administrator's steps to add a node.
     planned: VecDeque<Operation>,
 }
 
@@ -149,8 +148,7 @@ impl<'a> RandomSteps<'a> {
     }
 
     /// Draws the next operation and its kind, or returns `None` if the draw is impossible in
-    /// `state`. An unfinished administrator's procedure goes first, and its operations have no
-    /// kind.
+    /// `state`. An unfinished sequence goes first, and its operations have no kind.
     pub(super) fn next(
         &mut self,
         kinds: &[StepKind],
@@ -161,15 +159,28 @@ impl<'a> RandomSteps<'a> {
             return Some((None, state.possible(&operation)?));
         }
         let kind = self.next_kind(kinds, previous)?;
-        Some((Some(kind), state.possible(&self.operation(kind, state)?)?))
+        let operation = state.possible(&self.operation(kind, state)?)?;
+        match operation {
+            // A lease that is measured by the date breaks if the clock of a frozen node jumps back.
+            Operation::ClockStep(ClockStep { node, by })
+                if by.micros < 0
+                    && self.all_kinds.contains(&StepKind::Pause)
+                    && state.nodes_in(DaemonState::Up).contains(&node)
+                    && self.rng.chance(PAUSE_BEFORE_CLOCK_STEP_PERCENT) =>
+            {
+                self.planned.push_back(operation);
+                Some((Some(StepKind::Pause), Operation::Pause(vec![node])))
+            }
+            _ => Some((Some(kind), operation)),
+        }
     }
 
-    /// Returns whether an administrator's procedure, such as adding a node, has operations left.
+    /// Returns whether a planned sequence has operations left.
     pub(super) fn has_plan(&self) -> bool {
         !self.planned.is_empty()
     }
 
-    /// Draws a failure of any enabled kind, or continues an administrator's procedure. Returns
+    /// Draws a failure of any enabled kind, or continues a planned sequence. Returns
     /// `None` if the draw is a repair or is impossible in `state`.
     pub(super) fn next_failure(
         &mut self,
@@ -303,14 +314,6 @@ impl<'a> RandomSteps<'a> {
         let asked = kinds.iter().filter(|kind| kind.concerns_machine());
         let count = asked.clone().count() as u64;
         chosen.extend(asked.filter(|_| self.rng.below(count + 2) < 2));
-        // Combine clock jumps with pauses: a lease based on the wall clock breaks when a node's
-        // clock jumps while the node is frozen.
-        if chosen.contains(&StepKind::ClockStep)
-            && failures.contains(&StepKind::Pause)
-            && self.rng.one_in(PAUSE_WITH_CLOCK_STEP_ONE_IN)
-        {
-            chosen.push(StepKind::Pause);
-        }
         failures.retain(|kind| !matches!(kind, StepKind::DiskError | StepKind::ClockStep));
         for _ in 0..self.rng.pick(&[1, 1, 2, 2, 2, 3, 4, ALL_FAILURES]) {
             failures.retain(|kind| !chosen.contains(kind));
