@@ -18,8 +18,9 @@ const CONTEXT: usize = 30;
 fn random_calls_give_same_transcript() {
     let sequences = if is_long() { 3000 } else { 60 };
     let run = |library| {
-        // No timer of the daemons may expire, however busy the machine is.
-        let device = "device {\nvotes: 0\ntimeout: 100000000\n}";
+        // No timer of the daemons may expire, however busy the machine is. Corosync reads the
+        // timeout of a device only if the device has a model.
+        let device = "device {\nmodel: net\nvotes: 0\ntimeout: 100000000\n}";
         let cluster = two_nodes().token(30_000).quorum(device).start();
         Side::start(&cluster, library, "alone", sequences).read_until("end")
     };
