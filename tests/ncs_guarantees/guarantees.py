@@ -32,11 +32,14 @@ class Tolerance:
     lag: float
     # How long the library may take if it has nothing to wait for.
     deadline: float
+    # For how long after its start corosync may refuse its first connection, although it has quorum.
+    slow_start: float
 
 
 # The deadline is shorter than one wait for a stopped process, and longer than the stalls of a search.
-SIMULATED = Tolerance(lag=0.0, deadline=0.9)
-REAL = Tolerance(lag=0.5, deadline=2.5)
+# The key `stalls` of quorate-scenario(5) describes the slow starts.
+SIMULATED = Tolerance(lag=0.0, deadline=0.9, slow_start=3.0)
+REAL = Tolerance(lag=0.5, deadline=2.5, slow_start=0.0)
 
 
 def rise(old: Callback, new: Callback) -> int:
@@ -85,6 +88,7 @@ class Judge:
         self.rank = addresses.index
         self.lag = tolerance.lag
         self.deadline = tolerance.deadline
+        self.slow_start = tolerance.slow_start
         self.split = cluster.first_split()
         self.calm = {
             node: [(visit, span) for visit in visits for span in cluster.calm(node, visit)]
@@ -375,12 +379,21 @@ class Judge:
             if self.is_served(who, recent) and not any(map(recent.overlaps, self.claims(who, call))):
                 self.fail(time, who, "1-lock-not-released", f"{text}, although no process holds '{call.key}'")
         elif call.result == "not-member" and call.function == "NCS_Register":
-            if self.is_served(who, Span(call.span.start - self.deadline, time + self.lag)):
+            recent = Span(call.span.start - self.deadline, time + self.lag)
+            if self.is_served(who, recent) and not self.may_meet_slow_start(who, call):
                 self.fail(time, who, "4-registration-refused", f"{text} in a calm ring with quorum")
         elif call.result == "not-member":
             running = Span(time, min(who.active().end, self.cluster.end)).without(who.stops)
             if any(part.end - part.start > self.deadline for part in running):
                 self.fail(time, who, "1-not-evicted", f"{text}, but no callback with Members == 0")
+
+    def may_meet_slow_start(self, who: Registration, call: Call) -> bool:
+        """Whether this NCS_Register can have made the first connection to a corosync that has just started."""
+        starts = (visit.daemon.start for visit in self.cluster.visits[who.node])
+        started = max(start for start in starts if start <= call.span.start)
+        attempts = (other.calls[0].span for other in self.attempts if other.node == who.node and other is not who)
+        is_first = not any(started < attempt.start and attempt.end <= call.span.start for attempt in attempts)
+        return is_first and call.span.start < started + self.slow_start
 
     def is_served(self, who: Registration, span: Span) -> bool:
         """Whether all of `span` is calm, in a ring with quorum."""

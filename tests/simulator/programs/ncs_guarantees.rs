@@ -3,10 +3,11 @@
 //! `known_defects/NAME.jsonl` is the log of `regressions/NAME.toml` with the library of 539228f5, without the lines that
 //! the checker skips, and only up to the violation. These logs prove that the checker still notices each defect.
 
+use std::fs;
 use std::process::Command;
 
 use quorate_testkit::command::executable;
-use quorate_testkit::{Library, source_root};
+use quorate_testkit::{Library, Scratch, source_root};
 
 /// A stored log, its cluster, and a rule that the log violates.
 const DEFECTS: [(&str, &str, &str); 9] = [
@@ -75,4 +76,35 @@ fn checker_rejects_logs_of_known_defects() {
         let report = String::from_utf8_lossy(&output.stdout);
         assert!(report.contains(rule), "{name} violates {rule}: {output:?}");
     }
+}
+
+/// Whether the checker objects if a node that has had quorum since its start refuses `NCS_Register`
+/// in these seconds.
+fn objects_to_refusals(seconds: &[u32]) -> bool {
+    let start = source_root().join("tests/ncs_guarantees/known_defects/frozen-holder.jsonl");
+    let start = fs::read_to_string(start).expect("the log is text");
+    let is_before_calls = |line: &&str| !line.contains(r#""event":"output""#);
+    let mut lines = Vec::from_iter(start.lines().take_while(is_before_calls).map(str::to_owned));
+    for second in seconds {
+        for text in ["call NCS_Register", "return not-member"] {
+            lines.push(format!(
+                r#"{{"time_us":{second}000000,"node":1,"event":"output","program":"server","text":"{text}"}}"#
+            ));
+        }
+    }
+    let scratch = Scratch::new("refusals");
+    let log = scratch.path().join("log.jsonl");
+    fs::write(&log, lines.join("\n") + "\n").expect("the directory is writable");
+    let mut command = script("check.py");
+    let output = command.arg("clusters/three-udpu.conf").arg(log).output();
+    let output = output.expect("python3 starts");
+    assert!(output.stderr.is_empty(), "{output:?}");
+    String::from_utf8_lossy(&output.stdout).contains("4-registration-refused")
+}
+
+#[quorate_testkit::test("python3")]
+fn checker_excuses_only_first_attempt_of_slow_start() {
+    assert!(!objects_to_refusals(&[2]));
+    assert!(objects_to_refusals(&[1, 2]));
+    assert!(objects_to_refusals(&[4]));
 }
