@@ -74,7 +74,7 @@ fn compare(node: &Node, end: impl Fn(&Node), watchers: Vec<[Watcher; 2]>) -> Vec
 fn membership_changes_cause_same_callbacks() {
     let cluster = Cluster::builder().nodes(3).start();
     let nodes = [cluster.node(1), cluster.node(2)];
-    let watchers = nodes.map(start_watchers);
+    let watchers = nodes.map(|node| Watcher::start_in_same_ring(node, || start_watchers(node)));
     cluster.crash_and_partition();
     cluster.node(3).stop();
     cluster.wait_members(&[1, 2], true);

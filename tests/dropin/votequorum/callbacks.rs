@@ -58,10 +58,8 @@ fn quorumtool(node: &Node, arguments: &[&str]) {
 /// Watches a three-node cluster on a node that loses quorum in a partition and on one that keeps it.
 fn membership_changes_are_identical(transport: Transport) {
     let cluster = Cluster::builder().nodes(3).transport(transport).start();
-    let mut watchers = [
-        start_watchers(cluster.node(1)),
-        start_watchers(cluster.node(2)),
-    ];
+    let mut watchers = [cluster.node(1), cluster.node(2)]
+        .map(|node| Watcher::start_in_same_ring(node, || start_watchers(node)));
 
     cluster.crash_and_partition();
 

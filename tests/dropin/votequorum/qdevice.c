@@ -29,13 +29,29 @@ TEST(qdevice_register_name_has_at_most_254_characters)
 	votequorum_qdevice_unregister(handle, name);
 }
 
+static votequorum_ring_id_t current_ring(votequorum_handle_t handle)
+{
+	count = 0;
+	votequorum_trackstart(handle, 0, CS_TRACK_CURRENT);
+	votequorum_dispatch(handle, CS_DISPATCH_ALL);
+	return seen[0].ring;
+}
+
 /* Registers a device and returns the ring that its polls must name. */
 static votequorum_ring_id_t register_device(votequorum_handle_t handle)
 {
-	votequorum_trackstart(handle, 0, CS_TRACK_CURRENT);
-	votequorum_dispatch(handle, CS_DISPATCH_ALL);
 	votequorum_qdevice_register(handle, DEVICE);
-	return seen[0].ring;
+	return current_ring(handle);
+}
+
+/*
+ * Polls, and returns whether the device's vote counts. Repeat it, as a real device does: on a busy machine, the ring
+ * can change before a poll arrives, and the poll can expire before the test has seen its effect.
+ */
+static bool vote_counts_after_poll(votequorum_handle_t handle)
+{
+	votequorum_qdevice_poll(handle, DEVICE, 1, current_ring(handle));
+	return info_of(1).total_votes == 4;
 }
 
 TEST(qdevice_poll_with_cast_vote_counts_the_votes)
@@ -66,10 +82,9 @@ TEST(qdevice_poll_for_another_ring_is_ignored)
 TEST(qdevice_poll_missing_for_timeout_removes_the_votes)
 {
 	votequorum_handle_t handle = opened();
-	votequorum_ring_id_t ring = register_device(handle);
 
-	votequorum_qdevice_poll(handle, DEVICE, 1, ring);
-	check(WAIT_FOR(info_of(1).total_votes == 4), "votes count");
+	register_device(handle);
+	check(WAIT_FOR(vote_counts_after_poll(handle)), "votes count");
 	check(WAIT_FOR(info_of(1).total_votes == 3), "votes are removed");
 	check(info_of(1).flags & VOTEQUORUM_INFO_QDEVICE_REGISTERED, "still registered");
 	votequorum_qdevice_unregister(handle, DEVICE);
@@ -104,11 +119,12 @@ TEST(qdevice_master_wins_makes_a_lone_node_quorate)
 TEST(overview_calls_are_answered_during_synchronization)
 {
 	votequorum_handle_t handle = tracker(), device = opened();
-	votequorum_ring_id_t ring = register_device(device);
+	votequorum_ring_id_t ring;
 	int64_t before;
 
-	votequorum_qdevice_poll(device, DEVICE, 1, ring);
-	check(WAIT_FOR(info_of(1).flags & VOTEQUORUM_INFO_QDEVICE_ALIVE), "device is alive");
+	register_device(device);
+	check(WAIT_FOR(vote_counts_after_poll(device)), "device is alive");
+	ring = current_ring(device);
 	votequorum_dispatch(handle, CS_DISPATCH_ALL);
 	count = 0;
 	daemon_order("kill 3");

@@ -49,6 +49,24 @@ impl Watcher {
         }
     }
 
+    /// Calls `start`, which starts watchers on this node, until all of them begin in the same ring.
+    /// On a busy machine, daemons lose the token although no test has touched them, and a watcher
+    /// that starts afterwards cannot print the ring that the others began with.
+    ///
+    /// # Panics
+    ///
+    /// After a timeout.
+    pub fn start_in_same_ring<T>(node: &Node, start: impl Fn() -> T) -> T {
+        wait_until("the watchers to begin in the same ring", || {
+            let before = node.state()?.ring;
+            let watchers = start();
+            match node.state()?.ring {
+                after if after == before => Ok(watchers),
+                after => Err(format!("the ring changed from {before:?} to {after:?}")),
+            }
+        })
+    }
+
     /// What it is, for messages.
     #[must_use]
     pub fn name(&self) -> &str {
