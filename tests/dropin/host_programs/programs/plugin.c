@@ -6,11 +6,28 @@ static pthread_t listener;
 
 static volatile bool stopped;
 
+static void cause_and_dispatch_event(void)
+{
+#ifdef NCS_DISPATCH_ONE
+	/*
+	 * service_dispatch() would also run the callbacks of the other plugin, which could be unloaded
+	 * meanwhile: NCS_Deregister() does not wait for ncs_dispatch() in another thread.
+	 */
+	NCS_HANDLE handle;
+
+	if (NCS_Register("event", report_epoch, &handle) == NCS_SUCCESS) {
+		ncs_dispatch(handle, NCS_DISPATCH_ONE);
+	}
+#else
+	service_track(service);
+	service_dispatch(service);
+#endif
+}
+
 static void *dispatch_until_stopped(void *unused)
 {
 	while (!stopped) {
-		service_track(service);
-		service_dispatch(service);
+		cause_and_dispatch_event();
 	}
 	return unused;
 }
