@@ -133,6 +133,26 @@ fn exit_without_corosync_fails_unless_restarted() {
     assert_eq!(life_of(&shell, 2), "start lost start lost start lost start");
 }
 
+/// The last phase of the synchronization ends on each node at another time, and starts its program.
+/// With about one seed in five, another program starts while the step waits for the first one.
+#[quorate_testkit::test("cc corosync/cpg.h")]
+fn step_between_starts_of_programs_is_not_late() {
+    let steps = steps(&[
+        "power_off = [1, 2, 3]",
+        "power_on = [1, 2, 3]",
+        "on_event = { event = 'sync_phase', nth = 3, node = 1 }\npartition = [[1, 2], [3]]",
+        "after = '0s'\nheal = true",
+        "expect = { members = [1, 2, 3] }",
+    ]);
+    let shell = with_scenario(&["schedule = 'seeded'\n", SERVICE, &steps]);
+    for seed in 1..=40 {
+        printed(&run_scenario(
+            &shell,
+            &["--stop-at-end", "--seed", &seed.to_string()],
+        ));
+    }
+}
+
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn failure_is_not_excused_by_restart() {
     let run = |mode: &str, step, expect| {

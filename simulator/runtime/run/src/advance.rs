@@ -36,9 +36,7 @@ pub(crate) fn agenda(testbed: &Testbed<'_>, wishes: Agenda) -> Agenda {
             .settling
             .is_over(agenda.now, has_traffic, wake_up);
     agenda.step = match due {
-        // A step that is due when a program starts waits until the program's runnable threads
-        // have had their turns.
-        Due::At(at) if Some(at) == testbed.state.program_started_at => {
+        Due::At(at) if testbed.state.is_step_due_at_program_start() => {
             StepDue::At(testbed.scheduler().after_turns(at))
         }
         Due::At(at) => StepDue::At(at),
@@ -64,9 +62,7 @@ pub(crate) fn perform(testbed: &mut Testbed<'_>, next: Next, programs: State) ->
         Next::Step => Change::Step,
         Next::WholeStep => Change::WholeStep,
     };
-    if testbed.scheduler().is_in_lockstep()
-        && testbed.state.program_started_at.map(Due::At) == Some(testbed.player().due())
-    {
+    if testbed.scheduler().is_in_lockstep() && testbed.state.is_step_due_at_program_start() {
         testbed.state.player.excuse(before);
     }
     let is_activity = matches!(next, Next::Event | Next::Time(_) | Next::Deadline(_));

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_player::ScenarioPlayer;
+use quorate_player::{Due, ScenarioPlayer};
 use quorate_scenario::{NodeId, Nodes, Scenario};
 use quorate_schedule::Scheduler;
 
@@ -26,7 +26,8 @@ pub struct RunState<'a> {
     pub(crate) hardware_faults: HardwareFaults,
     pub(crate) limits: Limits,
     pub log: Log<'a>,
-    /// The virtual time at which a program was last started.
+    /// The virtual time at which a program was last started. It stays while a step is due at that
+    /// time, even if more programs start.
     pub(crate) program_started_at: Option<Duration>,
     /// Whether the user has been told that a program's queue of events has overflowed.
     pub(crate) is_overflow_reported: bool,
@@ -55,6 +56,12 @@ impl<'a> RunState<'a> {
             checks_logged: 0,
             is_fencing_awaited: false,
         }
+    }
+
+    /// Returns whether the next step is due at the moment at which a program has started. Such a
+    /// step waits until the runnable threads have had their turns, and does not count as late.
+    pub(crate) fn is_step_due_at_program_start(&self) -> bool {
+        self.program_started_at.map(Due::At) == Some(self.player.due())
     }
 
     /// Reacts to a change of the nodes: halts the programs that lose power, writes the log, and

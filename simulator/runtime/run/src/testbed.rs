@@ -200,7 +200,8 @@ impl<'a> Testbed<'a> {
 
     /// Tells the scheduler that the caller has started, woken or held a process.
     pub fn note(&mut self, influence: Influence) {
-        if matches!(influence, Influence::Starts(origin) if !origin.is_check) {
+        let is_start = matches!(influence, Influence::Starts(origin) if !origin.is_check);
+        if is_start && !self.state.is_step_due_at_program_start() {
             self.state.program_started_at = Some(self.now());
         }
         self.state.scheduler.note(influence);
