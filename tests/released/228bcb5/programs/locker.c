@@ -1,0 +1,1 @@
+../../a4977af/programs/locker.c
