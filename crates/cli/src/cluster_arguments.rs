@@ -51,8 +51,8 @@ pub(crate) struct ClusterArguments {
     /// The random seed
     #[arg(long, value_name = "SEED", help_heading = "Cluster")]
     seed: Option<u64>,
-    /// Reproduce defects of corosync: uint8-quorum, lost-tracking, wrapping-votes, no-extra-info, or
-    /// corosync-3.1 for all
+    /// Reproduce defects of corosync: uint8-quorum, lost-tracking, wrapping-votes, no-extra-info,
+    /// corosync-3.1 for those four, or dead-members
     #[arg(
         long,
         value_name = "WORD",

@@ -17,14 +17,19 @@ pub struct Compat {
     /// `CS_ERR_INVALID_PARAM`, and no notification is sent. Client
     /// libraries of that version report such a notification as a library error.
     pub no_extra_info: bool,
+    /// A process that ends while its node synchronizes can stay in its cpg group (observed on
+    /// corosync 3.1.7).
+    pub dead_members: bool,
 }
 
 impl Compat {
-    /// The behaviour of corosync 3.1.7.
+    /// The behaviour of corosync 3.1.7, except for its dead members: those fail every program that
+    /// waits for all members of a group.
     pub const COROSYNC_3_1: Compat = Compat {
         uint8_quorum: true,
         lost_tracking: true,
         wrapping_votes: true,
         no_extra_info: true,
+        dead_members: false,
     };
 }

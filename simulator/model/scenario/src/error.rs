@@ -80,8 +80,8 @@ pub enum ScenarioErrorKind {
     Nodes,
     /// Not a name of [`Compat`](quorate_engine::Compat).
     #[error(
-        "unknown behaviour; expected uint8-quorum, lost-tracking, wrapping-votes, no-extra-info \
-         or corosync-3.1"
+        "unknown behaviour; expected uint8-quorum, lost-tracking, wrapping-votes, no-extra-info, \
+         dead-members or corosync-3.1"
     )]
     Compat,
     /// An invalid corosync key or value; the text names the key.

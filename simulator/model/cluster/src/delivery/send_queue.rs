@@ -33,7 +33,9 @@ pub(super) struct SendQueue {
 
 fn bytes(message: &Message) -> usize {
     match message {
-        Message::Cpg(message, _) | Message::CpgSync(message) => message.size() + HEADER_BYTES,
+        Message::Cpg(message, _)
+        | Message::CpgOvertakingLeave(message)
+        | Message::CpgSync(message) => message.size() + HEADER_BYTES,
         _ => 0,
     }
 }

@@ -13,6 +13,9 @@ pub(crate) enum Message {
     VoteQuorum(quorate_engine::Message),
     /// A message for a client of cpg, with its number among those of its node.
     Cpg(cpg::Message, u64),
+    /// The leave of a closed connection, with `Compat::dead_members`. It has no number, because it
+    /// does not wait for the end of a synchronization and so overtakes its node's other messages.
+    CpgOvertakingLeave(cpg::Message),
     /// A message of cpg's synchronization.
     CpgSync(cpg::Message),
     /// The sender's `totem.config_version`.

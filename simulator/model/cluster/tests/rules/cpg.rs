@@ -1,6 +1,7 @@
 //! cpg: membership and message order while nodes fail.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -9,6 +10,7 @@ use quorate_engine::{ClientId, Compat, NodeId};
 use quorate_proto::CsError::{self, *};
 use quorate_proto::cpg::{Event, Request};
 use quorate_scenario::DaemonState;
+use quorate_scenario::log::{KeptUntil, LogEvent};
 
 use crate::{cluster, cluster_of, config, ids, ms};
 
@@ -541,5 +543,101 @@ proptest! {
         let (other, _) = play(&ops);
         prop_assert_eq!(one.cluster.log(), other.cluster.log());
         prop_assert_eq!(one.events, other.events);
+    }
+}
+
+/// The cluster of [`three_members`] with these defects, after node 3 has been killed and before the
+/// others notice that.
+fn broken_ring(compat: Compat) -> (TestCluster, [ClientId; 3]) {
+    let mut test = TestCluster::new(cluster_of(config(&[1; 3], &[]), compat));
+    let members = [1, 2, 3].map(|node| test.member(node, 100 + node));
+    test.settle();
+    test.cluster.kill(NodeId(3)).expect("the node is up");
+    (test, members)
+}
+
+impl TestCluster {
+    /// Runs until node 1 has been in its next ring for this long.
+    fn enter_next_ring(&mut self, delay: Duration) {
+        let rings = |cluster: &Cluster| cluster.progress(NodeId(1)).membership_changes;
+        let before = rings(&self.cluster);
+        while rings(&self.cluster) == before {
+            assert!(self.cluster.run_event(), "no ring has formed");
+        }
+        self.cluster.run_until(self.cluster.now() + delay);
+    }
+
+    /// The process ids that a node lists in the group.
+    fn listed_on(&mut self, node: u32) -> Vec<u32> {
+        self.settle();
+        let witness = self.member(node, 999);
+        let events = self.take(witness);
+        self.cluster.disconnect(witness);
+        self.settle();
+        let [Delivery::View(members)] = &events[..] else {
+            panic!("a joining process has received {events:?}");
+        };
+        let pids = members.iter().map(|(_, pid)| *pid);
+        pids.filter(|pid| *pid != 999).collect()
+    }
+
+    fn logged_dead_members(&mut self) -> Vec<KeptUntil> {
+        let events = self.cluster.take_log().into_iter();
+        let dead = events.filter_map(|record| match record.event {
+            LogEvent::DeadMember { until, .. } => Some(until),
+            _ => None,
+        });
+        dead.collect()
+    }
+}
+
+fn with_dead_members() -> Compat {
+    Compat {
+        dead_members: true,
+        ..Compat::default()
+    }
+}
+
+#[test]
+fn leave_that_overtakes_join_keeps_process_until_its_node_stops() {
+    for (compat, listed, logged) in [
+        (Compat::COROSYNC_3_1, &[101, 102][..], &[][..]),
+        (with_dead_members(), &[7, 101, 102], &[KeptUntil::Restart]),
+    ] {
+        let (mut test, _) = broken_ring(compat);
+        let victim = test.member(1, 7);
+        test.enter_next_ring(Duration::ZERO);
+        test.cluster.disconnect(victim);
+        assert_eq!([test.listed_on(1), test.listed_on(2)], [listed; 2]);
+        assert_eq!(test.logged_dead_members(), logged);
+
+        test.cluster.up(NodeId(3)).expect("the node is down");
+        assert_eq!(test.listed_on(3), listed);
+        test.cluster.kill(NodeId(1)).expect("the node is up");
+        assert_eq!(test.listed_on(2), [102]);
+    }
+}
+
+#[test]
+fn leave_after_list_of_processes_keeps_process_on_other_nodes_until_next_ring() {
+    for compat in [Compat::COROSYNC_3_1, with_dead_members()] {
+        let mut ghosts = 0;
+        for micros in (0..2000).step_by(50) {
+            let (mut test, members) = broken_ring(compat);
+            test.enter_next_ring(Duration::from_micros(micros));
+            test.cluster.disconnect(members[0]);
+            assert_eq!(test.listed_on(1), [102]);
+            let listed = test.listed_on(2);
+            match test.logged_dead_members()[..] {
+                [] => assert_eq!(listed, [102]),
+                [KeptUntil::NextRing] => assert_eq!(listed, [101, 102]),
+                ref other => panic!("the log has {other:?}"),
+            }
+            ghosts += listed.len() - 1;
+
+            test.cluster.up(NodeId(3)).expect("the node is down");
+            assert_eq!(test.listed_on(2), [102]);
+        }
+        assert_eq!(ghosts > 0, compat.dead_members);
     }
 }

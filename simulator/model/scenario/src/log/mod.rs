@@ -199,6 +199,13 @@ pub enum LogEvent {
         /// The number of [`Self::CpgSent`].
         number: u64,
     },
+    /// A process of the node has ended, but stays in its cpg group, as `dead-members` allows.
+    DeadMember {
+        /// The group's name, escaped to printable ASCII.
+        group: String,
+        /// What removes the process.
+        until: KeptUntil,
+    },
     /// A client connected.
     ClientConnected {
         /// The connection.
@@ -310,6 +317,16 @@ pub enum LogEvent {
     },
     /// The node's view of the cluster.
     View(View),
+}
+
+/// How long corosync keeps the process of a [`LogEvent::DeadMember`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum KeptUntil {
+    /// The other nodes list the process until the next ring.
+    NextRing,
+    /// All nodes list the process until its node's corosync ends.
+    Restart,
 }
 
 impl LogEvent {
@@ -471,6 +488,16 @@ impl fmt::Display for LogEvent {
             }
             LogEvent::Multicast { message } => write!(f, "multicasts {message}"),
             LogEvent::CpgSent { number } => write!(f, "sends cpg message {number}"),
+            LogEvent::DeadMember { group, until } => {
+                let place_and_time = match until {
+                    KeptUntil::NextRing => "on the other nodes, until the next ring",
+                    KeptUntil::Restart => "on all nodes, until this corosync ends",
+                };
+                write!(
+                    f,
+                    "a dead process stays in the group '{group}' {place_and_time}"
+                )
+            }
             LogEvent::CpgDelivered {
                 client,
                 from,

@@ -127,7 +127,13 @@ pub fn add_compat(compat: &mut Compat, word: &str) -> Option<()> {
         "lost-tracking" => compat.lost_tracking = true,
         "wrapping-votes" => compat.wrapping_votes = true,
         "no-extra-info" => compat.no_extra_info = true,
-        "corosync-3.1" => *compat = Compat::COROSYNC_3_1,
+        "dead-members" => compat.dead_members = true,
+        "corosync-3.1" => {
+            *compat = Compat {
+                dead_members: compat.dead_members,
+                ..Compat::COROSYNC_3_1
+            };
+        }
         _ => return None,
     }
     Some(())

@@ -38,7 +38,15 @@ impl Corosync<'_> {
             }
             self.publish(OutputKind::Event { client, message });
         }
+        for (group, until) in outbox.dead_members {
+            let group = group.escape_ascii().to_string();
+            self.record(LogEvent::DeadMember { group, until });
+        }
         for message in outbox.messages {
+            if self.compat.dead_members && message.is_of_closed_connection() {
+                self.multicast(Message::CpgOvertakingLeave(message));
+                continue;
+            }
             self.state.cpg_sent += 1;
             if message.is_data() {
                 self.record(LogEvent::CpgSent {

@@ -114,6 +114,10 @@ impl Corosync<'_> {
                         cpg.deliver(from.id().0, message, outbox);
                     });
                 }
+                Message::CpgOvertakingLeave(message) => {
+                    self.state.progress.deliveries += 1;
+                    self.with_cpg(|cpg, outbox| cpg.deliver(from.id().0, message, outbox));
+                }
                 Message::CpgSync(message) => {
                     self.with_cpg(|cpg, outbox| cpg.deliver(from.id().0, message, outbox));
                 }

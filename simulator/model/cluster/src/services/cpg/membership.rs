@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_proto::cpg::{Address, Event, MEMBERS_MAX};
+use quorate_scenario::log::KeptUntil;
 
 use super::node::{Client, Name, Node, Process, State};
 use super::{Content, Message, Outbox};
@@ -41,6 +42,11 @@ impl Node {
         let is_it = |process: &Process| {
             process.node == node && process.pid == pid && *process.group == *group
         };
+        let has_overtaken_join =
+            reason == reason::PROCESS_DOWN && !self.processes.iter().any(is_it);
+        if node == self.id && has_overtaken_join {
+            outbox.dead_members.push((group.into(), KeptUntil::Restart));
+        }
         self.processes.retain(|process| !is_it(process));
     }
 
@@ -60,7 +66,16 @@ impl Node {
     pub(crate) fn sync_activated(&mut self, outbox: &mut Outbox) {
         self.synced_members = self.members.clone();
         self.remove_lost_nodes(outbox);
-        let listed = std::mem::take(&mut self.listed);
+        let (own, listed): (Vec<_>, Vec<_>) = std::mem::take(&mut self.listed)
+            .into_iter()
+            .partition(|process| process.node == self.id);
+        for process in own {
+            if self.members.len() > 1 && !self.processes.contains(&process) {
+                outbox
+                    .dead_members
+                    .push((process.group, KeptUntil::NextRing));
+            }
+        }
         self.add_new_nodes(&listed, outbox);
         self.remove_missing_processes(&listed, outbox);
         self.send_rings(outbox);

@@ -15,8 +15,14 @@
 //! - Zero-copy requests are rejected, as by newer versions. Older ones open and remove any file
 //!   that the client names.
 //! - If a process ends while its node synchronizes, its leave message is sent afterwards, behind
-//!   the process's own messages. In corosync it overtakes them, and the process can stay a member
-//!   forever.
+//!   the process's own messages, unless `Compat::dead_members` is set.
+//!
+//! # Dead members
+//!
+//! In corosync, and with `Compat::dead_members`, that leave message is sent at once. If it
+//! overtakes the process's join, all nodes keep the process until its node stops. If it comes
+//! between the node's list of processes and the end of cpg's synchronization, the other nodes add
+//! the process again from that list, and keep it until the next ring.
 
 mod iteration;
 mod membership;
@@ -25,6 +31,7 @@ mod requests;
 
 use quorate_engine::ClientId;
 use quorate_proto::cpg::Event;
+use quorate_scenario::log::KeptUntil;
 
 use node::Name;
 pub(crate) use node::Node;
@@ -65,6 +72,12 @@ impl Message {
         matches!(self.content, Content::Data(_) | Content::Fragment { .. })
     }
 
+    /// Whether the message is the leave that follows the end of a connection.
+    pub(crate) fn is_of_closed_connection(&self) -> bool {
+        let reason = membership::reason::PROCESS_DOWN;
+        self.content == Content::Leave { reason }
+    }
+
     /// Size of the group's name and the data.
     pub(crate) fn size(&self) -> usize {
         let data = match &self.content {
@@ -85,6 +98,8 @@ pub(crate) struct Outbox {
     pub(crate) delivers: Option<(u32, u64)>,
     /// The groups that have grown beyond [`MEMBERS_MAX`](quorate_proto::cpg::MEMBERS_MAX).
     pub(crate) oversized_groups: Vec<Vec<u8>>,
+    /// The groups that keep a dead process of this node.
+    pub(crate) dead_members: Vec<(Name, KeptUntil)>,
 }
 
 impl Outbox {

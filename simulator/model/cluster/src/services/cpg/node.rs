@@ -101,7 +101,7 @@ pub(crate) struct Node {
     pub(super) synced_members: Vec<u32>,
     /// Those of them that left.
     pub(super) lost: Vec<u32>,
-    /// Processes that other nodes have multicast during this synchronization.
+    /// Processes that the nodes have multicast during this synchronization.
     pub(super) listed: Vec<Process>,
 }
 
@@ -160,7 +160,7 @@ impl Node {
             Content::Join => self.add_process(from, pid, group, outbox),
             Content::Leave { reason } => self.remove_process(from, pid, group, *reason, outbox),
             Content::Process { ring } => {
-                if *ring == self.ring.seq && from != self.id {
+                if *ring == self.ring.seq {
                     let (node, group) = (from, Name::clone(group));
                     self.listed.push(Process { node, pid, group });
                 }
