@@ -2,15 +2,17 @@
 
 use quorate_ncs::{
     Config, Half, Input, Machine, Reason, Request, Survey, Votes, marked_instance, node_bit,
+    process_number,
 };
 
 use crate::cluster::Item;
 use crate::program::{Call, QuorumEvent, Verb};
+use crate::rings::Casualty;
 use crate::world::World;
 
 impl World {
     pub(crate) fn start(&mut self, p: usize) {
-        let process = self.programs[p].address;
+        let mut process = self.programs[p].address;
         let node = self.cluster.node(process.node);
         // Without quorum, registering fails before the process joins.
         let can_start =
@@ -20,6 +22,11 @@ impl World {
             return;
         }
         let quorum_result = node.quorum_result.clone();
+        // A ghost of this node has the program's number.
+        if node.will_list(process) {
+            process.pid = process_number(100 + self.fresh() as u32);
+            self.programs[p].address = process;
+        }
         let (mut instance, connection) = (self.fresh(), self.fresh());
         if !self.has_v0_1_0 || self.below(3) != 0 {
             instance = marked_instance(instance as u32);
@@ -94,6 +101,37 @@ impl World {
             keep
         });
         self.leave(p, Reason::ProcDown);
+    }
+
+    /// Kills a program while its node synchronizes a new ring. The rules of version 0.1.0 promise
+    /// nothing then.
+    pub(crate) fn crash_in_new_ring(&mut self, p: usize, is_listed: bool) {
+        if self.programs[p].machine.is_none() || self.has_v0_1_0 {
+            return;
+        }
+        let process = self.programs[p].address;
+        self.programs[p].end();
+        self.reform(process.node, 0, Some(Casualty { process, is_listed }));
+        if self.lists_ghost(process.node) || is_listed {
+            self.tally.ghosts += 1;
+            self.haunted_rings
+                .insert(self.cluster.nodes[&process.node].ring);
+        }
+    }
+
+    /// Whether a node keeps a dead process of its own in the group.
+    pub(crate) fn lists_ghost(&self, id: u32) -> bool {
+        let node = &self.cluster.nodes[&id];
+        let joining = node.outbox.iter().filter_map(|item| match item {
+            Item::Join { process, .. } => Some(process),
+            _ => None,
+        });
+        let runs = |process| {
+            let mut programs = self.programs.iter();
+            programs.any(|program| program.address == process && program.machine.is_some())
+        };
+        let mut own = node.group.iter().chain(joining).filter(|it| it.node == id);
+        own.any(|process| node.will_list(*process) && !runs(*process))
     }
 
     pub(crate) fn exit(&mut self, p: usize) {
@@ -172,11 +210,11 @@ impl World {
         self.feed(p, Input::Withdraw { request }, None);
     }
 
-    pub(crate) fn reform(&mut self, node: u32, missed: u32) {
+    pub(crate) fn reform(&mut self, node: u32, missed: u32, casualty: Option<Casualty>) {
         if !self.cluster.nodes[&node].up {
             return;
         }
-        let (out, notified) = self.cluster.reform(node, missed);
+        let (out, notified) = self.cluster.reform(node, missed, casualty);
         self.post(out);
         let members = self.cluster.nodes[&node].members.clone();
         for member in &members {

@@ -18,6 +18,7 @@ pub(crate) struct Tally {
     pub(crate) losses: u64,
     pub(crate) grants: u64,
     pub(crate) withdrawals: u64,
+    pub(crate) ghosts: u64,
     /// Locks granted while a holder that was cut off had not been informed yet.
     pub(crate) overlaps: u64,
 }
@@ -30,13 +31,16 @@ impl Tally {
         self.losses += other.losses;
         self.grants += other.grants;
         self.withdrawals += other.withdrawals;
+        self.ghosts += other.ghosts;
         self.overlaps += other.overlaps;
     }
 
     /// Whether as much has happened as this number of histories usually has.
     pub(crate) fn is_enough_for(&self, histories: u64) -> bool {
         let common = [self.registrations, self.callbacks, self.losses, self.grants];
-        common.iter().all(|count| *count > histories / 2) && self.withdrawals > histories / 20
+        let rare = [self.withdrawals, self.ghosts];
+        common.iter().all(|count| *count > histories / 2)
+            && rare.iter().all(|count| *count > histories / 20)
     }
 }
 

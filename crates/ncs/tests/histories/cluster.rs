@@ -4,6 +4,9 @@
 //! the same order. A network partition divides classes. Only one part of a divided class keeps the token and can
 //! order messages before a new ring is formed. A new ring reports the processes of other classes as `left` and
 //! `joined`, as corosync does.
+//!
+//! A process that ends while a ring synchronizes can stay in the group as a *ghost*; the test `model`
+//! explains how.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -82,6 +85,24 @@ pub(crate) struct Node {
     pub(crate) group: BTreeSet<Address>,
     pub(crate) outbox: VecDeque<Item>,
     pub(crate) steps: Vec<RingStep>,
+}
+
+impl Node {
+    /// Whether this node lists a process of its own once it has sent all its items.
+    pub(crate) fn will_list(&self, address: Address) -> bool {
+        let last_change = self.outbox.iter().rev().find_map(|item| match item {
+            Item::Join { process, .. } if *process == address => Some(true),
+            Item::Leave { process, .. } if *process == address => Some(false),
+            _ => None,
+        });
+        last_change.unwrap_or(self.group.contains(&address))
+    }
+
+    /// Removes a process. Corosync also reports the leave of a process that it does not list.
+    pub(crate) fn remove(&mut self, process: Address, reason: Reason) -> CpgEvent {
+        self.group.remove(&process);
+        configuration(self, vec![(process, reason)], Vec::new())
+    }
 }
 
 pub(crate) struct Cluster {
@@ -169,8 +190,11 @@ impl Cluster {
                         from: *from,
                         bytes: bytes.clone(),
                     };
-                    deliver(node, receiver, &event, &mut out);
+                    if node.group.iter().any(|process| process.node == from.node) {
+                        deliver(node, receiver, &event, &mut out);
+                    }
                 }
+                Item::Join { process, .. } if node.group.contains(process) => {}
                 Item::Join {
                     process,
                     connection,
@@ -196,10 +220,8 @@ impl Cluster {
                     }
                 }
                 Item::Leave { process, reason } => {
-                    if node.group.remove(process) {
-                        let event = configuration(node, vec![(*process, *reason)], Vec::new());
-                        deliver(node, receiver, &event, &mut out);
-                    }
+                    let event = node.remove(*process, *reason);
+                    deliver(node, receiver, &event, &mut out);
                 }
             }
         }

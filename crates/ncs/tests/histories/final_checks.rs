@@ -104,6 +104,13 @@ impl World {
             if !all_told || !self.cluster.is_whole(program.address.node) {
                 continue;
             }
+            // A ghost delays only the start of a new group.
+            let has_member = self.programs.iter().any(|other| {
+                other.is_member() && self.cluster.nodes[&other.address.node].class == node.class
+            });
+            if !has_member && self.is_haunted(program.address.node) {
+                continue;
+            }
             assert!(program.is_member(), "{:?} is left outside", program.address);
             assert_eq!(
                 program.ring(),
@@ -129,6 +136,9 @@ impl World {
             .map(|node| *node as u8 - 1)
             .collect::<Vec<_>>()
         {
+            if self.lists_ghost(self.pick_node(node)) {
+                self.step(Op::Stop(node, false));
+            }
             self.step(Op::Boot(node));
         }
         self.step(Op::Heal);

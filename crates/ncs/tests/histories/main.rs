@@ -39,6 +39,7 @@ fn op() -> impl Strategy<Value = Op> {
         4 => Just(Op::Heal),
         10 => (which, prop_oneof![4 => Just(0), 1 => any::<u32>()])
             .prop_map(|(n, missed)| Op::Reform(n, missed)),
+        4 => (which, any::<bool>()).prop_map(|(p, listed)| Op::CrashInNewRing(p, listed)),
         2 => (which, any::<bool>()).prop_map(|(n, kill)| Op::Stop(n, kill)),
         3 => which.prop_map(Op::Boot),
         2 => which.prop_map(Op::Announce),

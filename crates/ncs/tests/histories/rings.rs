@@ -8,6 +8,14 @@ use crate::cluster::{
     Cluster, CpgEvent, Node, Outgoing, QuorumResult, RingStep, configuration, deliver,
 };
 
+/// A process that ends while a ring synchronizes.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Casualty {
+    pub(crate) process: Address,
+    /// Whether its node has sent its list of processes before.
+    pub(crate) is_listed: bool,
+}
+
 impl Cluster {
     /// Divides every part of the network into the nodes of `mask` and the others. `keeper` selects the parts that keep
     /// their tokens.
@@ -54,7 +62,12 @@ impl Cluster {
 
     /// Forms a ring of all nodes that reach `node`. Nodes of `missed` do not get its quorum result. Returns the events,
     /// and the nodes that get the result.
-    pub(crate) fn reform(&mut self, node: u32, missed: u32) -> (Vec<Outgoing>, Vec<u32>) {
+    pub(crate) fn reform(
+        &mut self,
+        node: u32,
+        missed: u32,
+        casualty: Option<Casualty>,
+    ) -> (Vec<Outgoing>, Vec<u32>) {
         let component = self.nodes[&node].component;
         let all = self.nodes.iter();
         let here = all.filter(|(_, node)| node.up && node.component == component);
@@ -64,19 +77,15 @@ impl Cluster {
         self.next_class += 1;
         self.tokens.insert(class);
         let quorate = ring_nodes.len() * 2 > self.nodes.len();
-        let locals: BTreeMap<u32, Vec<Address>> = ring_nodes
-            .iter()
-            .map(|id| {
-                let group = self.nodes[id].group.iter();
-                (
-                    *id,
-                    group
-                        .filter(|process| process.node == *id)
-                        .copied()
-                        .collect(),
-                )
-            })
-            .collect();
+        let own_processes = |id: &u32| {
+            let mut group = self.nodes[id].group.clone();
+            group.retain(|process| process.node == *id);
+            group
+        };
+        let mut listed: BTreeSet<Address> = ring_nodes.iter().flat_map(own_processes).collect();
+        if let Some(casualty) = casualty.filter(|casualty| !casualty.is_listed) {
+            listed.remove(&casualty.process);
+        }
         let classes: BTreeMap<u32, u64> = ring_nodes
             .iter()
             .map(|id| (*id, self.nodes[id].class))
@@ -85,6 +94,10 @@ impl Cluster {
         for id in &ring_nodes {
             let came_along = |other: &u32| classes.get(other) == Some(&classes[id]);
             let node = self.node(*id);
+            if let Some(casualty) = casualty {
+                let event = node.remove(casualty.process, Reason::ProcDown);
+                deliver(node, *id, &event, &mut out);
+            }
             let gone: Vec<u32> = node
                 .members
                 .iter()
@@ -104,15 +117,19 @@ impl Cluster {
                 let event = configuration(node, left, Vec::new());
                 deliver(node, *id, &event, &mut out);
             }
-            let strangers = locals.iter().filter(|(other, _)| !came_along(other));
-            let joined: Vec<_> = strangers
-                .flat_map(|(_, processes)| processes)
+            let joined: Vec<_> = listed
+                .difference(&node.group)
+                .filter(|process| process.node != *id)
                 .map(|process| (*process, Reason::NodeUp))
                 .collect();
             node.group
                 .extend(joined.iter().map(|(process, _)| *process));
             if !joined.is_empty() {
                 let event = configuration(node, Vec::new(), joined);
+                deliver(node, *id, &event, &mut out);
+            }
+            for ghost in &node.group - &listed {
+                let event = node.remove(ghost, Reason::ProcDown);
                 deliver(node, *id, &event, &mut out);
             }
             let event = CpgEvent::Ring {

@@ -1,9 +1,9 @@
 //! Programs on a simulated cluster, and the events of a history.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use quorate_ncs::{Address, Code, Effect, Input, Reason, process_number};
+use quorate_ncs::{Address, Code, Effect, Input, Machine, Reason, process_number};
 
 use crate::checks::{Ledger, Tally};
 use crate::cluster::{Cluster, CpgEvent, Item, Outgoing};
@@ -31,6 +31,8 @@ pub(crate) enum Op {
     Heal,
     /// The nodes that reach this one form a ring; those of the mask miss its quorum result.
     Reform(u8, u32),
+    /// A program ends while a ring forms, after or before its node has listed it.
+    CrashInNewRing(u8, bool),
     /// A daemon stops; its programs are killed as well or lose their connections.
     Stop(u8, bool),
     Boot(u8),
@@ -56,6 +58,8 @@ pub(crate) struct World {
     pub(crate) idle_node: Option<u32>,
     /// Whether some processes are of an earlier version, as in a rolling upgrade.
     pub(crate) has_v0_1_0: bool,
+    /// The rings that began with a new ghost.
+    pub(crate) haunted_rings: BTreeSet<u64>,
 }
 
 impl World {
@@ -74,6 +78,7 @@ impl World {
             serial: 0,
             idle_node: None,
             has_v0_1_0: false,
+            haunted_rings: BTreeSet::new(),
         };
         for node in 1..=nodes {
             let last = (world.below(40) * 6 + u64::from(node)) as u8;
@@ -135,7 +140,8 @@ impl World {
             }
             Op::Split(mask, keeper) => self.cluster.split(mask, keeper),
             Op::Heal => self.cluster.heal(),
-            Op::Reform(n, missed) => self.reform(self.pick_node(n), missed),
+            Op::Reform(n, missed) => self.reform(self.pick_node(n), missed, None),
+            Op::CrashInNewRing(p, is_listed) => self.crash_in_new_ring(self.pick(p), is_listed),
             Op::Stop(n, kill) => self.stop(self.pick_node(n), kill),
             Op::Boot(n) => self.boot(self.pick_node(n)),
             Op::Announce(n) => self.announce(self.pick_node(n)),
@@ -170,12 +176,32 @@ impl World {
 
     pub(crate) fn drain(&mut self) {
         let mut steps = 0;
-        while self.run_one() {
+        while self.run_one() || self.end_wait_for_ghost() {
             self.check();
             steps += 1;
             assert!(steps < 100_000, "the group never comes to rest");
         }
         self.check_at_rest();
+    }
+
+    /// Whether a ghost may have kept the programs of a node waiting in its present ring.
+    pub(crate) fn is_haunted(&self, node: u32) -> bool {
+        let node = &self.cluster.nodes[&node];
+        self.haunted_rings.contains(&node.ring)
+            || node.members.iter().any(|member| self.lists_ghost(*member))
+    }
+
+    /// Lets the timer of one program expire that waits for a ghost of another side. Returns whether
+    /// there was such a program.
+    fn end_wait_for_ghost(&mut self) -> bool {
+        let waiting = self.programs.iter().position(|program| {
+            let ring = program.machine.as_ref().and_then(Machine::awaits_peers);
+            ring.is_some() && self.is_haunted(program.address.node)
+        });
+        if let Some(p) = waiting {
+            self.feed(p, Input::Silence, None);
+        }
+        waiting.is_some()
     }
 
     pub(crate) fn post(&mut self, out: Vec<Outgoing>) {
@@ -189,7 +215,10 @@ impl World {
                 .programs
                 .iter_mut()
                 .find(|program| program.address == process);
-            let program = program.expect("a program of the world");
+            let Some(program) = program else {
+                // The receiver is a ghost.
+                continue;
+            };
             if connection == Some(program.connection) && program.machine.is_some() {
                 program.joined = true;
             }

@@ -4,6 +4,13 @@
 //! cut off or dead. A ring can break after any step, and its last steps may reach only some nodes. Nodes that go on
 //! together first catch up with each other. As in corosync, a report compares the last reported members with the nodes that
 //! come from the ring directly before, so it hides what has happened in an unreported ring.
+//!
+//! # Ghosts
+//!
+//! A *ghost* is a dead process that corosync still lists in the group. The leave of a process that
+//! ends during a synchronization overtakes everything that its node has queued. If the process's
+//! join was among that, all nodes list the process until its corosync restarts. If the node had
+//! already sent its list of processes, the other nodes add the process again, until the next ring.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -70,6 +77,8 @@ pub(crate) struct Ring {
     pub(crate) nodes: u32,
     /// Whether any node was told that the ring has quorum.
     pub(crate) had_quorum: bool,
+    /// Processes that have ended after their node had listed them for this ring.
+    pub(crate) listed_dead: BTreeSet<Address>,
     /// The nodes that still get deliveries.
     receivers: u32,
     /// What the other nodes have missed.
@@ -95,6 +104,8 @@ pub(crate) struct Daemon {
     joins: JoinCounts,
     pub(crate) group: BTreeSet<Address>,
     pub(crate) outbox: VecDeque<Item>,
+    /// The leaves that are sent during the synchronization, while `outbox` waits for its end.
+    early_leaves: VecDeque<Address>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -221,9 +232,30 @@ impl Corosync {
             number,
             nodes,
             had_quorum: false,
+            listed_dead: BTreeSet::new(),
             receivers: nodes,
             missed: Vec::new(),
         });
+    }
+
+    /// Closes a process's connection. With `may_overtake`, the leave is sent as corosync sends it.
+    pub(crate) fn disconnect(&mut self, process: Address, may_overtake: bool) {
+        let daemon = self.daemon_mut(process.node);
+        let stay = daemon.stays.last();
+        if may_overtake && stay.is_some_and(|stay| stay.stage != Stage::Complete) {
+            daemon.early_leaves.push_back(process);
+        } else {
+            daemon.outbox.push_back(Item::Leave(process));
+        }
+    }
+
+    /// The ring for which a process's node can have listed the process, if CPG has not applied
+    /// those lists yet.
+    pub(crate) fn ring_that_may_list(&self, process: Address) -> Option<usize> {
+        let daemon = self.daemon(process.node);
+        let stay = daemon.stays.last()?;
+        let is_open = stay.stage == Stage::Unreported && self.rings[stay.ring].missed.is_empty();
+        (is_open && daemon.group.contains(&process)).then_some(stay.ring)
     }
 
     /// The sets of nodes that the next step of `node` can reach, the largest first. None if it cannot take a step.
@@ -233,19 +265,23 @@ impl Corosync {
         };
         let ring = &self.rings[stay.ring];
         let is_whole = ring.missed.is_empty();
+        let has_early_leave = |node| !self.daemon(node).early_leaves.is_empty();
+        let sends_own_item = stay.stage == Stage::Complete || has_early_leave(node);
         let has_step = match stay.stage {
             Stage::Complete => !self.daemon(node).outbox.is_empty(),
+            _ if has_early_leave(node) => true,
             // Each step of the synchronization ends with a barrier of all nodes.
-            _ => is_whole,
+            _ => is_whole && !ids(ring.nodes).any(has_early_leave),
         };
         if !has_step || ids(ring.nodes).any(|other| self.ring_of(other) != Some(stay.ring)) {
             return Vec::new();
         }
         let is_possible = |nodes: &u32| {
             let is_reached = *nodes == ring.receivers || (is_whole && nodes & !ring.nodes == 0);
-            let is_sender = match stay.stage {
-                Stage::Complete => nodes & node_bit(node) != 0,
-                _ => ids(*nodes).next() == Some(node),
+            let is_sender = if sends_own_item {
+                nodes & node_bit(node) != 0
+            } else {
+                ids(*nodes).next() == Some(node)
             };
             is_reached && is_sender
         };
@@ -266,19 +302,23 @@ impl Corosync {
             .last()
             .expect("the node is in a ring");
         let nodes = self.rings[stay.ring].nodes;
-        let item = match stay.stage {
-            Stage::Unreported => {
+        let early_leave = self.daemon_mut(node).early_leaves.pop_front();
+        let item = match (early_leave, stay.stage) {
+            (Some(process), _) => Item::Leave(process),
+            (None, Stage::Unreported) => {
                 let local = |node| {
                     self.daemon(node)
                         .group
                         .iter()
                         .filter(move |it| it.node == node)
                 };
-                Item::CpgSynchronized(ids(nodes).flat_map(local).copied().collect())
+                let listed = ids(nodes).flat_map(local);
+                let dead = &self.rings[stay.ring].listed_dead;
+                Item::CpgSynchronized(listed.chain(dead).copied().collect())
             }
-            Stage::ReportedByCpg => Item::NodeList,
-            Stage::Listed => Item::QuorumResult(self.has_quorum(nodes)),
-            Stage::Complete => self
+            (None, Stage::ReportedByCpg) => Item::NodeList,
+            (None, Stage::Listed) => Item::QuorumResult(self.has_quorum(nodes)),
+            (None, Stage::Complete) => self
                 .daemon_mut(node)
                 .outbox
                 .pop_front()
@@ -310,7 +350,10 @@ impl Corosync {
                     .iter()
                     .filter(|it| node_bit(it.node) & left != 0);
                 notices.extend(daemon.change_group(down.copied().collect(), Reason::NodeDown));
-                notices.extend(daemon.change_group(processes - &daemon.group, Reason::NodeUp));
+                // A node ignores its own list.
+                let mut arrived = processes - &daemon.group;
+                arrived.retain(|process| process.node != node);
+                notices.extend(daemon.change_group(arrived, Reason::NodeUp));
                 for ended in &daemon.group - processes {
                     notices.extend(daemon.change_group([ended].into(), Reason::ProcDown));
                 }
@@ -333,13 +376,18 @@ impl Corosync {
                     quorate: *quorate,
                 });
             }
+            Item::Join(process) if daemon.group.contains(process) => {}
             Item::Join(process) => {
                 notices.extend(daemon.change_group([*process].into(), Reason::Join))
             }
             Item::Leave(process) => {
                 notices.extend(daemon.change_group([*process].into(), Reason::Leave))
             }
-            Item::Message(from, bytes) => notices.push(Notice::Message(*from, Arc::clone(bytes))),
+            Item::Message(from, bytes) => {
+                if daemon.group.iter().any(|process| process.node == from.node) {
+                    notices.push(Notice::Message(*from, Arc::clone(bytes)));
+                }
+            }
         }
         self.notices
             .extend(notices.into_iter().map(|notice| (node, notice)));
@@ -347,12 +395,15 @@ impl Corosync {
 }
 
 impl Daemon {
-    /// Adds or removes processes.
+    /// Adds or removes processes. Corosync also reports the leave of a process that it does not list.
     fn change_group(&mut self, changed: BTreeSet<Address>, reason: Reason) -> Option<Notice> {
         if changed.is_empty() {
             return None;
         }
-        self.group = &self.group ^ &changed;
+        self.group = match reason {
+            Reason::Join | Reason::NodeUp => &self.group | &changed,
+            Reason::Leave | Reason::NodeDown | Reason::ProcDown => &self.group - &changed,
+        };
         Some(Notice::Group {
             members: self.group.iter().copied().collect(),
             changed: changed.into_iter().collect(),

@@ -119,6 +119,14 @@ impl Past {
     }
 }
 
+/// Whether a node of a ring has listed a dead process in that ring. `programs` run in the ring.
+fn has_had_ghost(ring: usize, programs: &[(Address, &Program)], corosync: &Corosync) -> bool {
+    let ring = &corosync.rings[ring];
+    let mut listed = ids(ring.nodes).flat_map(|node| &corosync.daemon(node).group);
+    let runs = |process: &Address| programs.iter().any(|(address, _)| address == process);
+    !ring.listed_dead.is_empty() || !listed.all(runs)
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Judge {
     setup: Setup,
@@ -271,11 +279,17 @@ impl Judge {
 
     fn inspect_ring(&mut self, ring: usize, programs: &[(Address, &Program)], corosync: &Corosync) {
         let has_stopped = programs.iter().any(|(_, program)| program.is_stopped);
+        let has_ghost = has_had_ghost(ring, programs, corosync);
+        let can_answer = |(address, program): &(Address, &Program)| {
+            self.records.contains_key(address) && !program.has_timer()
+        };
+        // A ghost delays only the start of a new group, and a side that waits for other sides.
+        let may_wait = has_stopped || (has_ghost && !programs.iter().any(can_answer));
         let mut members = Vec::new();
         let mut may_stopped_hold = false;
         for &(address, program) in programs {
             if !self.records.contains_key(&address) {
-                self.require(has_stopped, Guarantee::Progress, "a registration hangs");
+                self.require(may_wait, Guarantee::Progress, "a registration hangs");
                 continue;
             }
             let past = self.past(address, corosync);
@@ -283,7 +297,7 @@ impl Judge {
                 may_stopped_hold |= !past.is_dropped || self.setup.voting == Voting::TwoNode;
             } else if program.has_timer() {
                 self.require(
-                    has_stopped && !past.is_majority,
+                    (has_stopped || has_ghost) && !past.is_majority,
                     Guarantee::Progress,
                     "a program waits for a timeout",
                 );

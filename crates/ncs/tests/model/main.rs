@@ -41,8 +41,10 @@ const THREE_NODES: Setup = Setup {
     voting: Voting::Majority,
     has_node_lists: true,
     has_v0_1_0_rules: false,
+    has_ghosts: false,
     rings: 2,
     actions: 0,
+    only_starts: false,
 };
 
 impl Model for Setup {
@@ -125,6 +127,27 @@ fn two_nodes_keep_guarantees_in_every_history() {
     }
 }
 
+#[test]
+fn ghosts_and_reused_process_ids_keep_guarantees_in_every_history() {
+    let setup = Setup {
+        nodes: 2,
+        programs_per_node: 2,
+        has_ghosts: true,
+        ..THREE_NODES
+    };
+    check_all(setup, &[(1, 1)], &[(0, 3), (1, 2)]);
+    let setup = Setup {
+        only_starts: true,
+        ..setup
+    };
+    check_all(setup, &[(0, 3)], &[(0, 3)]);
+    let setup = Setup {
+        has_ghosts: true,
+        ..THREE_NODES
+    };
+    check_all(setup, &[], &[(0, 3), (1, 2)]);
+}
+
 /// Plays random events until none is possible or a guarantee is broken. Returns the events and the
 /// end.
 fn random_history(beginning: &World, random: &mut Rng) -> (Vec<Event>, World) {
@@ -189,16 +212,29 @@ fn larger_clusters_keep_guarantees_in_random_histories() {
             actions: 8,
             ..THREE_NODES
         };
-        let beginnings = World::beginnings(setup);
-        for _ in 0..histories {
-            let beginning = pick(&beginnings, &mut random);
-            let (history, end) = random_history(beginning, &mut random);
-            assert!(
-                end.violation().is_none(),
-                "{}",
-                beginning.describe(&history)
-            );
+        check_random(setup, histories, &mut random);
+        // In a few rings, the actions often meet the ghosts before the next ring removes them.
+        for rings in [2, 8] {
+            let setup = Setup {
+                has_ghosts: true,
+                rings,
+                ..setup
+            };
+            check_random(setup, histories, &mut random);
         }
+    }
+}
+
+fn check_random(setup: Setup, histories: u32, random: &mut Rng) {
+    let beginnings = World::beginnings(setup);
+    for _ in 0..histories {
+        let beginning = pick(&beginnings, random);
+        let (history, end) = random_history(beginning, random);
+        assert!(
+            end.violation().is_none(),
+            "{}",
+            beginning.describe(&history)
+        );
     }
 }
 

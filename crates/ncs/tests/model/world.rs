@@ -19,10 +19,14 @@ pub(crate) struct Setup {
     /// False for corosync before 3.1.
     pub(crate) has_node_lists: bool,
     pub(crate) has_v0_1_0_rules: bool,
+    /// Whether corosync can keep a dead process in the group.
+    pub(crate) has_ghosts: bool,
     /// How many more rings may form.
     pub(crate) rings: u8,
     /// How many more [`Action`]s may happen.
     pub(crate) actions: u8,
+    /// Whether each action starts a program, which leaves time for longer histories.
+    pub(crate) only_starts: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,6 +51,8 @@ pub(crate) enum Event {
 pub(crate) enum Action {
     Start(Address),
     Kill(Address),
+    /// Kills a program whose node has just listed it for a new ring.
+    KillListed(Address),
     Stop(Address),
     HandOver(Address),
     Reboot(u32),
@@ -80,7 +86,28 @@ impl World {
             }
             world
         };
-        (0..=all).map(with_programs).collect()
+        let mut worlds: Vec<_> = (0..=all).map(with_programs).collect();
+        if setup.has_ghosts {
+            let haunted: Vec<_> = worlds[1..].iter().map(Self::with_ghosts).collect();
+            worlds.extend(haunted);
+        }
+        worlds
+    }
+
+    /// This cluster after a new ring, in which all programs have ended and the first program of each
+    /// node has become a ghost on the other nodes.
+    fn with_ghosts(&self) -> Self {
+        let mut world = self.clone();
+        world.corosync.form_ring(self.corosync.all_nodes());
+        for &program in self.programs.keys() {
+            if self.addresses_on(program.node).next() == Some(program) {
+                world.act(Action::KillListed(program));
+            } else {
+                world.act(Action::Kill(program));
+            }
+        }
+        world.settle();
+        world
     }
 
     /// Lets the daemons deliver everything.
@@ -157,12 +184,18 @@ impl World {
         let is_quorate = ring.is_some_and(|ring| self.corosync.rings[ring].had_quorum);
         for address in self.addresses_on(node) {
             let Some(program) = self.programs.get(&address) else {
-                if is_quorate && !daemon.outbox.contains(&Item::Leave(address)) {
+                // A program gets the address of an earlier one, as after the restart of a container.
+                let is_taken = daemon.group.contains(&address)
+                    || daemon.outbox.contains(&Item::Leave(address));
+                if is_quorate && !is_taken {
                     actions.push(Action::Start(address));
                 }
                 continue;
             };
             actions.push(Action::Kill(address));
+            if self.setup.has_ghosts && self.corosync.ring_that_may_list(address).is_some() {
+                actions.push(Action::KillListed(address));
+            }
             if !program.is_stopped {
                 actions.push(Action::Stop(address));
                 if self.judge.is_holder(address) {
@@ -170,6 +203,7 @@ impl World {
                 }
             }
         }
+        actions.retain(|action| !self.setup.only_starts || matches!(action, Action::Start(_)));
         actions
     }
 
@@ -224,10 +258,13 @@ impl World {
             Action::Kill(address) => {
                 self.programs.remove(&address);
                 self.judge.forget(address);
-                self.corosync
-                    .daemon_mut(address.node)
-                    .outbox
-                    .push_back(Item::Leave(address));
+                self.corosync.disconnect(address, self.setup.has_ghosts);
+            }
+            Action::KillListed(address) => {
+                let ring = self.corosync.ring_that_may_list(address);
+                let ring = ring.expect("the node synchronizes");
+                self.corosync.rings[ring].listed_dead.insert(address);
+                self.act(Action::Kill(address));
             }
             Action::Stop(address) => self.with(address, |program, _| program.is_stopped = true),
             Action::HandOver(address) => {
@@ -264,7 +301,13 @@ impl World {
 
     /// Plays a history from this world, for the message of a failed test.
     pub(crate) fn describe(&self, history: &[Event]) -> String {
-        let mut text = format!("{:?} with {:?}\n", self.setup, self.programs.keys());
+        let ring = self.corosync.rings.last().expect("the cluster has a ring");
+        let mut text = format!(
+            "{:?} with the programs {:?} and the ghosts {:?}\n",
+            self.setup,
+            self.programs.keys(),
+            ring.listed_dead
+        );
         let mut world = self.clone();
         for event in history {
             writeln!(text, "{event:?}").expect("a string has room");
