@@ -75,7 +75,8 @@
 //! joining process also announces itself. Once all processes of the group have done so, there is no
 //! member, and all of them bootstrap a new group at that position. A process has at most one
 //! announcement in flight, and *ready* revokes that announcement; otherwise the announcement of a
-//! process that has become a member could be counted.
+//! process that has become a member could be counted. Nodes can disagree about the processes of the
+//! group, so `machine/group_start.rs` confirms a bootstrap by a further message.
 //!
 //! An announcement names the ring and is sent only when that ring is quorate, so nothing is
 //! bootstrapped without quorum.

@@ -132,6 +132,7 @@ impl Machine {
             Message::JoinAnnounce(_)
             | Message::StateRequest(_)
             | Message::Ready { .. }
+            | Message::Started(_)
             | Message::MemberState { .. }
             | Message::Claim(_)
             | Message::Verdict(_)

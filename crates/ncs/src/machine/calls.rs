@@ -157,7 +157,7 @@ impl Machine {
     pub(super) fn lose_membership(&mut self, out: &mut Vec<Effect>) {
         let epoch = match std::mem::replace(&mut self.phase, Phase::Lost) {
             Phase::Lost => return,
-            Phase::Joining(_) => 0,
+            Phase::Joining(_) | Phase::Starting(_) => 0,
             Phase::Synced(synced) => synced.state.epoch,
         };
         self.queue = DeliveryQueue::default();

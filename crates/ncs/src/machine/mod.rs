@@ -3,6 +3,7 @@
 mod apply;
 mod calls;
 mod delivery_queue;
+mod group_start;
 mod io;
 mod readiness;
 mod ring_reports;
@@ -24,7 +25,7 @@ use verdict::Arbitration;
 use view_change::{Announcement, Outcome, ViewChange};
 
 use crate::continuity::{JoinCounts, Survey};
-use crate::state::State;
+use crate::state::{Bootstrap, State};
 use crate::types::{Address, Code, Key, LockCall, Reason, View, node_bit};
 use crate::v0_1_0::Votes;
 use crate::wire::Message;
@@ -77,6 +78,8 @@ pub struct Machine {
     /// Whether an announcement of this process is in flight. A second announcement must wait,
     /// because it could be delivered after the next view change and be counted there.
     is_announcing: bool,
+    /// The number of this process's requests for the state that are not delivered yet.
+    requests_in_flight: u32,
     /// Handles, and whether they are registered.
     handles: BTreeMap<u32, bool>,
     calls: BTreeMap<u64, Call>,
@@ -99,6 +102,8 @@ struct Call {
 enum Phase {
     /// The process does not have the group's state yet.
     Joining(Joining),
+    /// The process has proposed to start a new group with these values.
+    Starting(Bootstrap),
     /// The process has the group's state.
     Synced(Box<Synced>),
     Lost,
@@ -153,6 +158,7 @@ impl Machine {
             decisions: Vec::new(),
             phase: Phase::Joining(Joining::default()),
             is_announcing: false,
+            requests_in_flight: 0,
             handles: BTreeMap::new(),
             calls: BTreeMap::new(),
             addresses: BTreeMap::new(),
@@ -313,6 +319,10 @@ impl Machine {
         if self.has_unsupported_node() {
             self.refuse_registrations(Code::NotSupported, out);
         }
+        if matches!(self.phase, Phase::Starting(_)) {
+            // The new ring can have nodes on which another start was the first.
+            return self.start_over(out);
+        }
         self.enqueue(Delivery::Ring {
             ring,
             nodes: nodes.to_vec(),
@@ -330,7 +340,7 @@ impl Machine {
     fn enqueue(&mut self, entry: Delivery) {
         match &self.phase {
             Phase::Joining(joining) if joining.requested_at.is_empty() => {}
-            Phase::Joining(_) | Phase::Synced(_) => self.queue.push(entry),
+            Phase::Joining(_) | Phase::Starting(_) | Phase::Synced(_) => self.queue.push(entry),
             Phase::Lost => {}
         }
     }
@@ -342,7 +352,9 @@ impl Machine {
         let Ok(message) = Message::decode(bytes) else {
             return;
         };
+        self.follow_start(from, &message, out);
         let outcome = match &message {
+            Message::Started(_) => return self.view_change.ready(from),
             Message::Snapshot {
                 target,
                 instance,
@@ -385,10 +397,8 @@ impl Machine {
         }
         match outcome {
             Some(Outcome::Winner(branch)) => self.decide(Decision::Winner(branch)),
-            Some(Outcome::Bootstrap(bootstrap)) if self.member().is_none() => {
-                self.bootstrap(bootstrap, out);
-            }
-            Some(Outcome::Bootstrap(_)) | None => {}
+            Some(Outcome::Bootstrap(bootstrap)) => self.propose_start(bootstrap, out),
+            None => {}
         }
     }
 

@@ -12,9 +12,9 @@
 use std::collections::BTreeMap;
 
 use super::readiness::Readiness;
-use super::{Delivery, Effect, Machine, Phase, Progress, Synced, mask};
+use super::{Delivery, Effect, Machine, Phase, Progress, Synced};
 use crate::snapshot::{self, Assembly};
-use crate::state::{Bootstrap, State};
+use crate::state::State;
 use crate::types::Address;
 use crate::wire::{Fragment, JoinAnnounce, Message, StateRequest};
 
@@ -103,13 +103,15 @@ impl Machine {
             return;
         };
         if let (true, Phase::Joining(joining)) = (self.may_announce(), &mut self.phase) {
-            out.extend(joining.request(self.config.instance));
+            let request = joining.request(self.config.instance);
+            self.requests_in_flight += u32::from(request.is_some());
+            out.extend(request);
         }
         if self.is_announcing || self.view_change.has_announced(me) {
             return;
         }
         let message = match &self.phase {
-            Phase::Lost => None,
+            Phase::Starting(_) | Phase::Lost => None,
             Phase::Synced(synced) if synced.progress != Progress::CatchingUp => {
                 self.member_state(&synced.state, ring)
             }
@@ -151,6 +153,7 @@ impl Machine {
     /// Records the position of this process's own request.
     pub(super) fn request_delivered(&mut self, from: Address, request: StateRequest) {
         let own = (from, request.instance) == (self.config.process, self.config.instance);
+        self.requests_in_flight = self.requests_in_flight.saturating_sub(own.into());
         if let (Phase::Joining(joining), true) = (&mut self.phase, own) {
             joining
                 .requested_at
@@ -168,7 +171,7 @@ impl Machine {
     pub fn transfer_progress(&self) -> Option<u32> {
         match &self.phase {
             Phase::Joining(joining) => Some(joining.progress),
-            Phase::Synced(_) | Phase::Lost => None,
+            Phase::Starting(_) | Phase::Synced(_) | Phase::Lost => None,
         }
     }
 
@@ -213,6 +216,11 @@ impl Machine {
 
     /// Informs the group once this process's state is up to date.
     pub(super) fn announce_ready(&mut self, out: &mut Vec<Effect>) {
+        // If this process dies, its leave can overtake its messages. A request and `Ready` behind
+        // that leave would make the dead process a member, and its number useless for a successor.
+        if self.requests_in_flight > 0 {
+            return;
+        }
         let instance = self.config.instance;
         let Phase::Synced(synced) = &mut self.phase else {
             return;
@@ -248,16 +256,6 @@ impl Machine {
             joining.request_due = true;
             joining.attempt = joining.attempt.wrapping_add(1);
         }
-    }
-
-    /// Starts a new group, after the announcements have shown that there is no member.
-    pub(super) fn bootstrap(&mut self, bootstrap: Bootstrap, out: &mut Vec<Effect>) {
-        let ring = bootstrap.incarnation.ring;
-        let state = State::bootstrap(bootstrap, mask(self.view_change.nodes()));
-        self.queue.skip_to(self.queue.end());
-        self.phase = Phase::Synced(Synced::new(state, Progress::Member));
-        self.reports.forget_before(ring);
-        self.admitted(out);
     }
 }
 

@@ -1,7 +1,7 @@
 //! Collects the announcements of all processes after a view change.
 //!
-//! Announcements count when they are delivered, not when they are applied, so every process of the
-//! group comes to the same outcome at the same position.
+//! Announcements count when they are delivered, not when they are applied, so all processes whose nodes
+//! list the same group come to the same outcome at the same position.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

@@ -22,6 +22,7 @@ use std::net::IpAddr;
 pub(crate) use bytes::{Reader, Wire, structs};
 
 use crate::continuity::{Claim, JoinCounts, Leg, Ring, RingStep};
+use crate::state::Bootstrap;
 use crate::types::{Address, Key, LockCall, MAX_NODES, node_bit};
 use crate::v0_1_0::Votes;
 
@@ -100,6 +101,9 @@ pub(crate) enum Message {
     Claim(Claim),
     /// A member has proof that its side may continue.
     Verdict(Verdict),
+    /// A process proposes a new group, because all processes that it lists have announced
+    /// themselves.
+    Started(Bootstrap),
 }
 
 /// How the members of one side apply the rings at which they have stopped.
@@ -151,6 +155,7 @@ structs! {
     Claim { leg, epoch, locks }
     RingStep { ring, returned, has_callback }
     Verdict { ring, together, steps, joins, addresses }
+    Bootstrap { incarnation, members, unmarked, addresses }
 }
 
 /// Generates the encoder and decoder from a table of each message's kind number and its fields in
@@ -205,6 +210,7 @@ messages! {
     13: Votes(votes),
     14: Claim(claim),
     15: Verdict(verdict),
+    16: Started(bootstrap),
 }
 
 impl Message {

@@ -94,6 +94,16 @@ fn samples() -> Vec<Message> {
             joins: Some([(3, 1)].into()),
             addresses: [(3, [10, 0, 0, 3].into())].into(),
         }),
+        Message::Started(Bootstrap {
+            incarnation: Incarnation {
+                ring: 8,
+                initiator: a,
+                instance: 7,
+            },
+            members: vec![a],
+            unmarked: [a].into(),
+            addresses: [(2, [10, 0, 0, 2].into())].into(),
+        }),
     ]
 }
 
@@ -135,7 +145,7 @@ fn message_of_wrong_length_is_refused() {
 #[test]
 fn message_of_other_version_is_unknown() {
     let bytes = Message::Leaving { node: 1 }.encode();
-    for (at, what) in [(0, b'X'), (4, 2), (5, 1), (6, 0), (6, 16), (7, 1)] {
+    for (at, what) in [(0, b'X'), (4, 2), (5, 1), (6, 0), (6, 17), (7, 1)] {
         let mut other = bytes.clone();
         other[at] = what;
         assert_eq!(
@@ -185,7 +195,7 @@ fn fragment_beyond_limits_is_refused() {
 
 proptest! {
     #[test]
-    fn random_bytes_never_panic(mut bytes in prop::collection::vec(any::<u8>(), 8..200), kind in 0..16u8) {
+    fn random_bytes_never_panic(mut bytes in prop::collection::vec(any::<u8>(), 8..200), kind in 0..17u8) {
         bytes[..8].copy_from_slice(&[b'N', b'C', b'S', b'Q', 1, 0, kind, 0]);
         if let Ok(message) = Message::decode(&bytes) {
             prop_assert_eq!(message.encode(), bytes);
