@@ -91,6 +91,7 @@
 
 mod continuity;
 mod group;
+mod join;
 mod locks;
 mod machine;
 pub mod observer;

@@ -7,29 +7,29 @@
 //! and when newcomers start a group. A silent observer would hold these up. So it leaves at a new
 //! ring, at a side's claim, and as soon as no other process can be a member. It then starts over.
 //!
-//! Two defects of corosync make the join itself a hazard. If a connection closes during a
-//! synchronization while its join is still queued, the leave overtakes the join, and the group
-//! keeps a dead process for which every new group waits. And more than 128 processes corrupt
-//! corosync's heap. So an observer first joins `OBSERVERS`, where neither harms a service. The
-//! delivery of that join shows that the ring works, and how many other observers need a place.
+//! More than 128 processes corrupt corosync's heap, and observers that count the group at the same
+//! moment would all see room. So an observer first joins `OBSERVERS`. The delivery of that join shows
+//! how many other observers need a place.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use quorate_client::CsError::{CS_ERR_EXIST, CS_ERR_TRY_AGAIN};
+use quorate_client::CsError::CS_ERR_TRY_AGAIN;
 use quorate_client::raw::{CpgBuffer, CpgEvent};
 use quorate_client::{Cpg, Error, IpcError, Options, ReplyError, process, wait};
 use quorate_proto::cpg::MEMBERS_MAX;
 
 use crate::group::{self, GROUP};
+use crate::join::{NEW_RINGS, join, next_members};
 use crate::snapshot::{self, Assembly};
 use crate::state::State;
 use crate::types::{Address, nodes_of};
-use crate::v0_1_0::{marked_instance, process_number};
+use crate::v0_1_0::marked_instance;
 use crate::wire::{Message, StateRequest};
 
-/// The group of all observers that are in the SDK's group, or are about to join it.
-const OBSERVERS: &[u8] = b"quorate.ncs.observers";
+/// The group of all observers that are in the SDK's group, or are about to join it. Release
+/// 0.1.3 uses `quorate.ncs.observers`, which it may have filled with dead processes.
+const OBSERVERS: &[u8] = b"quorate.observers";
 
 /// Further observers wait outside [`OBSERVERS`], which must not overflow either.
 const MAX_OBSERVERS: usize = 32;
@@ -85,16 +85,8 @@ pub struct Table {
 /// If corosync cannot be reached.
 pub fn observe(options: &Options) -> Result<Observation, Error> {
     let mut end = Instant::now() + TIME_LIMIT;
-    let mut number = process_number(std::process::id());
     loop {
-        let mut cpg = Cpg::connect(options)?;
-        let own = Address {
-            node: cpg.local_nodeid()?.0,
-            pid: number,
-        };
-        let observers = group::processes(&cpg, OBSERVERS)?;
-        let mut processes = group::processes(&cpg, GROUP)?;
-        processes.retain(|process| !observers.contains(process));
+        let processes = processes_without_observers(options)?;
         if processes.is_empty() {
             return Ok(Observation::Empty);
         }
@@ -104,77 +96,46 @@ pub fn observe(options: &Options) -> Result<Observation, Error> {
         if Instant::now() >= end {
             return Ok(Observation::Silent(processes));
         }
-        if observers.len() < MAX_OBSERVERS {
-            cpg.rename(number);
-            match attempt(options, &cpg, own, &mut end) {
-                Ok(Some(state)) => return Ok(Observation::Table(table(state))),
-                Ok(None)
-                | Err(
-                    Error::Ipc(IpcError::FlowControl)
-                    | Error::Reply(ReplyError::Rejected(CS_ERR_TRY_AGAIN)),
-                ) => {}
-                // A process in another container has the same id.
-                Err(Error::Reply(ReplyError::Rejected(CS_ERR_EXIST))) => {
-                    number = process_number(u32::from_ne_bytes(process::random()));
-                }
-                Err(error) => return Err(error),
-            }
+        match attempt(options, &mut end) {
+            Ok(Some(state)) => return Ok(Observation::Table(table(state))),
+            Ok(None)
+            | Err(
+                Error::Ipc(IpcError::FlowControl | IpcError::TimedOut)
+                | Error::Reply(ReplyError::Rejected(CS_ERR_TRY_AGAIN)),
+            ) => {}
+            Err(error) => return Err(error),
         }
-        drop(cpg);
         wait::sleep(PAUSE);
     }
 }
 
+fn processes_without_observers(options: &Options) -> Result<Vec<Address>, Error> {
+    let cpg = Cpg::connect(options)?;
+    let observers = group::processes(&cpg, OBSERVERS)?;
+    let mut processes = group::processes(&cpg, GROUP)?;
+    processes.retain(|process| !observers.contains(process));
+    Ok(processes)
+}
+
 /// Visits the group once, if it has room. Brings `end` forward once the ring is known to work.
-fn attempt(
-    options: &Options,
-    among_observers: &Cpg,
-    own: Address,
-    end: &mut Instant,
-) -> Result<Option<State>, Error> {
-    let Some(mut crowd) = join(among_observers, OBSERVERS, own, *end)? else {
+fn attempt(options: &Options, end: &mut Instant) -> Result<Option<State>, Error> {
+    let joined = join(options, OBSERVERS, NEW_RINGS, MAX_OBSERVERS, Some(*end))?;
+    let Some((among_observers, _)) = joined else {
         return Ok(None);
     };
+    let observers = next_members(&among_observers, Some(Instant::now() + TIME_TO_JOIN))?;
     *end = (*end).min(Instant::now() + TIME_TO_ANSWER);
-    let mut cpg = Cpg::connect(options)?;
-    cpg.rename(own.pid);
-    crowd.extend(group::processes(&cpg, GROUP)?);
-    if crowd.len() > PLACES {
-        return Ok(None);
-    }
-    let Some(processes) = join(&cpg, GROUP, own, Instant::now() + TIME_TO_JOIN)? else {
+    // Each earlier observer may be about to take a place.
+    let places = (PLACES + 1).saturating_sub(observers.len());
+    let Some((cpg, own)) = join(options, GROUP, NEW_RINGS, places, Some(*end))? else {
         return Ok(None);
     };
-    let state = Visit::new(own, processes).run(&cpg, *end);
+    let processes = next_members(&cpg, Some(Instant::now() + TIME_TO_JOIN))?;
+    let state = Visit::new(own, BTreeSet::from_iter(processes)).run(&cpg, *end);
     // Unlike a close, this request waits for the end of a synchronization. If it fails, the close
     // leaves the group.
     let _ = cpg.leave(GROUP);
     state
-}
-
-/// Joins a group, and returns its processes as soon as the join is delivered, or `None` at `end`.
-fn join(
-    cpg: &Cpg,
-    group: &[u8],
-    own: Address,
-    end: Instant,
-) -> Result<Option<BTreeSet<Address>>, Error> {
-    // Without the flag for the initial ring, each ring that corosync reports is a new one.
-    cpg.join_with(group, 0)?;
-    let mut buffer = CpgBuffer::new();
-    while Instant::now() < end {
-        match cpg.next_event(&mut buffer)? {
-            Some(CpgEvent::Confchg { members, .. }) => {
-                let processes = BTreeSet::from_iter(members.iter().map(group::address));
-                if processes.contains(&own) {
-                    return Ok(Some(processes));
-                }
-            }
-            Some(_) => {}
-            None => wait_until(cpg, end)?,
-        }
-    }
-    Ok(None)
 }
 
 fn table(state: State) -> Table {

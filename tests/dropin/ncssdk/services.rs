@@ -2,16 +2,18 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::thread;
 use std::time::Instant;
 
 use quorate_testkit::command::{errors, executable, printed};
-use quorate_testkit::{Cluster, Node, Process, Shell, Signal, source_root, wait_until};
+use quorate_testkit::random::rounds;
+use quorate_testkit::{CProgram, Cluster, Node, Process, Shell, Signal, source_root, wait_until};
 
 use super::program;
 
 const NEEDS: &str = "cluster dropin pkg-config corosync-cpgtool";
 
-/// A running `examples/ncs_server.c`.
+/// A running program, such as `examples/ncs_server.c`.
 struct Server {
     process: Process,
     output: PathBuf,
@@ -72,6 +74,35 @@ fn killed_server_with_workers_fails_over() {
 fn output_on(node: &Node, program: impl AsRef<Path>, argument: &str) -> String {
     let mut command = node.command(program.as_ref()).with_args([argument]);
     printed(&command.output().expect("the program starts"))
+}
+
+/// The group has two places for looks. A witness in the group sees each of its sizes.
+#[quorate_testkit::test(NEEDS)]
+fn simultaneous_looks_never_overfill_group() {
+    let cluster = Cluster::on_any_transport().nodes(2).start();
+    for _ in 0..4 {
+        let result = output_on(cluster.node(1), program("ncs_crowd"), "31");
+        assert_eq!(result, "31 accepted, 0 refused\n");
+    }
+    let source = "tests/dropin/ncssdk/group_size.c";
+    let witness = CProgram::new("group_size").source(source).link("cpg");
+    let witness = Server::start(cluster.node(2), &witness.build());
+    witness.wait_for("125 processes");
+    for _ in 0..rounds(10) {
+        thread::scope(|scope| {
+            for node in cluster.nodes().iter().cycle().take(6) {
+                scope.spawn(|| {
+                    let command = node.command(Path::new(executable()));
+                    let output = command.with_args(["status", "--locks"]).output();
+                    let output = output.expect("the command starts");
+                    assert!(printed(&output).contains("no lock is held"), "{output:?}");
+                });
+            }
+        });
+    }
+    witness.wait_for("126 processes");
+    let sizes = witness.printed();
+    assert!(!sizes.contains("128 processes"), "{sizes}");
 }
 
 /// Without the limit, the corosync of node 2 dies when it learns of the processes.

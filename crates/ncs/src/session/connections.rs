@@ -3,8 +3,9 @@
 use super::after;
 use super::configuration::{configured_nodes, expected_votes};
 use super::survey::LOCAL_NODE;
-use crate::group::{self, GROUP};
-use crate::{Address, Code, Config, Input, Votes, marked_instance, node_bit, process_number};
+use crate::group::GROUP;
+use crate::join::{ALL_RINGS, connect_with_retry, join};
+use crate::{Code, Config, Input, Votes, marked_instance, node_bit};
 use quorate_client::CsError::*;
 use quorate_client::raw::{CS_TRACK_CHANGES, Event, EventBuffer, QuorumBuffer, QuorumEvent};
 use quorate_client::wait::Wakeup;
@@ -15,15 +16,6 @@ use quorate_client::{
 use quorate_proto::cpg::MEMBERS_MAX;
 use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
-
-/// Interval and limit for repeating a connection or a join that corosync refuses for the moment.
-const RETRY_INTERVAL: Duration = Duration::from_millis(10);
-const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// How often a join may fail with `CS_ERR_EXIST` because corosync has not cleaned up an earlier
-/// connection of this process. After that, the cause is assumed to be another process with the same
-/// id, for example in another container.
-const MAX_STALE_JOINS: u32 = 10;
 
 /// votequorum's state of a node that has announced that it leaves.
 const LEAVING: u32 = 3;
@@ -53,13 +45,6 @@ pub(super) struct Start {
 impl Connections {
     /// Connects and joins the group, if this node is in a quorate cluster.
     pub(super) fn join(options: &Options) -> Result<(Self, Start), Code> {
-        let (mut connections, mut start) = Self::connect(options)?;
-        start.config.process.pid =
-            connections.join_group(start.config.process.node, after(options.timeout))?;
-        Ok((connections, start))
-    }
-
-    fn connect(options: &Options) -> Result<(Self, Start), Code> {
         let refused = |error: Error| refusal(&error);
         process::keep_connections_from_children().map_err(|error| refusal(&error.into()))?;
         let quorum = connect_with_retry(options, Quorum::connect).map_err(refused)?;
@@ -76,27 +61,25 @@ impl Connections {
         }
         let votes = connect_with_retry(options, VoteQuorum::connect).map_err(refused)?;
         let leaving = track_leaving_nodes(&votes).map_err(refused)?;
-        let cpg = connect_with_retry(options, Cpg::connect).map_err(refused)?;
-        let node = cpg.local_nodeid().map_err(refused)?.0;
-        let process = Address {
-            node,
-            pid: std::process::id(),
-        };
         let instance = match quorum.has_node_lists().map_err(refused)? {
             true => marked_instance(u32::from_ne_bytes(process::random())),
             false => u64::from_ne_bytes(process::random()),
         };
+        let configured_votes = Votes {
+            nodes: configured.iter().map(|it| (it.node, it.votes)).collect(),
+            expected: expected_votes(&cmap, &configured).map_err(refused)?,
+        };
+        let wakeup = Wakeup::new().map_err(|error| refusal(&error.into()))?;
+        let end = after(options.timeout);
+        let joined = join(options, GROUP, ALL_RINGS, MEMBERS_MAX, end).map_err(refused)?;
+        let (cpg, process) = joined.ok_or(Code::NoResources)?;
         let start = Start {
             config: Config { process, instance },
             ring,
             nodes,
             leaving,
-            votes: Votes {
-                nodes: configured.iter().map(|it| (it.node, it.votes)).collect(),
-                expected: expected_votes(&cmap, &configured).map_err(refused)?,
-            },
+            votes: configured_votes,
         };
-        let wakeup = Wakeup::new().map_err(|error| refusal(&error.into()))?;
         let connections = Self {
             cpg,
             quorum,
@@ -107,45 +90,6 @@ impl Connections {
             limit: options.timeout,
         };
         Ok((connections, start))
-    }
-
-    /// Joins the group. corosync refuses that while nodes join or leave, and until it has cleaned
-    /// up an earlier connection of this process. Returns the process's number in the group, which
-    /// is random if another process of this node has the same id.
-    fn join_group(&mut self, node: u32, end: Option<Instant>) -> Result<u32, Code> {
-        let longest = Instant::now() + RETRY_TIMEOUT;
-        let end = end.map_or(longest, |end| end.min(longest));
-        let mut number = process_number(std::process::id());
-        let mut taken = 0;
-        loop {
-            self.cpg.rename(number);
-            let joined = match self.is_group_full(Address { node, pid: number }) {
-                Ok(true) => return Err(Code::NoResources),
-                Ok(false) => self.cpg.join(GROUP),
-                Err(error) => Err(error),
-            };
-            match joined {
-                Ok(()) => return Ok(number),
-                Err(Error::Reply(ReplyError::Rejected(CS_ERR_TRY_AGAIN)))
-                    if Instant::now() < end => {}
-                Err(Error::Reply(ReplyError::Rejected(CS_ERR_EXIST))) if Instant::now() < end => {
-                    taken += 1;
-                    if taken > MAX_STALE_JOINS {
-                        number = process_number(u32::from_ne_bytes(process::random()));
-                    }
-                }
-                Err(error) => return Err(refusal(&error)),
-            }
-            // Do not wait on the connection: an unread event of a new ring would end every wait at
-            // once.
-            wait::readable([], Some(RETRY_INTERVAL)).map_err(|error| refusal(&error.into()))?;
-        }
-    }
-
-    /// Whether the group is full, not counting a stale membership of the process `own`.
-    fn is_group_full(&self, own: Address) -> Result<bool, Error> {
-        let processes = group::processes(&self.cpg, GROUP)?;
-        Ok(processes.iter().filter(|it| **it != own).count() >= MEMBERS_MAX)
     }
 
     /// Waits for events or the wakeup, which it clears.
@@ -178,29 +122,6 @@ impl Connections {
         self.quorum.close();
         self.votes.close();
         self.cmap.close();
-    }
-}
-
-/// Connects, and tries again for a while if other processes have filled corosync's listen backlog.
-fn connect_with_retry<S>(
-    options: &Options,
-    connect: fn(&Options) -> Result<S, Error>,
-) -> Result<S, Error> {
-    let end = Instant::now()
-        + options
-            .timeout
-            .map_or(RETRY_TIMEOUT, |limit| limit.min(RETRY_TIMEOUT));
-    loop {
-        match connect(options) {
-            Err(Error::Ipc(error))
-                if error.is_unreachable()
-                    && error.errno() == Some(libc::EAGAIN)
-                    && Instant::now() < end =>
-            {
-                wait::sleep(RETRY_INTERVAL)
-            }
-            result => return result,
-        }
     }
 }
 

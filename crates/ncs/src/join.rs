@@ -1,0 +1,126 @@
+//! Joins a CPG group without provoking two defects of corosync.
+//!
+//! In a broken ring, corosync queues a join until the next ring is synchronized. If the connection
+//! closes during that synchronization, its leave overtakes the join. The group then keeps a dead
+//! process until that corosync ends, and every new group of the SDK waits for this process. So a
+//! process joins only a ring that has just worked. It finds that out in a group of its own, where a
+//! dead process harms nobody.
+//!
+//! More than 128 processes in a group corrupt corosync's heap, so a process also counts them first.
+
+use std::time::{Duration, Instant};
+
+use quorate_client::CsError::{CS_ERR_EXIST, CS_ERR_TRY_AGAIN};
+use quorate_client::raw::{CpgBuffer, CpgEvent};
+use quorate_client::{Cpg, Error, IpcError, Options, ReplyError, process, wait};
+
+use crate::group;
+use crate::types::Address;
+use crate::v0_1_0::process_number;
+
+/// Interval and limit for repeating a connection or a request that corosync refuses for the moment.
+const RETRY_INTERVAL: Duration = Duration::from_millis(10);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The flags of a join: whether corosync reports the present ring, or only new rings.
+pub(crate) const ALL_RINGS: u32 = 1;
+pub(crate) const NEW_RINGS: u32 = 0;
+
+/// Requests to join a group on a new connection. Returns that connection and the process's address,
+/// or `None` if the group has `places` processes already. The wait for the ring ends at `end`.
+pub(crate) fn join(
+    options: &Options,
+    name: &[u8],
+    flags: u32,
+    places: usize,
+    end: Option<Instant>,
+) -> Result<Option<(Cpg, Address)>, Error> {
+    await_working_ring(options, end)?;
+    let mut cpg = connect_with_retry(options, Cpg::connect)?;
+    let mut own = Address {
+        node: cpg.local_nodeid()?.0,
+        pid: process_number(std::process::id()),
+    };
+    let mut is_taken = false;
+    let has_room = retry(end, || {
+        let processes = group::processes(&cpg, name)?;
+        if processes.len() >= places {
+            return Ok(false);
+        }
+        // The earlier leaves of this node are delivered by now. So a number that is taken belongs
+        // to a process in another container, or to a dead process that corosync has kept.
+        if is_taken || processes.contains(&own) {
+            own.pid = process_number(u32::from_ne_bytes(process::random()));
+        }
+        cpg.rename(own.pid);
+        let result = cpg.join_with(name, flags);
+        is_taken = matches!(
+            result,
+            Err(Error::Reply(ReplyError::Rejected(CS_ERR_EXIST)))
+        );
+        result.map(|()| true)
+    })?;
+    Ok(has_room.then_some((cpg, own)))
+}
+
+/// Returns as soon as the token has gone around the ring. A delivered join alone does not prove
+/// that, because the token can get here on its way to a node that has failed.
+fn await_working_ring(options: &Options, end: Option<Instant>) -> Result<(), Error> {
+    let probe = connect_with_retry(options, Cpg::connect)?;
+    let random = u64::from_ne_bytes(process::random());
+    let name = format!("quorate.probe.{random:016x}");
+    retry(end, || probe.join_with(name.as_bytes(), NEW_RINGS))?;
+    next_members(&probe, end)?;
+    retry(end, || probe.leave(&name))?;
+    next_members(&probe, end).map(drop)
+}
+
+/// Waits for the next change of the connection's group, and returns the group's processes.
+pub(crate) fn next_members(cpg: &Cpg, end: Option<Instant>) -> Result<Vec<Address>, Error> {
+    let mut buffer = CpgBuffer::new();
+    loop {
+        let left = end.map(|end| end.saturating_duration_since(Instant::now()));
+        match cpg.next_event(&mut buffer)? {
+            Some(CpgEvent::Confchg { members, .. }) => {
+                return Ok(members.iter().map(group::address).collect());
+            }
+            Some(_) => {}
+            None if left == Some(Duration::ZERO) => return Err(IpcError::TimedOut.into()),
+            None => _ = wait::readable(cpg.descriptors(), left)?,
+        }
+    }
+}
+
+/// Connects, and tries again for a while if other processes have filled corosync's listen backlog.
+pub(crate) fn connect_with_retry<S>(
+    options: &Options,
+    connect: fn(&Options) -> Result<S, Error>,
+) -> Result<S, Error> {
+    let end = options
+        .timeout
+        .and_then(|limit| Instant::now().checked_add(limit));
+    retry(end, || connect(options))
+}
+
+/// Repeats an attempt that corosync refuses for the moment: while nodes join or leave, while its
+/// listen backlog is full, or while another process joins with the same number.
+fn retry<T>(
+    end: Option<Instant>,
+    mut attempt: impl FnMut() -> Result<T, Error>,
+) -> Result<T, Error> {
+    let longest = Instant::now() + RETRY_TIMEOUT;
+    let end = end.map_or(longest, |end| end.min(longest));
+    loop {
+        let result = attempt();
+        let is_refused = match &result {
+            Err(Error::Reply(ReplyError::Rejected(CS_ERR_TRY_AGAIN | CS_ERR_EXIST))) => true,
+            Err(Error::Ipc(error)) => error.is_unreachable() && error.errno() == Some(libc::EAGAIN),
+            _ => false,
+        };
+        if !is_refused || Instant::now() >= end {
+            return result;
+        }
+        // Do not wait on the connection: an unread event of a new ring would end every wait at once.
+        wait::sleep(RETRY_INTERVAL);
+    }
+}

@@ -1,0 +1,25 @@
+/* Joins the group of libncssdk, and prints its size after each change. */
+#include <corosync/cpg.h>
+#include <stdio.h>
+
+static void print_size(cpg_handle_t handle, const struct cpg_name *group,
+		       const struct cpg_address *members, size_t member_count,
+		       const struct cpg_address *left, size_t left_count,
+		       const struct cpg_address *joined, size_t joined_count)
+{
+	(void)handle, (void)group, (void)members, (void)left, (void)left_count, (void)joined, (void)joined_count;
+	printf("%zu processes\n", member_count);
+	fflush(stdout);
+}
+
+int main(void)
+{
+	cpg_callbacks_t callbacks = { .cpg_confchg_fn = print_size };
+	struct cpg_name group = { 11, "quorate.ncs" };
+	cpg_handle_t handle;
+
+	if (cpg_initialize(&handle, &callbacks) == CS_OK && cpg_join(handle, &group) == CS_OK) {
+		cpg_dispatch(handle, CS_DISPATCH_BLOCKING);
+	}
+	return 1;
+}
