@@ -175,6 +175,8 @@ pub unsafe extern "C-unwind" fn NCS_Lock(
 /// After a timeout, the handle neither holds the lock nor gets it later, and has lost its place in
 /// the queue. The limit also applies while corosync does not answer, and replaces
 /// QUORATE_TIMEOUT_MS. The group always gets 100 ms to answer, so a limit of 0 takes a free lock.
+/// With that limit the call does not enter the queue. Under contention, a limit of a few
+/// milliseconds is too short: the lock passes from one expired request to the next.
 ///
 /// @param Key the lock's name, any bytes
 /// @param KeyLength the name's length, 1 to 32

@@ -35,8 +35,7 @@ pub(crate) struct LockTable {
 
 impl LockTable {
     pub(crate) fn lock(&mut self, key: Key, request: LockRequest) -> LockResult {
-        let queue = self.queues.get(&key);
-        if queue.is_some_and(|queue| queue.iter().any(|other| other.owner == request.owner)) {
+        if self.has_request(&key, request.owner) {
             return LockResult::Duplicate;
         }
         if self.push(key, request) {
@@ -102,6 +101,11 @@ impl LockTable {
 
     pub(crate) fn holder(&self, key: &Key) -> Option<Owner> {
         self.queues.get(key)?.front().map(|request| request.owner)
+    }
+
+    pub(crate) fn has_request(&self, key: &Key, owner: Owner) -> bool {
+        let mut queue = self.queues.get(key).into_iter().flatten();
+        queue.any(|request| request.owner == owner)
     }
 
     /// Counts the keys whose holder satisfies `is_counted`.

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use super::state_transfer::multicast;
 use super::{Call, DeliveryQueue, Effect, Machine, Phase, Request, mask};
-use crate::types::{Code, Key, LockCall, View, node_bit};
+use crate::types::{Code, Key, LockCall, Owner, View, node_bit};
 use crate::wire::Message;
 
 impl Machine {
@@ -100,6 +100,13 @@ impl Machine {
                 key,
             }));
         }
+    }
+
+    /// Whether a handle holds a key's lock or waits for it.
+    pub(crate) fn has_requested(&self, handle: u32, key: &Key) -> bool {
+        let process = self.config.process;
+        self.member()
+            .is_some_and(|state| state.locks.has_request(key, Owner { process, handle }))
     }
 
     /// Reports that a call waits for the lock's holder, unless the caller has abandoned the call.

@@ -244,6 +244,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             key: name,
         };
         let input = match call {
+            // In a queue, the lock would pass from one expired request to the next.
+            LockCall::Lock if limit == Some(Duration::ZERO) => Input::TryLock(request_input),
             LockCall::Lock => Input::Lock(request_input),
             LockCall::TryLock => Input::TryLock(request_input),
             LockCall::Unlock => Input::Unlock(request_input),

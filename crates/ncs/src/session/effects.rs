@@ -96,7 +96,16 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                 holder,
             } => {
                 if let Some(call) = core.calls.get_mut(&request) {
-                    call.result = Some((code, holder));
+                    // `ncs_timed_lock` with the limit 0 only tries the lock, but keeps its results.
+                    call.result = Some(match (code, call.limit) {
+                        (Code::TryLockHeld, Some(_))
+                            if membership.machine.has_requested(call.handle, &call.key) =>
+                        {
+                            (Code::BadParameter, 0)
+                        }
+                        (Code::TryLockHeld, Some(_)) => (Code::TimedOut, 0),
+                        _ => (code, holder),
+                    });
                     self.completions(request).notify();
                 }
             }
