@@ -2,7 +2,7 @@
 
 QUORATE = quorate
 CFLAGS = -O2 -Wall -Wextra
-LDLIBS = -lncssdk -ldl
+LDLIBS = -lncssdk -lcmap -ldl -pthread
 
 locks: locks.c
 

@@ -34,7 +34,7 @@ def parse_arguments() -> argparse.Namespace:
     add("--real", action="store_true", help="use real daemons")
     add("--regressions", action="store_true", help="run regressions/*.toml in place of searching from bases/*.toml")
     add("--shrink", action="store_true", help="end each search at its first violation, and save a short scenario")
-    add("--library", type=Path, default=ROOT / "build/lib", help=f"the directory that contains {SONAME}")
+    add("--library", type=Path, default=ROOT / "build/lib", help=f"the directory with {SONAME} and libcmap")
     add("--quorate", default="quorate", help="the command")
     arguments = parser.parse_args()
     if not (arguments.library / SONAME).exists():
@@ -55,14 +55,15 @@ def parse_arguments() -> argparse.Namespace:
 
 
 def needs_simulation(scenario: Path) -> bool:
-    return any(key in scenario.read_text() for key in ("on_event", "[[fault]]"))
+    return any(key in scenario.read_text() for key in ("on_event", "[[fault]]", "dead-members"))
 
 
 def build(work: Path, library: Path) -> None:
     """Copies the example and the library. The RPATH binds the program to that copy, also when you replay a find."""
     shutil.copytree(EXAMPLE, work, dirs_exist_ok=True, ignore=shutil.ignore_patterns("locks", ".*"))
-    shutil.copy(library / SONAME, work)
-    (work / "libncssdk.so").symlink_to(SONAME)
+    for soname in (SONAME, "libcmap.so.4", "libcorosync_common.so.4"):
+        shutil.copy(library / soname, work)
+        (work / Path(soname).stem).symlink_to(soname)
     flags = [f"CPPFLAGS=-I'{ROOT}/include'", f"LDFLAGS=-L. -Wl,--disable-new-dtags,-rpath,'{work}'"]
     subprocess.run(["make", "--silent", *flags], cwd=work, env={**os.environ, "MAKEFLAGS": ""}, check=True)
     subprocess.run([sys.executable, "-m", "compileall", "-q", work], check=True)
@@ -126,6 +127,8 @@ def summarize(results: list[dict[str, Any]]) -> None:
     histories: Counter[str] = Counter()
     for result in results:
         examined.update(result["examined"])
+        if result["examined"].get("ghosts"):
+            histories["have a ghost in the group"] += 1
         histories.update(f"violate {rule}" for rule in result["violations"])
         histories.update(f"have a listed exception to {rule}" for rule in result["exceptions"])
     print(f"examined {len(results)} histories", *(f"{count} {what}" for what, count in examined.items()), sep=", ")

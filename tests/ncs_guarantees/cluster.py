@@ -50,6 +50,8 @@ class Ring:
     # The members on which corosync has reported whether the ring has quorum.
     reported_on: set[int] = field(default_factory=set)
     expected_votes: int = 0
+    # Whether some members list a dead process in libncssdk's group until the next ring.
+    has_ghost: bool = False
 
     def __str__(self) -> str:
         return f"ring {self.name} of {sorted(self.members)}"
@@ -131,6 +133,9 @@ class Cluster:
         # When corosync refused or delayed a node's calls, or withheld its events.
         self.congestion: dict[int, list[Span]] = defaultdict(list)
         self.clean_leavers: set[int] = set()
+        self.ghost_count = 0
+        # When a node's corosync kept a dead process of its own in libncssdk's group: from when, and in which daemon.
+        self._lasting_ghosts: dict[int, list[tuple[float, Span]]] = defaultdict(list)
         self._daemons: dict[int, Span] = {}
         self._current: dict[int, Visit] = {}
         self._pauses: dict[int, list[Span]] = defaultdict(list)
@@ -156,6 +161,12 @@ class Cluster:
                 self.quorums.append((time, visit.ring))
         elif kind == "fault" and "client" not in event:
             self._add_fault(event["text"], time, node)
+        elif kind == "dead_member" and event["group"] == "quorate.ncs":
+            self.ghost_count += 1
+            if event["until"] == "next_ring":
+                self._current[node].ring.has_ghost = True
+            else:
+                self._lasting_ghosts[node].append((time, self._daemons[node]))
         elif kind == "request":
             if match := re.fullmatch(r"setvotes (\d+) 0", event["request"]):
                 self._voteless_since.setdefault(int(match[1]), time)
@@ -214,6 +225,11 @@ class Cluster:
         expected = [visit.ring.expected_votes for visit in path]
         expected += [count for time, count in self._expected_votes if start <= time <= end]
         return 2 * votes > max(expected)
+
+    def has_ghost(self, visit: Visit) -> bool:
+        """Whether libncssdk's group has had a dead process in this ring."""
+        lasting = (ghost for node in visit.ring.members for ghost in self._lasting_ghosts[node])
+        return visit.ring.has_ghost or any(Span(since, daemon.end).overlaps(visit.span) for since, daemon in lasting)
 
     def rivals(self, node: int, span: Span) -> list[tuple[float, Ring]]:
         """Returns the reports of quorum that have dropped the node during `span`."""

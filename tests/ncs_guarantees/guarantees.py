@@ -116,6 +116,7 @@ class Judge:
                 self.check_duration(registration, call)
         self.check_retries(events)
         self.examined["looks"] = len(self.looks)
+        self.examined["ghosts"] = self.cluster.ghost_count
         if not all(self.examined[what] for what in ("callbacks", "locks")):
             text = "the run lacks a callback or a granted lock; check that the programs can register"
             self.violations.append((self.cluster.end, "nothing-examined", text))
@@ -422,9 +423,12 @@ class Judge:
         slow = [other for other in peers if any(map(span.overlaps, self.hindrances(other)))]
         running = [other.active() for other in peers if other not in slow]
         can_ask = any(active.start <= span.start and span.end <= active.end for active in running)
+        has_ghost = self.cluster.has_ghost(visit)
+        if has_ghost and not can_ask:
+            return False
         # A stopped observer is never asked, but a new group waits for it.
         holes = [] if can_ask else [hindrance for other in slow + self.looks for hindrance in self.hindrances(other)]
-        limit = self.deadline + WAIT_FOR_STOPPED * len(slow)
+        limit = self.deadline + WAIT_FOR_STOPPED * (len(slow) + has_ghost)
         return any(part.end - part.start > limit for part in span.without(holes))
 
     def check_retries(self, events: list[Event]) -> None:

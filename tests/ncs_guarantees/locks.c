@@ -8,13 +8,16 @@
  *   locks daemon   forks a worker under the lock "volume", goes into the background, and starts over
  *   locks standby  waits for the lock "turn" about as long as another standby holds it
  *   locks observer runs `quorate status --locks`, and sometimes kills or stops that command
+ *   locks fragile  is a server that often crashes in a new ring, and restarts with the same process id
  *
  * Each role registers again after an eviction, which is the callback with Members == 0.
  */
 #define _GNU_SOURCE
+#include <corosync/cmap.h>
 #include <dlfcn.h>
 #include <ncssdk.h>
 #include <poll.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -28,7 +31,7 @@
 
 enum { RETRY_MS = 1000, WORK_MS = 300, ROUND_MS = 2000, ROUNDS_PER_TERM = 10, JOB_PAUSE_MS = 6000 };
 enum { CROWD_PERIOD_MS = 8000, WORKER_MS = 3000, TURN_PERIOD_MS = 4000, TURN_MS = 200 };
-enum { LOOK_PAUSE_MS = 5000, LOOK_US = 6000 };
+enum { LOOK_PAUSE_MS = 5000, LOOK_US = 6000, SYNCHRONIZATION_US = 900, RESTART_MS = 400 };
 
 /* The other roles also run on releases that lack this function. */
 #pragma weak ncs_timed_lock
@@ -234,6 +237,42 @@ static void look(void)
         abort();
 }
 
+/* Executing the program closes its connections as a crash does, and keeps its id as a container does. */
+static void on_ring(cmap_handle_t map, cmap_track_handle_t track, int32_t event, const char *key,
+                    struct cmap_notify_value new_value, struct cmap_notify_value old_value, void *name)
+{
+    (void)map, (void)track, (void)event, (void)key, (void)new_value, (void)old_value;
+    if (rand() % 2)
+        return;
+    usleep(rand() % SYNCHRONIZATION_US);
+    flockfile(stdout);
+    puts("exiting");
+    execl("./locks", "./locks", name, NULL);
+    abort();
+}
+
+/* Corosync changes these keys when it installs a ring, before the ring synchronizes. */
+static void *crash_in_new_rings(void *name)
+{
+    const int changes = CMAP_TRACK_PREFIX | CMAP_TRACK_ADD | CMAP_TRACK_MODIFY;
+    cmap_track_handle_t track;
+    cmap_handle_t map;
+
+    for (;; poll(NULL, 0, RETRY_MS)) {
+        if (cmap_initialize(&map) != CS_OK)
+            continue;
+        if (cmap_track_add(map, "runtime.members.", changes, on_ring, name, &track) == CS_OK)
+            cmap_dispatch(map, CS_DISPATCH_BLOCKING);
+        cmap_finalize(map);
+    }
+    return NULL;
+}
+
+static void wait_for_restart(void)
+{
+    stay(about(RESTART_MS));
+}
+
 static void wait_for_crowd(void)
 {
     stay_until_next(CROWD_PERIOD_MS);
@@ -253,7 +292,8 @@ static const struct role {
 } roles[] = {
     { "server", NULL, server },       { "monitor", NULL, monitor },  { "job", wait_for_job, job },
     { "crowd", wait_for_crowd, job }, { "daemon", NULL, daemonize }, { "standby", NULL, standby },
-    { "observer", NULL, look },       { NULL, NULL, NULL },
+    { "observer", NULL, look },       { "fragile", wait_for_restart, server },
+    { NULL, NULL, NULL },
 };
 
 int main(int argc, char **argv)
@@ -263,14 +303,15 @@ int main(int argc, char **argv)
     eventfd_t evictions;
     unsigned seed;
     Dl_info library;
+    pthread_t watcher;
 
     while (role->name && strcmp(role->name, name) != 0)
         role++;
     if (!role->name) {
-        fputs("usage: locks server|monitor|job|crowd|daemon|standby|observer\n", stderr);
+        fputs("usage: locks server|monitor|job|crowd|daemon|standby|observer|fragile\n", stderr);
         return 2;
     }
-    eviction = eventfd(0, EFD_NONBLOCK);
+    eviction = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     if (eviction < 0 || getrandom(&seed, sizeof seed, 0) < 0) {
         perror("locks");
         return 1;
@@ -279,6 +320,8 @@ int main(int argc, char **argv)
     if (dladdr(dlsym(RTLD_NEXT, "NCS_Register"), &library))
         printf("library %s\n", library.dli_fname);
 
+    if (role->wait == wait_for_restart && pthread_create(&watcher, NULL, crash_in_new_rings, argv[1]) != 0)
+        abort();
     /* The observer never registers. */
     while (role->work == look && stay(about(LOOK_PAUSE_MS)))
         look();

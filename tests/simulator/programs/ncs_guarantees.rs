@@ -3,10 +3,12 @@
 //! `known_defects/NAME.jsonl` is the log of `regressions/NAME.toml` with the library of 539228f5, without the lines that
 //! the checker skips, and only up to the violation. These logs prove that the checker still notices each defect.
 
-use std::fs;
+use std::path::Path;
 use std::process::Command;
+use std::{env, fs};
 
 use quorate_testkit::command::executable;
+use quorate_testkit::random::rounds;
 use quorate_testkit::{Library, Scratch, source_root};
 
 /// A stored log, its cluster, and a rule that the log violates.
@@ -63,6 +65,23 @@ fn library_passes_regressions() {
 #[quorate_testkit::test("dropin python3 cc make")]
 fn library_passes_random_histories() {
     assert_campaign_passes(&["--runs=44"]);
+}
+
+#[quorate_testkit::test(
+    "dropin user-namespaces python3 cc corosync corosync-qdevice corosync-qnetd ip"
+)]
+fn job_under_ncs_lock_survives_failovers_on_real_daemons() {
+    let library = Library::Ours.find().expect("the libraries are built");
+    let directory = Path::new(executable()).parent();
+    let directory = directory.expect("the command is in a directory").display();
+    let path = env::var("PATH").expect("PATH is set");
+    let mut command = script("failovers.py");
+    command.env("PATH", format!("{directory}:{path}"));
+    command.env("PYTHONPATH", source_root().join("python"));
+    command.arg(format!("--failovers={}", rounds(20)));
+    let output = command.arg("--library").arg(library).output();
+    let output = output.expect("python3 starts");
+    assert!(output.status.success(), "{output:?}");
 }
 
 #[quorate_testkit::test("python3")]
