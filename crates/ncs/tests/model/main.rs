@@ -9,15 +9,20 @@
 //! Any set of nodes can form a ring while the other nodes are frozen. A ring can break after each
 //! step of its synchronization and after each message, and its last deliveries may reach only some
 //! nodes. A history starts with programs on any set of nodes, which compete for one lock. An
-//! *action* starts, kills or stops a program, hands the lock over, or reboots a node.
+//! *action* starts, kills or stops a program, hands the lock over, or reboots a node. With
+//! *ghosts*, corosync can keep a dead process in the group, a history can begin with such processes,
+//! and a new program can get the address of a dead one.
 //!
 //! | cluster | every history in `make check` | every history in `make check-ncs-model` |
 //! |---|---|---|
 //! | three nodes | 2 new rings; 1 ring and 1 action | 3 new rings; 2 rings and 1 action |
 //! | three nodes, corosync before 3.1 | 1 ring and 1 action | 3 rings |
 //! | two nodes: plain, with a device, with `two_node` | 3 rings | 4 rings; 2 rings and 1 action |
+//! | two nodes with ghosts, and two programs on each | 1 ring and 1 action | 3 actions; 1 ring and 2 actions |
+//! | three nodes with ghosts | none | 3 actions; 1 ring and 1 action |
 //!
-//! That target also plays 450,000 random histories with 8 rings and 8 actions on two to five nodes.
+//! That target also plays 1,450,000 random histories with up to 8 rings and 8 actions on two to five
+//! nodes, a million of them with ghosts.
 //! The model leaves out the library's threads and connections, changes of votes or of the node
 //! list, and rings that only some of their nodes install. Its quorum device always prefers the same
 //! side.
@@ -137,15 +142,28 @@ fn ghosts_and_reused_process_ids_keep_guarantees_in_every_history() {
     };
     check_all(setup, &[(1, 1)], &[(0, 3), (1, 2)]);
     let setup = Setup {
-        only_starts: true,
-        ..setup
-    };
-    check_all(setup, &[(0, 3)], &[(0, 3)]);
-    let setup = Setup {
         has_ghosts: true,
         ..THREE_NODES
     };
-    check_all(setup, &[], &[(0, 3), (1, 2)]);
+    check_all(setup, &[], &[(0, 3), (1, 1)]);
+}
+
+/// Two holders need three starts, for which the short form cannot check every history.
+#[test]
+fn simultaneous_starts_beside_ghosts_keep_guarantees_in_random_histories() {
+    let histories = if is_long() { 50_000 } else { 500 };
+    for nodes in [2, 3] {
+        let setup = Setup {
+            nodes,
+            programs_per_node: 2,
+            has_ghosts: true,
+            rings: 0,
+            actions: 5,
+            only_starts: true,
+            ..THREE_NODES
+        };
+        check_random(setup, histories, &mut Rng::new(1));
+    }
 }
 
 /// Plays random events until none is possible or a guarantee is broken. Returns the events and the

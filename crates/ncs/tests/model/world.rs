@@ -25,7 +25,7 @@ pub(crate) struct Setup {
     pub(crate) rings: u8,
     /// How many more [`Action`]s may happen.
     pub(crate) actions: u8,
-    /// Whether each action starts a program, which leaves time for longer histories.
+    /// Whether each action starts a program.
     pub(crate) only_starts: bool,
 }
 
