@@ -23,6 +23,7 @@ pub use {
 use crate::session::{Link, Session};
 use crate::{Error, Options};
 use quorate_ipc::client::Connecting;
+use quorate_ipc::handshake::PROBE_MESSAGE_SIZE;
 use quorate_ipc::{Connection, Service};
 use quorate_proto::cpg::GROUP_NAME_MAX;
 use quorate_proto::{CsError, ReplyError};
@@ -91,6 +92,20 @@ impl Cpg {
     #[doc(alias = "cpg_model_initialize")]
     pub fn connect(options: &Options) -> Result<Self, Error> {
         Session::connect(Service::Cpg, options).map(Self::new)
+    }
+
+    /// [`Self::connect`] with small rings, for libncssdk's test of the ring. Internal to Quorate.
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::connect`].
+    #[doc(hidden)]
+    pub fn connect_probe(options: &Options) -> Result<Self, Error> {
+        let limits = quorate_ipc::Options {
+            max_msg_size: PROBE_MESSAGE_SIZE,
+            ..options.for_connection(Service::Cpg)
+        };
+        Ok(Connection::connect(Service::Cpg, &options.endpoint, limits)?.into())
     }
 
     /// [`Self::connect`] without blocking.

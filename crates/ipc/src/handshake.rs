@@ -15,6 +15,10 @@ pub const TYPE_SHM: u32 = 1;
 /// libncssdk's connections from the program's own.
 pub const MARKED_MESSAGE_SIZE: u32 = (1 << 20) - 8;
 
+/// The message size of the connection on which libncssdk tests the ring before it joins. Small rings
+/// make that connection cheap, and by this size a simulated node keeps a scenario's faults off it.
+pub const PROBE_MESSAGE_SIZE: u32 = (64 << 10) - 8;
+
 /// The callbacks that a C program has set for a connection. Only a simulated node is told them, so
 /// that a scenario can tell an event that has run a callback from one that was read and dropped.
 ///

@@ -3,8 +3,8 @@
 //! In a broken ring, corosync queues a join until the next ring is synchronized. If the connection
 //! closes during that synchronization, its leave overtakes the join. The group then keeps a dead
 //! process until that corosync ends, and every new group of the SDK waits for this process. So a
-//! process joins only a ring that has just worked. It finds that out in a group of its own, where a
-//! dead process harms nobody.
+//! process joins only right after its ring has worked. It finds that out in a group of its own,
+//! where a dead process harms nobody.
 //!
 //! More than 128 processes in a group corrupt corosync's heap, so a process also counts them first.
 
@@ -35,12 +35,13 @@ pub(crate) fn join(
     places: usize,
     end: Option<Instant>,
 ) -> Result<Option<(Cpg, Address)>, Error> {
-    await_working_ring(options, end)?;
     let mut cpg = connect_with_retry(options, Cpg::connect)?;
     let mut own = Address {
         node: cpg.local_nodeid()?.0,
         pid: process_number(std::process::id()),
     };
+    // The ring can break again at any time, so nothing slow may follow this test.
+    await_working_ring(options, end)?;
     let mut is_taken = false;
     let has_room = retry(end, || {
         let processes = group::processes(&cpg, name)?;
@@ -66,7 +67,7 @@ pub(crate) fn join(
 /// Returns as soon as the token has gone around the ring. A delivered join alone does not prove
 /// that, because the token can get here on its way to a node that has failed.
 fn await_working_ring(options: &Options, end: Option<Instant>) -> Result<(), Error> {
-    let probe = connect_with_retry(options, Cpg::connect)?;
+    let probe = connect_with_retry(options, Cpg::connect_probe)?;
     let random = u64::from_ne_bytes(process::random());
     let name = format!("quorate.probe.{random:016x}");
     retry(end, || probe.join_with(name.as_bytes(), NEW_RINGS))?;

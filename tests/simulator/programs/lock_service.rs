@@ -32,6 +32,11 @@ fn limit_0_never_waits_in_the_queue() {
     passes("limit_0", "");
 }
 
+#[quorate_testkit::test("cc")]
+fn faults_and_triggers_ignore_the_test_of_the_ring() {
+    passes("faults_beside_probe", "");
+}
+
 /// The real daemons are the judge of `dead-members`: both must keep the plain member.
 #[quorate_testkit::test_table]
 fn dead_member_cases(suite: &mut Suite) {

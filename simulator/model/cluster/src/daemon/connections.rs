@@ -2,10 +2,15 @@
 
 use quorate_ipc::Service;
 use quorate_ipc::server::{ClientInfo, ConnId};
-use quorate_proto::ncs_report::MARKED_MESSAGE_SIZE;
+use quorate_proto::ncs_report::{MARKED_MESSAGE_SIZE, PROBE_MESSAGE_SIZE};
 use quorate_scenario::log::LogEvent;
 
 use super::{Client, Connection, SimDaemons, polling};
+
+/// Whether libncssdk has opened a connection for itself.
+pub(super) fn is_of_ncssdk(client: &ClientInfo) -> bool {
+    [MARKED_MESSAGE_SIZE, PROBE_MESSAGE_SIZE].contains(&client.requested_size)
+}
 
 impl SimDaemons {
     pub(super) fn connected(&mut self, conn: ConnId, info: &ClientInfo) {
@@ -38,7 +43,8 @@ impl SimDaemons {
                 .counters
                 .is_check
                 .is_some_and(|is| is(self.process_of(conn))),
-            is_internal: info.requested_size == MARKED_MESSAGE_SIZE,
+            is_internal: is_of_ncssdk(info),
+            is_probe: info.requested_size == PROBE_MESSAGE_SIZE,
             is_subscribed: false,
             expects_events: service != Service::Cpg,
             answers_from: polling::first_answer(&self.cluster, node, service),

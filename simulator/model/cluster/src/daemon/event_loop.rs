@@ -5,11 +5,11 @@ use std::time::Duration;
 use quorate_ipc::Error;
 use quorate_ipc::server::{ClientInfo, ConnId, QUEUE_FULL, ServerEvent};
 use quorate_proto::CsError;
-use quorate_proto::ncs_report::MARKED_MESSAGE_SIZE;
+use quorate_proto::ncs_report::PROBE_MESSAGE_SIZE;
 use quorate_scenario::fault::{Call, Function};
 use quorate_scenario::log::LogEvent;
 
-use super::{DaemonError, SimDaemons, access, fault_injection};
+use super::{DaemonError, SimDaemons, access, connections, fault_injection};
 use crate::Cluster;
 
 /// How long to wait for further connections of a process that exits.
@@ -157,7 +157,9 @@ impl SimDaemons {
         function: Option<Function>,
         on_call: &mut impl FnMut(&mut Cluster, &Call) -> Result<(), E>,
     ) -> Result<(), E> {
-        if let (Some(connection), Some(function)) = (self.connections.get(&conn), function) {
+        let connection = self.connections.get(&conn);
+        let connection = connection.filter(|connection| !connection.is_probe);
+        if let (Some(connection), Some(function)) = (connection, function) {
             let node = connection.node;
             self.count(*connection, |all, client| all.call(client, function));
             self.note_read_events();
@@ -191,7 +193,7 @@ impl SimDaemons {
                 Some(_) => access::check_access(&services.cmap.map, &client.credentials, owner),
                 None => Err(libc::EAGAIN),
             };
-            if let (Err(errno), false) = (admission, client.requested_size == MARKED_MESSAGE_SIZE) {
+            if let (Err(errno), false) = (admission, connections::is_of_ncssdk(client)) {
                 let function = Function::connecting(client.service);
                 cluster.record_on(
                     *node,
@@ -202,6 +204,9 @@ impl SimDaemons {
             admission?;
             libraries.examine(client);
             self.processes.admit(client.credentials.pid as u32);
+            if client.requested_size == PROBE_MESSAGE_SIZE {
+                return Ok(());
+            }
             fault_injection::connecting(cluster, *node, client.service).map_or(Ok(()), Err)
         };
         Ok(self.server.poll(limit, admit)?)

@@ -148,6 +148,9 @@ impl SimDaemons {
         let Some(function) = Function::of_request(connection.service, bytes) else {
             return self.handle_or_queue(conn, bytes);
         };
+        if connection.is_probe {
+            return self.handle_or_queue(conn, bytes);
+        }
         let node = connection.node;
         let (call, client) = (Call { node, function }, Some(connection.number));
         let Some((fault, action)) = apply(&mut self.cluster, call, client) else {

@@ -140,6 +140,9 @@ struct Connection {
     is_check: bool,
     /// Whether libncssdk has opened the connection for itself.
     is_internal: bool,
+    /// Whether libncssdk only tests the ring on this connection. Faults and `on_call` steps ignore
+    /// its calls, so that they reach the calls that a scenario's author knows of.
+    is_probe: bool,
     /// The client receives events.
     is_subscribed: bool,
     /// The client has reason to read its events. Corosync sends cpg's rings also to one that has never joined a group.
