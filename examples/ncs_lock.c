@@ -5,20 +5,21 @@
  *   ./ncs_lock KEY COMMAND [ARGUMENT...]
  *
  * The command gets the fencing token in NCS_TOKEN. It runs in a process group of its own, so it
- * cannot read from a terminal. The lock is released only after that whole group has ended:
+ * cannot read from a terminal. ncs_lock releases the lock only after that whole group has ended:
  *
- * - At SIGTERM, SIGINT or SIGHUP, the group gets SIGTERM, and SIGKILL ten seconds later. The same
- *   happens to processes that the command leaves behind when it exits.
- * - When the node leaves the cluster (Members == 0), the group gets SIGKILL at once. Another node
- *   may have the lock already, so your storage must check the token.
+ * - At SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1 or SIGUSR2, the group gets SIGTERM, and SIGKILL ten
+ *   seconds later. The same happens to processes that the command leaves behind when it exits.
+ * - When the node leaves the cluster (Members == 0), the group gets SIGKILL at once. The cluster
+ *   does not wait for that before it passes the lock on, so your storage must check the token. Stop
+ *   ncs_lock before you stop corosync, or the next holder can get the same token.
  *
  * The status is 128 + N if signal N has ended the command, 127 if the command cannot be started,
  * and 125 if ncs_lock itself fails.
  *
  * What ncs_lock cannot do:
  *
- * - After its own SIGKILL, the lock is free at once, while the command runs on. The next holder can
- *   even get the same token. Let a systemd unit kill the command then, and never kill ncs_lock alone.
+ * - After its own SIGKILL, or another fatal signal, the lock is free at once while the command runs
+ *   on. The next holder can even get the same token. So never kill ncs_lock without its command.
  * - With two_node, both nodes get the lock when the network splits, and their tokens can be equal.
  *   Use three nodes, or let Pacemaker start ncs_lock on one node after fencing the other.
  * - It does not end a process that leaves the group, as a daemon does.
@@ -67,7 +68,7 @@ static UINT32 acquire(const char *key, NCS_HANDLE *handle)
             NCS_Deregister(*handle);
         }
         if (result != NCS_NOT_MEMBER)
-            errx(OWN_FAILURE, "cannot lock '%s': libncssdk returned %u; see ncssdk.h", key, result);
+            errx(OWN_FAILURE, "cannot lock '%s': NCS_RETURN %u; see man NCS_Register and NCS_Lock", key, result);
         if (!has_warned)
             warnx("waiting until this node is in a cluster with quorum");
         sleep(1);
@@ -77,7 +78,7 @@ static UINT32 acquire(const char *key, NCS_HANDLE *handle)
 /* Returns a descriptor for the signals that supervise() handles, and the previous signal mask. */
 static int catch_signals(sigset_t *previous)
 {
-    const int numbers[] = {SIGCHLD, SIGALRM, SIGTERM, SIGINT, SIGHUP};
+    const int numbers[] = {SIGCHLD, SIGALRM, SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2};
     struct sigaction action;
     sigset_t caught;
 
@@ -122,6 +123,7 @@ static int supervise(pid_t command, int signals, int callbacks)
         } else if (!is_ending && (has_exited || received.ssi_signo != SIGCHLD)) {
             is_ending = true;
             kill(-command, SIGTERM);
+            kill(-command, SIGCONT); /* A stopped command could not handle SIGTERM. */
             alarm(GRACE_SECONDS);
         }
     }
