@@ -86,8 +86,9 @@ impl Group {
             State::Answered | State::Empty => Ok(()),
             State::Silent => bail!(
                 "the locks are unknown, because no process has answered in time, and \
-                 NCS_Register waits too; see whether the listed processes are stopped, or try again \
-                 if a node has just failed"
+                 NCS_Register waits too; try again if a node has just failed, continue a listed \
+                 process that is stopped, or restart corosync on the node of a listed process \
+                 that no longer exists"
             ),
             State::Full => bail!(
                 "the locks are unknown, because {} of at most 128 processes are registered, which \

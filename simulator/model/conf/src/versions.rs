@@ -190,10 +190,10 @@ pub(super) fn notes(keys: &Keys, entries: &[Entry]) -> Vec<Advice> {
         let name = path.rsplit('.').next().unwrap_or_default();
         let (reason, change) = match (&path[..], &value[..]) {
             ("totem.transport", "udpu") => (
-                "deprecated; corosync's main branch refuses it unless it is built with --enable-udpu; \
-                 with udpu, a node also stays quorate if a firewall blocks its packets to itself, \
-                 so test failovers with rules that spare those packets",
-                "set it to knet",
+                "deprecated; corosync's main branch refuses it unless it is built with --enable-udpu. \
+                 With udpu, a node whose firewall also blocks its packets to itself stays quorate \
+                 and keeps its locks, so exempt the loopback interface when you test a failover",
+                "set the transport to knet",
             ),
             ("totem.transport", "udp") => (
                 "deprecated; corosync's main branch refuses it unless it is built with --enable-udpu",
