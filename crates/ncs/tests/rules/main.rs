@@ -4,6 +4,7 @@ mod calls;
 mod continuity;
 mod crowds;
 mod nodes;
+mod starts;
 
 use quorate_ncs::{
     Address, Code, Config, Effect, Half, Input, Machine, Reason, Request, Survey, View, Votes,
