@@ -6,30 +6,23 @@
  *
  * The command gets the fencing token in NCS_TOKEN. It runs in a process group of its own, so it
  * cannot read from a terminal. ncs_lock releases the lock only after that whole group has ended:
- *
  * - At SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1 or SIGUSR2, the group gets SIGTERM, and SIGKILL ten
  *   seconds later. The same happens to processes that the command leaves behind when it exits.
  * - When the node leaves the cluster (Members == 0), the group gets SIGKILL at once. The cluster
  *   does not wait for that before it passes the lock on, so your storage must check the token. Stop
  *   ncs_lock before you stop corosync, or the next holder can get the same token.
- *
- * The status is 128 + N if signal N has ended the command, 127 if the command cannot be started,
- * and 125 if ncs_lock itself fails.
+ * The status is 128 + N after signal N, 127 if the command cannot start, and 125 if ncs_lock fails.
  *
  * What ncs_lock cannot do:
- *
  * - After its own SIGKILL, or another fatal signal, the lock is free at once while the command runs
  *   on. The next holder can even get the same token. So never kill ncs_lock without its command.
  * - With two_node, both nodes get the lock when the network splits, and their tokens can be equal.
  *   Use three nodes, or let Pacemaker start ncs_lock on one node after fencing the other.
  * - It does not end a process that leaves the group, as a daemon does.
  */
-#define _GNU_SOURCE
 #include <err.h>
-#include <errno.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -55,7 +48,7 @@ static void epoch_changed(NCS_HANDLE handle, UINT32 epoch, UINT32 members, UINT3
 /* Waits for the lock, also through times without quorum or corosync. Returns the fencing token. */
 static UINT32 acquire(const char *key, NCS_HANDLE *handle)
 {
-    for (bool has_warned = false;; has_warned = true) {
+    for (;; sleep(1)) {
         UINT32 token, members;
         NCS_RETURN result = NCS_Register("ncs_lock", epoch_changed, handle);
 
@@ -69,9 +62,7 @@ static UINT32 acquire(const char *key, NCS_HANDLE *handle)
         }
         if (result != NCS_NOT_MEMBER)
             errx(OWN_FAILURE, "cannot lock '%s': NCS_RETURN %u; see man NCS_Register and NCS_Lock", key, result);
-        if (!has_warned)
-            warnx("waiting until this node is in a cluster with quorum");
-        sleep(1);
+        warnx("waiting until this node is in a cluster with quorum");
     }
 }
 
@@ -83,7 +74,6 @@ static int catch_signals(sigset_t *previous)
     sigset_t caught;
 
     signal(SIGCHLD, SIG_DFL);
-    signal(SIGALRM, SIG_DFL);
     sigemptyset(&caught);
     for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++) {
         /* A signal that the caller ignores, as nohup does, stays ignored. */
@@ -98,8 +88,8 @@ static int catch_signals(sigset_t *previous)
 static int supervise(pid_t command, int signals, int callbacks)
 {
     struct pollfd inputs[] = {{.fd = signals, .events = POLLIN}, {.fd = callbacks, .events = POLLIN}};
-    bool has_exited = false, is_ending = false;
-    int command_status = 0;
+    bool is_ending = false;
+    int command_status = -1; /* Until the command has exited. */
 
     for (;;) {
         struct signalfd_siginfo received = {.ssi_signo = SIGCHLD};
@@ -108,19 +98,17 @@ static int supervise(pid_t command, int signals, int callbacks)
 
         poll(inputs, 2, -1);
         ncs_dispatch(0, NCS_DISPATCH_ALL);
-        if (read(signals, &received, sizeof(received)) < 0 && errno != EAGAIN)
-            received.ssi_signo = SIGALRM;
+        if (inputs[0].revents && read(signals, &received, sizeof(received)) < 0)
+            continue;
         while ((ended = waitpid(-command, &status, WNOHANG)) > 0) {
-            if (ended == command) {
+            if (ended == command)
                 command_status = status;
-                has_exited = true;
-            }
         }
         if (ended < 0)
             return command_status;
         if (is_evicted || received.ssi_signo == SIGALRM) {
             kill(-command, SIGKILL);
-        } else if (!is_ending && (has_exited || received.ssi_signo != SIGCHLD)) {
+        } else if (!is_ending && (command_status != -1 || received.ssi_signo != SIGCHLD)) {
             is_ending = true;
             kill(-command, SIGTERM);
             kill(-command, SIGCONT); /* A stopped command could not handle SIGTERM. */
@@ -131,10 +119,8 @@ static int supervise(pid_t command, int signals, int callbacks)
 
 int main(int argc, char **argv)
 {
-    posix_spawnattr_t attributes;
     NCS_HANDLE handle;
     sigset_t mask;
-    pid_t command;
     char token[16];
     int callbacks;
 
@@ -148,12 +134,12 @@ int main(int argc, char **argv)
     int signals = catch_signals(&mask);
     if (signals < 0 || prctl(PR_SET_CHILD_SUBREAPER, 1) < 0 || setenv("NCS_TOKEN", token, 1) < 0)
         err(OWN_FAILURE, "cannot prepare for %s", argv[2]);
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setsigmask(&attributes, &mask);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK);
-    errno = posix_spawnp(&command, argv[2], NULL, &attributes, argv + 2, environ);
-    if (errno != 0)
+    pid_t command = fork();
+    if (command == 0 && setpgid(0, 0) == 0 && sigprocmask(SIG_SETMASK, &mask, NULL) == 0)
+        execvp(argv[2], argv + 2);
+    if (command <= 0)
         err(CANNOT_START, "cannot start %s", argv[2]);
+    setpgid(command, command); /* The child may not have run yet. */
 
     int status = supervise(command, signals, callbacks);
     if (is_evicted)

@@ -26,7 +26,7 @@ in_order 'sleep 5; echo first >> order' : 'first second status 0'
 in_order 'sleep 5; echo first >> order' 'kill -HUP $first' 'first second status 0'
 in_order "$slow_worker sleep 5; exit 3" : 'worker second status 3'
 in_order "$slow_worker wait" 'kill $first' 'worker second status 143'
-in_order "$slow_worker kill -STOP 0" 'kill -USR1 $first' 'worker second status 143'
+in_order "$slow_worker sleep 0.5; kill -STOP 0" 'kill -USR1 $first' 'worker second status 143'
 in_order 'trap "" TERM; sleep 8; echo stubborn >> order; sleep 8; echo late >> order' 'kill $first' \
     'stubborn second status 137'
 
