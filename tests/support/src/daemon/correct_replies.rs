@@ -104,6 +104,18 @@ impl CorrectReplies {
                     (MessageType::Reply, status(reply_id::JOIN, CS_OK).to_vec()),
                 ]
             }
+            // libncssdk waits for its own leave, which corosync reports to a leaving process too.
+            Request::Leave { group, pid } if group.starts_with(b"quorate.probe.") => {
+                let change = Event::Confchg {
+                    group,
+                    members: &[],
+                    left: &[Address::new(1, pid, 2)],
+                    joined: &[],
+                };
+                let mut messages = reply(status(reply_id::LEAVE, CS_OK));
+                messages.push((MessageType::Event, change.encode()));
+                messages
+            }
             Request::Leave { .. } => reply(status(reply_id::LEAVE, CS_OK)),
             Request::IterInit { .. } => {
                 reply(HandleReply::new(reply_id::ITER_INIT, CS_OK, 1).as_bytes())
