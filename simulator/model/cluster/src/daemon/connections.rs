@@ -2,14 +2,31 @@
 
 use quorate_ipc::Service;
 use quorate_ipc::server::{ClientInfo, ConnId};
+use quorate_proto::cpg::{Join, Leave, Request};
 use quorate_proto::ncs_report::{MARKED_MESSAGE_SIZE, PROBE_MESSAGE_SIZE};
 use quorate_scenario::log::LogEvent;
+use zerocopy::IntoBytes;
 
 use super::{Client, Connection, SimDaemons, polling};
 
 /// Whether libncssdk has opened a connection for itself.
 pub(super) fn is_of_ncssdk(client: &ClientInfo) -> bool {
     [MARKED_MESSAGE_SIZE, PROBE_MESSAGE_SIZE].contains(&client.requested_size)
+}
+
+/// A probe's join or leave, with the group named by the connection. The library's name is random,
+/// and would make the log of each run different. Returns `None` for any other request.
+pub(super) fn with_repeatable_probe_name(connection: &Connection, bytes: &[u8]) -> Option<Vec<u8>> {
+    if !connection.is_probe {
+        return None;
+    }
+    let name = format!("quorate.probe.{}", connection.number);
+    let name = name.as_bytes();
+    match Request::decode(bytes).ok()? {
+        Request::Join { pid, flags, .. } => Some(Join::new(name, pid, flags).as_bytes().to_vec()),
+        Request::Leave { pid, .. } => Some(Leave::new(name, pid).as_bytes().to_vec()),
+        _ => None,
+    }
 }
 
 impl SimDaemons {

@@ -279,17 +279,7 @@ impl SimDaemons {
                 answered.unwrap_or(Ok(()))?;
             }
             (Service::Cpg, Some(client)) => {
-                let probe_group;
-                let mut request = cpg::Request::decode(bytes)?;
-                if connection.is_probe {
-                    // The probe's own name is random, and would make each run's log different.
-                    probe_group = format!("quorate.probe.{}", connection.number);
-                    if let cpg::Request::Join { group, .. } | cpg::Request::Leave { group, .. } =
-                        &mut request
-                    {
-                        *group = probe_group.as_bytes();
-                    }
-                }
+                let request = cpg::Request::decode(bytes)?;
                 // Fails only if the connection is closed.
                 if let Ok(reply) = self.cluster.request_cpg(client, &request) {
                     if reply.is_retry() {

@@ -109,6 +109,9 @@ impl SimDaemons {
                     let connection = self.connections.get(&conn);
                     let function = connection
                         .and_then(|connection| Function::of_request(connection.service, &bytes));
+                    let bytes = connection
+                        .and_then(|it| connections::with_repeatable_probe_name(it, &bytes))
+                        .unwrap_or(bytes);
                     self.before_call(conn, function, &mut on_call)?;
                     self.receive_request(conn, &bytes)?;
                 }
