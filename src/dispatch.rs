@@ -26,7 +26,7 @@ use crate::corotypes::CsError::{self, *};
 use crate::corotypes::cs_dispatch_flags::{self, *};
 use crate::guard::guarded;
 use crate::session::{Batched, Service, Session};
-use quorate_client::raw::{PollResult, Taken};
+use quorate_client::raw::{CLOSE_CHECK_INTERVAL, PollResult, Taken};
 use quorate_client::wait;
 use quorate_ffi::cancellation_point;
 use std::mem::needs_drop;
@@ -35,10 +35,6 @@ use std::time::Duration;
 /// Ends a `CS_DISPATCH_ALL` even if the daemon sends events faster than the callbacks consume them.
 /// The descriptor then stays readable.
 const MAX_EVENTS_PER_DISPATCH: u64 = 1 << 14;
-
-/// How often a blocking dispatch checks whether another thread has finalized its handle. Usually
-/// `finalize` ends the wait by shutting down the socket, but a forked child must not do that.
-const FINALIZE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Lets a thread that has finalized the handle clean up before the blocking dispatch returns.
 /// Programs rely on that order, because the original's dispatch never returns in this case.
@@ -239,7 +235,7 @@ impl Mode {
 
     fn poll_timeout(self) -> Duration {
         if self.blocks() {
-            FINALIZE_POLL_INTERVAL
+            CLOSE_CHECK_INTERVAL
         } else {
             Duration::ZERO
         }

@@ -54,11 +54,7 @@ pub unsafe extern "C-unwind" fn cmap_initialize_map(
     handle: *mut cmap_handle_t,
     map: MapNumber,
 ) -> cs_error_t {
-    // A new connection already uses map 0, and the request to select a map would crash corosync 2.
-    let select = |cmap: Cmap<Resumable<'_>>| match map {
-        0 => Ok(()),
-        _ => cmap.select_map(Map(map)),
-    };
+    let select = |cmap: Cmap<Resumable<'_>>| cmap.select_map(Map(map));
     // SAFETY: this function's contract covers the pointers.
     match unsafe { Session::open(handle, (), ptr::null_mut(), select) } {
         Ok(()) => CsError::CS_OK,

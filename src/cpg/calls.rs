@@ -113,9 +113,8 @@ pub extern "C-unwind" fn cpg_finalize(handle: cpg_handle_t) -> cs_error_t {
     // handle is freed even if the daemon does not answer.
     let _ = status(|| {
         let session = Session::of(handle)?;
-        let group = session.state.group();
-        let group = group.as_ref().map_or(&[][..], bytes_of);
-        Ok(Cpg::from(call.link(&session)).try_finalize(&progress, group)?)
+        let cpg = Cpg::from(call.link(&session));
+        Ok(session.state.client.finalize(&cpg, &progress)?)
     });
     let finalized = Session::finalize(handle);
     if finalized == CsError::CS_OK {
@@ -199,12 +198,9 @@ pub unsafe extern "C-unwind" fn cpg_join(
     let progress = CpgJoining::default();
     status(|| {
         let session = Session::of(handle)?;
-        let left = session.state.group();
-        let left = left.as_ref().map_or(&[][..], bytes_of);
         let cpg = Cpg::from(call.link(&session));
-        cpg.try_join(&progress, name, session.callbacks.flags, left)?;
-        session.state.set_group(name);
-        Ok(())
+        let flags = session.callbacks.flags;
+        Ok(session.state.client.join(&cpg, &progress, name, flags)?)
     })
 }
 
@@ -230,16 +226,12 @@ pub unsafe extern "C-unwind" fn cpg_leave(
         Ok(name) => name,
         Err(error) => return error,
     };
-    let joined = match guarded(|| Ok(Session::of(handle)?.state.group())) {
-        Ok(joined) => joined,
-        Err(error) => return error,
-    };
-    let joined = joined.as_ref().map(bytes_of);
     cancellation_point();
     let call = GroupCall::default();
     status(|| {
         let session = Session::of(handle)?;
-        Ok(Cpg::from(call.link(&session)).try_leave(joined.unwrap_or(given))?)
+        let cpg = Cpg::from(call.link(&session));
+        Ok(session.state.client.leave(&cpg, given)?)
     })
 }
 
@@ -374,14 +366,10 @@ pub unsafe extern "C-unwind" fn cpg_context_get(
 pub(super) unsafe fn read_name<'a>(name: *const cpg_name) -> Result<&'a [u8], CsError> {
     // SAFETY: by this function's contract.
     let name = unsafe { name.as_ref() }.ok_or(CsError::CS_ERR_INVALID_PARAM)?;
-    if name.length as usize > CPG_MAX_NAME_LENGTH {
+    let len = name.length as usize;
+    if len > CPG_MAX_NAME_LENGTH {
         return Err(CsError::CS_ERR_NAME_TOO_LONG);
     }
-    Ok(bytes_of(name))
-}
-
-fn bytes_of(name: &cpg_name) -> &[u8] {
-    let len = (name.length as usize).min(CPG_MAX_NAME_LENGTH);
     // SAFETY: `c_char` has the layout of `u8`, and `len` does not exceed the array's length.
-    unsafe { slice::from_raw_parts(name.value.as_ptr().cast(), len) }
+    Ok(unsafe { slice::from_raw_parts(name.value.as_ptr().cast(), len) })
 }

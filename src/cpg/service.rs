@@ -6,14 +6,13 @@ use super::types::{CPG_MAX_NAME_LENGTH, cpg_address, cpg_model_v1_data, cpg_name
 use crate::session::{self, Service, Sessions};
 use libc::c_char;
 use quorate_client::raw::{
-    Call, CallbackSet, Connection, CpgAddress, CpgBuffer, CpgEvent, CpgFragments, CpgSmallBuffer,
+    Call, CallbackSet, Connection, CpgAddress, CpgBuffer, CpgEvent, CpgSmallBuffer, CpgState,
     DaemonService, Link, Resumable, Taken,
 };
 use quorate_client::{Cpg, Error, process};
 use quorate_ffi::catch_panic;
 use std::mem::MaybeUninit;
 use std::sync::atomic::{AtomicU64, Ordering::*};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The maximum length of a member list in the daemon's events.
 const MEMBERS_MAX: usize = 384;
@@ -28,28 +27,11 @@ pub(super) struct LibCpg;
 
 pub(super) type Session = session::Session<LibCpg>;
 
+#[derive(Default)]
 pub(super) struct State {
-    /// The large messages that are being reassembled. The mutex is held from taking an event until
-    /// its fragment is stored, so that concurrent dispatches store the fragments in order.
-    fragments: Mutex<CpgFragments>,
-    /// The group that was joined last.
-    group: Mutex<Option<cpg_name>>,
+    pub(super) client: CpgState,
     pub(super) sender_lock: SenderLock,
     pub(super) replacement: Replacement,
-    /// The [`process::generation`] of the process that has connected, to detect a forked child.
-    generation: u32,
-}
-
-impl Default for State {
-    fn default() -> Self {
-        Self {
-            fragments: Mutex::default(),
-            group: Mutex::default(),
-            sender_lock: SenderLock::default(),
-            replacement: Replacement::default(),
-            generation: process::generation(),
-        }
-    }
 }
 
 /// Lets only one thread at a time send a message in fragments, because receivers can't tell apart
@@ -79,28 +61,6 @@ impl SenderLock {
 
 /// An owner's id is the thread's address, which has 47 bits, with the process's generation above.
 const THREAD_BITS: u32 = 48;
-
-impl State {
-    /// Locks `mutex`. A forked child gets `None` instead of waiting, because a thread of the parent
-    /// may have held the mutex during the fork.
-    fn lock<'a, T>(&self, mutex: &'a Mutex<T>) -> Option<MutexGuard<'a, T>> {
-        if self.generation == process::generation() {
-            Some(mutex.lock().unwrap_or_else(PoisonError::into_inner))
-        } else {
-            mutex.try_lock().ok()
-        }
-    }
-
-    pub(super) fn group(&self) -> Option<cpg_name> {
-        *self.lock(&self.group)?
-    }
-
-    pub(super) fn set_group(&self, group: &[u8]) {
-        if let Some(mut joined) = self.lock(&self.group) {
-            *joined = Some(name(group));
-        }
-    }
-}
 
 impl Service for LibCpg {
     type Client<L: Link> = Cpg<L>;
@@ -139,11 +99,6 @@ impl Service for LibCpg {
         session: &Session,
         buffer: &'a mut CpgSmallBuffer,
     ) -> Result<Taken<Self::Event<'a>>, Error> {
-        // A forked child that cannot get the lock goes on without the stored fragments. The child
-        // misses the fragments that its parent takes anyway.
-        let mut locked = session.state.lock(&session.state.fragments);
-        let mut none = CpgFragments::new();
-        let fragments = locked.as_deref_mut().unwrap_or(&mut none);
         let borrower = Borrower::new(handle, buffer);
         let mut loan = None;
         let large_buffer = || {
@@ -153,7 +108,8 @@ impl Service for LibCpg {
         };
         let call = Call::new();
         let cpg = Cpg::from(Resumable::new(Self::event_connection(session), &call));
-        let taken = cpg.try_next_small_event(buffer, large_buffer, fragments);
+        let take = |fragments: &mut _| cpg.try_next_small_event(buffer, large_buffer, fragments);
+        let taken = session.state.client.with_fragments(take);
         if loan.is_some() && !matches!(taken, Ok(Taken::Event(_))) {
             // SAFETY: no event refers to the buffer.
             unsafe { loans::free(borrower) };

@@ -1,5 +1,6 @@
 //! The cfg service: links and addresses of nodes, reload and shutdown.
 
+use crate::error::REASON_TOO_LONG;
 use crate::flags::flags;
 use crate::session::{Feature, Link, Session, event_methods, linked_session, text};
 use crate::{Error, Options};
@@ -305,7 +306,7 @@ impl<L: Link> Cfg<L> {
     ) -> Result<(), Error> {
         let reason = reason.as_ref();
         if reason.len() > REASON_MAX {
-            return Err(Error::Argument("the reason has more than 255 bytes"));
+            return Err(Error::Argument(REASON_TOO_LONG));
         }
         self.status(
             KillNode::new(node.into().0, reason).as_bytes(),

@@ -1,5 +1,6 @@
 //! The configuration map: the keys of corosync.conf, the daemon's state and programs' own keys.
 
+use crate::error::KEY_TOO_LONG;
 use crate::flags::flags;
 use crate::options::MAX_MSG_SIZE;
 use crate::session::{Feature, Link, Session, event_methods, linked_session, text};
@@ -14,6 +15,7 @@ use quorate_proto::cmap::{
 };
 use quorate_proto::{HandleReply, ReplyError};
 use std::fmt;
+use std::sync::atomic::Ordering;
 use zerocopy::IntoBytes;
 
 /// Limit of a list of keys, so that a daemon whose list never ends cannot block the caller.
@@ -22,6 +24,9 @@ const KEYS_MAX: usize = 1 << 16;
 /// Bytes of the longest value of the map `stats`, the name of a process. Corosync writes such a value into its reply
 /// whatever length was requested, also 0.
 const STATISTIC_MAX: usize = 16;
+
+/// The connection's shared word, until a map is requested.
+const NEVER_SELECTED: u32 = 0;
 
 /// Defines the types of values with a Rust type of their own.
 macro_rules! numbers {
@@ -109,7 +114,8 @@ impl From<&str> for Value {
 pub struct Event {
     /// The key.
     pub key: String,
-    /// Its value before the change; `None`: the key was added.
+    /// Its value before the change; `None`: the key was added. For a changed statistic, corosync
+    /// sends the new value here too.
     pub old: Option<Value>,
     /// Its value; `None`: the key was deleted.
     pub new: Option<Value>,
@@ -118,14 +124,15 @@ pub struct Event {
 #[doc(hidden)]
 impl From<RawEvent<'_>> for Event {
     fn from(event: RawEvent<'_>) -> Self {
-        let value = |value: RawValue<'_>| {
-            let exists = value.value_type != 0;
+        // In the map of statistics, corosync sends both values also for an added or deleted key.
+        let value = |value: RawValue<'_>, absent_for: u32| {
+            let exists = value.value_type != 0 && event.change != absent_for;
             exists.then(|| Value::decode(value.value_type, value.bytes))
         };
         Self {
             key: text(event.name),
-            old: value(event.old),
-            new: value(event.new),
+            old: value(event.old, track::ADD),
+            new: value(event.new, track::DELETE),
         }
     }
 }
@@ -223,10 +230,13 @@ impl<L: Link> Cmap<L> {
     /// any request: see [`Error`].
     #[doc(alias = "cmap_initialize_map")]
     pub fn select_map(&self, map: Map) -> Result<(), Error> {
-        if map == Map::ICMAP && !self.session.has(Feature::MapsAndLogFiles)? {
+        // A new connection already uses this map, and the request would crash corosync 2.
+        let selected = self.session.link.connection().shared_word();
+        if map == Map::ICMAP && selected.load(Ordering::Relaxed) == NEVER_SELECTED {
             return Ok(());
         }
         self.session.require(Feature::MapsAndLogFiles)?;
+        selected.store(!NEVER_SELECTED, Ordering::Relaxed);
         let request = SetCurrentMap::new(map.0);
         self.session
             .status(request.as_bytes(), reply_id::SET_CURRENT_MAP)
@@ -497,7 +507,7 @@ impl<L: Link> Cmap<L> {
 
 fn checked(key: &[u8]) -> Result<&[u8], Error> {
     if key.len() > KEY_MAX {
-        return Err(Error::Argument("the key has more than 255 bytes"));
+        return Err(Error::Argument(KEY_TOO_LONG));
     }
     Ok(key)
 }

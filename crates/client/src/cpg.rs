@@ -1,5 +1,6 @@
 //! Closed process groups: messages that all members of a group receive in the same order.
 
+mod buffer;
 mod event;
 mod finalize;
 mod fragments;
@@ -7,30 +8,31 @@ mod join;
 mod multicast;
 mod query;
 mod receive;
+mod state;
 
 pub use event::{Event, Member, Reason};
 pub use multicast::{CPG_ATOMIC_MAX, Guarantee};
 #[doc(hidden)]
 pub use {
-    event::CpgEvent,
-    finalize::CpgFinalizing,
-    fragments::CpgFragments,
-    join::CpgJoining,
-    multicast::CpgOutgoing,
-    receive::{CpgBuffer, CpgSmallBuffer},
+    buffer::CpgBuffer, event::CpgEvent, finalize::CpgFinalizing, fragments::CpgFragments,
+    join::CpgJoining, multicast::CpgOutgoing, receive::CpgSmallBuffer, state::CpgState,
 };
 
 use crate::session::{Link, Session};
 use crate::{Error, Options};
 use quorate_ipc::client::Connecting;
-use quorate_ipc::handshake::PROBE_MESSAGE_SIZE;
+use quorate_ipc::side_channels::PROBE_MESSAGE_SIZE;
 use quorate_ipc::{Connection, Service};
 use quorate_proto::cpg::GROUP_NAME_MAX;
 use quorate_proto::{CsError, ReplyError};
-use std::sync::Mutex;
+use state::ForkSafeMutex;
 
 /// A session with the cpg service. It is in one group at a time. Corosync 3.0.3 and later have a defect that keeps a
 /// connection from joining any group after it has left one.
+///
+/// Corosync discards the messages that it has not read when a connection ends. So dropping a session
+/// waits until corosync has read them, for at most a second. [`Self::finalize`] waits without that
+/// limit, and [`Self::close`] does not wait.
 ///
 /// A session stores no context pointer: use your own variables in the loop over [`Self::events`].
 ///
@@ -56,11 +58,9 @@ pub struct Cpg<L = Connection> {
     session: Session<L>,
     /// Instead of the process id.
     pid: Option<u32>,
-    /// The group that was joined or left last.
-    last_group: Mutex<Vec<u8>>,
-    fragments: Mutex<CpgFragments>,
+    state: CpgState,
     /// Held while fragments are sent, because receivers can't tell those of two messages apart.
-    sending: Mutex<()>,
+    sending: ForkSafeMutex<()>,
 }
 
 #[doc(hidden)]
@@ -75,9 +75,8 @@ impl<L> Cpg<L> {
         Self {
             session,
             pid: None,
-            last_group: Mutex::new(Vec::new()),
-            fragments: Mutex::new(CpgFragments::new()),
-            sending: Mutex::new(()),
+            state: CpgState::default(),
+            sending: ForkSafeMutex::default(),
         }
     }
 }

@@ -3,6 +3,10 @@
 use quorate_ipc::Error as IpcError;
 use quorate_proto::{CsError, ReplyError};
 
+/// The invalid arguments for which corosync's C functions have an error of their own.
+pub(crate) const KEY_TOO_LONG: &str = "the key has more than 255 bytes";
+pub(crate) const REASON_TOO_LONG: &str = "the reason has more than 255 bytes";
+
 /// An error of a session. [`Self::code`] is the `cs_error_t` that corosync's C functions return for it.
 ///
 /// Any request can fail with [`Error::Ipc`] if the daemon has ended, does not reply within the session's
@@ -39,6 +43,7 @@ impl Error {
     /// ```
     pub fn code(&self) -> CsError {
         match self {
+            Self::Argument(KEY_TOO_LONG | REASON_TOO_LONG) => CsError::CS_ERR_NAME_TOO_LONG,
             Self::Argument(_) => CsError::CS_ERR_INVALID_PARAM,
             Self::Reply(ReplyError::Rejected(error)) => *error,
             Self::Reply(ReplyError::Malformed(_)) => CsError::CS_ERR_LIBRARY,

@@ -58,16 +58,18 @@ pub mod raw {
     pub use crate::cpg::{
         CpgBuffer, CpgEvent, CpgFinalizing, CpgFragments, CpgJoining, CpgOutgoing, CpgSmallBuffer,
     };
-    #[doc(hidden)]
-    pub use crate::options::mark_thread_as_ncssdk;
     pub use crate::quorum::QuorumBuffer;
     pub use crate::session::{Link, Resumable, Taken};
     pub use crate::votequorum::EventBuffer;
+    #[doc(hidden)]
+    pub use crate::{cpg::CpgState, options::mark_thread_as_ncssdk};
     pub use quorate_ipc::Connection;
+    #[doc(hidden)]
+    pub use quorate_ipc::client::CLOSE_CHECK_INTERVAL;
     pub use quorate_ipc::client::{Call, Connecting, EventWait, Pause, PollResult};
     // The names of these two types in version 0.1.2.
     #[doc(hidden)]
-    pub use quorate_ipc::{Service as DaemonService, client::Offer, handshake::CallbackSet};
+    pub use quorate_ipc::{Service as DaemonService, client::Offer, side_channels::CallbackSet};
     pub use quorate_proto::cfg::{
         Address as NodeAddress, Event as CfgEvent, LinkStatus as CfgLink, NodeStatus,
     };

@@ -1,10 +1,9 @@
 //! Connection options, and their environment variables.
 
 use quorate_ipc::client::Connecting;
-use quorate_ipc::handshake::CallbackSet;
 use quorate_ipc::process::secure_variable;
+use quorate_ipc::side_channels::{CallbackSet, MARKED_MESSAGE_SIZE};
 use quorate_ipc::{Endpoint, Service};
-use quorate_proto::ncs_report::MARKED_MESSAGE_SIZE;
 use std::cell::Cell;
 use std::ffi::{OsStr, OsString};
 use std::time::Duration;

@@ -78,7 +78,7 @@ pub(crate) use waiting_methods;
 macro_rules! event_methods {
     (
         $Session:ident, $Event:ty,
-        #[$events:meta] events, #[$fd:meta] fd, #[$close:meta] close,
+        #[$events:meta] events, #[$fd:meta] fd, $(#[$close:meta])* close,
     ) => {
         impl $Session {
             /// Iterates over events, and waits for each. Ends after an error, and when another thread calls
@@ -102,7 +102,7 @@ macro_rules! event_methods {
             }
 
             /// Closes the connection. Waits in other threads return.
-            #[$close]
+            $(#[$close])*
             pub fn close(&self) {
                 self.session.link.close();
             }
@@ -209,7 +209,7 @@ macro_rules! linked_session {
                 &self,
                 buffer: &'a mut $Buffer,
             ) -> Result<Option<$Event<'a>>, $crate::Error> {
-                let taken = self.next(buffer, |link, event| link.take_event(event))?;
+                let taken = self.next(buffer, |event| self.session.link.take_event(event))?;
                 Ok(taken.into_event())
             }
 
@@ -228,7 +228,7 @@ macro_rules! linked_session {
                 &self,
                 buffer: &'a mut $Buffer,
             ) -> Result<$crate::raw::Taken<$Event<'a>>, $crate::Error> {
-                self.next(buffer, |_, event| {
+                self.next(buffer, |event| {
                     self.session.link.try_take_event(&mut event.into())
                 })
             }
@@ -237,12 +237,14 @@ macro_rules! linked_session {
                 &self,
                 buffer: &'a mut $Buffer,
                 take: impl Fn(
-                    &quorate_ipc::Connection,
                     &mut quorate_ipc::client::RecvArray<{ $len }>,
                 ) -> Result<Option<usize>, quorate_ipc::Error>,
             ) -> Result<$crate::raw::Taken<$Event<'a>>, $crate::Error> {
                 let is_known = |event: &mut [u8]| Ok($Event::decode(event)?.is_some());
-                let taken = self.session.take_known(&mut buffer.0, take, is_known)?;
+                let filled = quorate_ipc::client::RecvArray::filled;
+                let taken = self
+                    .session
+                    .take_known(&mut buffer.0, take, filled, is_known)?;
                 taken.decode(|| Ok($Event::decode(buffer.0.filled())?))
             }
         }
@@ -500,22 +502,25 @@ impl<L: Link> Session<L> {
         }
     }
 
-    /// Takes events until `is_known` accepts one, which is then in the buffer.
-    pub(crate) fn take_known<const N: usize>(
+    /// Takes events until `is_known` accepts one, which is then in the buffer. `filled` returns
+    /// the part of the buffer that `take` has written.
+    pub(crate) fn take_known<B>(
         &self,
-        buffer: &mut RecvArray<N>,
-        take: impl Fn(&Connection, &mut RecvArray<N>) -> Result<Option<usize>, IpcError>,
+        buffer: &mut B,
+        take: impl Fn(&mut B) -> Result<Option<usize>, IpcError>,
+        filled: impl Fn(&mut B) -> &mut [u8],
         is_known: impl Fn(&mut [u8]) -> Result<bool, ReplyError>,
     ) -> Result<Taken<()>, Error> {
         for skipped in 0..MAX_SKIPPED {
-            let len = match take(self.link.connection(), buffer)? {
+            let len = match take(buffer)? {
                 Some(len) => len,
                 None if skipped == 0 => return Ok(Taken::Nothing),
                 None => break,
             };
-            let malformed = match is_known(buffer.filled()) {
+            let event = filled(buffer);
+            let malformed = match is_known(event) {
                 Ok(false) => continue,
-                Ok(true) if len <= N => return Ok(Taken::Event(())),
+                Ok(true) if len == event.len() => return Ok(Taken::Event(())),
                 Ok(true) => ReplyError::Malformed("an event is longer than documented"),
                 Err(error) => error,
             };

@@ -445,9 +445,10 @@ impl<L: Link> VoteQuorum<L> {
 }
 
 fn checked(name: &[u8]) -> Result<&[u8], Error> {
-    match name.len() {
-        0 => Err(Error::Argument("the quorum device's name is empty")),
-        NAME_LEN.. => Err(Error::Argument(
+    match name {
+        // Corosync reads the name as a C string.
+        [] | [0, ..] => Err(Error::Argument("the quorum device's name is empty")),
+        _ if name.len() >= NAME_LEN => Err(Error::Argument(
             "the quorum device's name has more than 254 bytes",
         )),
         _ => Ok(name),

@@ -19,7 +19,8 @@ pub fn cancellation_point() {
 }
 
 /// The signals that a thread's own instructions raise, and `SIGSETXID`. glibc sends `SIGSETXID` to
-/// change the user id of all threads, and waits for every thread's answer.
+/// change the user id of all threads, and waits for every thread's answer. The guard leaves these
+/// signals as the program has set them.
 const NEVER_BLOCKED: Mask = {
     const SIGSETXID: c_int = 33;
     let signals = [
@@ -68,7 +69,7 @@ pub(crate) struct SavedState {
 #[inline(always)]
 pub(crate) fn enter_guard() -> SavedState {
     let mask = if BLOCKS_SIGNALS.load(Ordering::Relaxed) {
-        signal_mask::replace(!NEVER_BLOCKED)
+        signal_mask::block(!NEVER_BLOCKED)
     } else {
         None
     };

@@ -26,12 +26,14 @@ pub mod handshake;
 pub mod header;
 #[cfg(fuzzing)]
 mod memory;
+mod proc_status;
 pub mod process;
 mod ring;
 mod semaphore;
 #[cfg(feature = "server")]
 pub mod server;
 mod shared_file;
+pub mod side_channels;
 #[allow(unsafe_code, reason = "system calls")]
 mod sys;
 pub mod wait;

@@ -1,6 +1,7 @@
 //! The host process: forks, random numbers, threads.
 
 use crate::error::Error;
+use crate::proc_status::ProcStatus;
 use crate::sys::thread;
 pub use crate::sys::thread::Signals;
 #[doc(hidden)]
@@ -8,9 +9,8 @@ pub use crate::sys::thread::Thread;
 use crate::sys::{self, close_on_fork};
 use once_cell::race::OnceBool;
 use std::ffi::{CStr, OsString};
-use std::fs::File;
 use std::hash::{DefaultHasher, Hasher};
-use std::io::{self, Read as _};
+use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::SystemTime;
 
@@ -21,6 +21,8 @@ static FORKS: AtomicU32 = AtomicU32::new(0);
 
 /// The ids of this process and of its latest ancestors, by generation; 0 if unknown.
 static ANCESTORS: [AtomicU32; 16] = [const { AtomicU32::new(0) }; 16];
+/// The thread that has forked last in each of the [`ANCESTORS`].
+static FORKING_THREADS: [AtomicU32; 16] = [const { AtomicU32::new(0) }; 16];
 
 /// Whether the fork handlers are registered.
 static HAS_HANDLERS: OnceBool = OnceBool::new();
@@ -31,6 +33,8 @@ static HAS_HANDLERS: OnceBool = OnceBool::new();
 pub fn watch_forks() -> bool {
     extern "C" fn prepare() {
         FORKS.fetch_add(1, Ordering::Relaxed);
+        let at = GENERATION.load(Ordering::Relaxed) as usize % ANCESTORS.len();
+        FORKING_THREADS[at].store(thread::kernel_id(), Ordering::Relaxed);
     }
     extern "C" fn in_child() {
         let generation = GENERATION.fetch_add(1, Ordering::Relaxed).wrapping_add(1);
@@ -57,8 +61,8 @@ fn ancestor(generation: u32) -> &'static AtomicU32 {
 }
 
 /// Lets the descendants of this process find out whether it has ended.
-pub(crate) fn record_own_id() {
-    ancestor(generation()).store(std::process::id(), Ordering::Relaxed);
+pub(crate) fn record_own_id(id: u32) {
+    ancestor(generation()).store(id, Ordering::Relaxed);
 }
 
 /// Registers a function to run in every forked child, unless `done` is set, and sets `done`. The
@@ -131,8 +135,16 @@ impl Forks {
     }
 }
 
+/// Whether a process is known to have ended. A process can outlive its main thread and the thread
+/// that has forked, so `/proc` has the last word. The two threads decide alone if one of them runs,
+/// as for most workers, and where `/proc` cannot be read.
 fn has_ended(process: u32) -> bool {
-    process != 0 && sys::has_ended(process)
+    let is_process = |ancestor: &AtomicU32| ancestor.load(Ordering::Relaxed) == process;
+    let at = ANCESTORS.iter().position(is_process);
+    let forking_thread = at.map_or(process, |at| FORKING_THREADS[at].load(Ordering::Relaxed));
+    let have_threads_ended =
+        || sys::has_thread_ended(process) && sys::has_thread_ended(forking_thread);
+    process != 0 && have_threads_ended() && !ProcStatus::of(process).is_running()
 }
 
 /// Whether the program is set-user-ID or set-group-ID, or has file capabilities. Such a program
@@ -148,29 +160,6 @@ pub fn secure_variable(name: &str) -> Option<OsString> {
         return None;
     }
     std::env::var_os(name)
-}
-
-/// Whether the thread runs under a system call filter (seccomp).
-///
-/// A filter may kill the process for a system call that corosync's own library does not make, so
-/// precautions that need such a call are skipped under a filter. `rt_sigprocmask` is still called,
-/// as in every program with threads.
-pub(crate) fn has_system_call_filter() -> bool {
-    let mut text = [0; 2048];
-    let read = File::open("/proc/thread-self/status").and_then(|mut file| file.read(&mut text));
-    let filtered = b"\nSeccomp:\t2";
-    read.is_err() || text.windows(filtered.len()).any(|line| line == filtered)
-}
-
-/// Reads a file in `/proc` with few system calls. `fs::read` would ask for the size, which is 0,
-/// and then begin with 32 bytes. Internal to Quorate.
-#[doc(hidden)]
-#[cfg(feature = "server")]
-pub fn read_proc_file(path: impl AsRef<std::path::Path>) -> Option<Vec<u8>> {
-    let mut bytes = Vec::with_capacity(8 << 10);
-    let mut file = File::open(path).ok()?.take(u64::MAX);
-    file.read_to_end(&mut bytes).ok()?;
-    Some(bytes)
 }
 
 /// Unpredictable bytes. Uses no system call, which a sandbox could refuse, and not the `random()`

@@ -16,7 +16,7 @@ pub(crate) use credentials::recv_with_credentials;
 pub(crate) use mapping::{FixedMapping, Mapping};
 pub use notifier::Notifier;
 pub(crate) use pause::{END, READ, Ready, Until, WRITE};
-pub use pause::{EventWait, Hint, Pause, PollResult, sleep};
+pub use pause::{EventWait, Pause, PollResult, sleep};
 pub use recv_buf::{RecvArray, RecvBuf};
 pub(crate) use shared_futex::SharedFutex;
 
@@ -26,7 +26,7 @@ use std::ffi::CStr;
 use std::fs::File;
 use std::io;
 use std::mem::MaybeUninit;
-use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd, OwnedFd};
+use std::os::fd::{AsRawFd, BorrowedFd, FromRawFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::time::Duration;
@@ -302,20 +302,16 @@ pub(crate) fn futex_wake(word: &AtomicU32, count: i32) {
     };
 }
 
-/// Whether no process with this id runs. A zombie counts as ended.
-pub(crate) fn has_ended(process: u32) -> bool {
-    // SAFETY: pidfd_open takes no pointers.
-    let fd = unsafe { libc::syscall(libc::SYS_pidfd_open, process, 0) };
-    if fd < 0 {
-        // Linux before 5.3 has no pidfd_open.
-        // SAFETY: kill takes no pointers, and signal 0 is not sent.
-        let failed = unsafe { libc::kill(process as libc::pid_t, 0) } != 0;
-        return failed && io::Error::last_os_error().raw_os_error() == Some(libc::ESRCH);
-    }
-    // SAFETY: the descriptor is open and has no other owner.
-    let process = unsafe { OwnedFd::from_raw_fd(fd as i32) };
-    let ended = wait_ready([(process.as_fd(), libc::POLLIN)], Some(Duration::ZERO));
-    ended.is_ok_and(|[process]| process.readable)
+/// Whether no thread with this id runs. A zombie counts as ended.
+///
+/// This tries a lock that names the thread as its owner, because a seccomp filter must allow
+/// `futex`, but may kill the process at `pidfd_open` or `kill`.
+pub(crate) fn has_thread_ended(thread: u32) -> bool {
+    let mut lock = thread;
+    let try_lock = libc::FUTEX_TRYLOCK_PI | libc::FUTEX_PRIVATE_FLAG;
+    // SAFETY: the word is writable, and no other thread knows its address.
+    let result = unsafe { libc::syscall(libc::SYS_futex, &raw mut lock, try_lock, 0, 0) };
+    result < 0 && io::Error::last_os_error().raw_os_error() == Some(libc::ESRCH)
 }
 
 /// Registers functions that run before a fork and in the child; false if memory is out.

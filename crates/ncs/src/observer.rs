@@ -135,6 +135,7 @@ fn attempt(options: &Options, end: &mut Instant) -> Result<Option<State>, Error>
     // Unlike a close, this request waits for the end of a synchronization. If it fails, the close
     // leaves the group.
     let _ = cpg.leave(GROUP);
+    cpg.close();
     state
 }
 

@@ -132,6 +132,18 @@ pub struct GroupName {
 }
 
 impl GroupName {
+    /// `name` must have at most [`GROUP_NAME_MAX`] bytes.
+    pub fn new(name: &[u8]) -> Self {
+        debug_assert!(name.len() <= GROUP_NAME_MAX);
+        let name = &name[..name.len().min(GROUP_NAME_MAX)];
+        let mut value = [0; GROUP_NAME_MAX];
+        value[..name.len()].copy_from_slice(name);
+        Self {
+            length: Word::new(name.len() as u32),
+            value,
+        }
+    }
+
     /// The name, or `None` if its length exceeds the field.
     pub fn get(&self) -> Option<&[u8]> {
         self.value.get(..self.length.get() as usize)
@@ -142,14 +154,7 @@ impl Field for GroupName {
     type Value<'a> = &'a [u8];
 
     fn new(name: &[u8]) -> Self {
-        debug_assert!(name.len() <= GROUP_NAME_MAX);
-        let name = &name[..name.len().min(GROUP_NAME_MAX)];
-        let mut value = [0; GROUP_NAME_MAX];
-        value[..name.len()].copy_from_slice(name);
-        Self {
-            length: Word::new(name.len() as u32),
-            value,
-        }
+        Self::new(name)
     }
 
     fn read(message: &[u8], at: usize) -> Result<&[u8], Fault> {

@@ -11,7 +11,7 @@
 
 use std::fmt;
 
-pub use quorate_ipc::handshake::{MARKED_MESSAGE_SIZE, PROBE_MESSAGE_SIZE};
+pub use quorate_ipc::side_channels::{MARKED_MESSAGE_SIZE, PROBE_MESSAGE_SIZE};
 
 /// The name of the FIFO, which is beside the directories of the nodes.
 pub const FIFO: &str = "ncssdk-reports";

@@ -56,10 +56,7 @@ impl<L: Link> Cpg<L> {
     /// As any request: see [`Error`].
     #[doc(alias = "cpg_finalize")]
     pub fn finalize(&self) -> Result<(), Error> {
-        // A forked child may have inherited the locked mutex, but then it has not joined.
-        let group = self.last_group.try_lock();
-        let group = group.as_deref().map_or(&[][..], Vec::as_slice);
-        self.try_finalize(&CpgFinalizing::default(), group)
+        self.state.finalize(self, &CpgFinalizing::default())
     }
 
     /// [`Self::finalize`] in steps. `group` is the group that the session has joined last, or empty.

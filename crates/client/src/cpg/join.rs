@@ -6,7 +6,6 @@ use crate::session::Link;
 use quorate_proto::cpg::{Address, Join, Leave, reply_id};
 use quorate_proto::{CsError, NodeId, ReplyError};
 use std::cell::Cell;
-use std::sync::PoisonError;
 use std::time::Duration;
 use zerocopy::IntoBytes;
 
@@ -51,13 +50,7 @@ impl<L: Link> Cpg<L> {
     /// As [`Self::join`].
     #[doc(hidden)]
     pub fn join_with(&self, group: &[u8], flags: u32) -> Result<(), Error> {
-        let mut last = self
-            .last_group
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        self.try_join(&CpgJoining::default(), group, flags, &last)?;
-        *last = group.to_vec();
-        Ok(())
+        self.state.join(self, &CpgJoining::default(), group, flags)
     }
 
     /// [`Self::join_with`] in steps. `left` is the group that the connection has left last, or empty.
@@ -114,8 +107,7 @@ impl<L: Link> Cpg<L> {
         }
     }
 
-    /// Requests to leave the group, which must be the one that was joined: otherwise the daemon keeps the member
-    /// after the connection has ended.
+    /// Requests to leave the group that the session has joined, even if `group` names another.
     ///
     /// # Errors
     ///
@@ -123,15 +115,11 @@ impl<L: Link> Cpg<L> {
     /// `CS_ERR_NOT_EXIST`: not joined; otherwise as any request: see [`Error`].
     #[doc(alias = "cpg_leave")]
     pub fn leave(&self, group: impl AsRef<[u8]>) -> Result<(), Error> {
-        self.try_leave(group.as_ref())?;
-        *self
-            .last_group
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner) = group.as_ref().to_vec();
-        Ok(())
+        self.state.leave(self, group.as_ref())
     }
 
-    /// [`Self::leave`] for a caller that passes the name to [`Self::try_join`] itself.
+    /// [`Self::leave`] for a caller that has joined by [`Self::try_join`]. `group` must be the joined
+    /// group, or else the daemon keeps the member for ever.
     ///
     /// # Errors
     ///

@@ -12,7 +12,6 @@ use quorate_ipc::Error as IpcError;
 use quorate_ipc::client::MAX_PARTS;
 use quorate_proto::cpg::{Mcast, PartialMcast, fragment_kind, reply_id};
 use quorate_proto::{CsError, ReplyError};
-use std::sync::PoisonError;
 use std::time::Duration;
 
 /// Bytes of the longest message that is sent whole; longer ones are sent in fragments of this size.
@@ -89,26 +88,31 @@ impl Cpg {
     // Rustdoc's search does not find this alias if it stands on the re-exported constant.
     #[doc(alias = "cpg_max_atomic_msgsize_get")]
     pub fn multicast(&self, message: &[u8]) -> Result<(), Error> {
-        let parts = std::iter::once(message);
-        if message.len() <= CPG_ATOMIC_MAX {
-            return self.multicast_parts(Guarantee::AGREED, parts);
-        }
-        let _sending = self.sending.lock().unwrap_or_else(PoisonError::into_inner);
-        self.multicast_fragments(&mut CpgOutgoing::default(), Guarantee::AGREED, parts)
+        self.multicast_parts(Guarantee::AGREED, std::iter::once(message))
     }
 }
 
 impl<L: Link> Cpg<L> {
-    /// Sends parts as one message of at most [`CPG_ATOMIC_MAX`] bytes. The daemon ignores the guarantee.
+    /// Sends parts as one message. The daemon ignores the guarantee.
     ///
     /// # Errors
     ///
-    /// [`quorate_ipc::Error::FlowControl`]: nothing was sent, try again.
+    /// As [`Cpg::multicast`].
     pub fn multicast_parts<'p>(
         &self,
         guarantee: Guarantee,
         mut parts: impl Iterator<Item = &'p [u8]> + Clone,
     ) -> Result<(), Error> {
+        let total: usize = parts.clone().map(<[u8]>::len).sum();
+        // Corosync accepts slightly longer requests, but their events do not fit a receiver's buffer.
+        if total > CPG_ATOMIC_MAX {
+            let _sending = self.sending.lock();
+            return match self.multicast_fragments(&mut CpgOutgoing::default(), guarantee, parts) {
+                // A link that does not block would lose the progress, and then repeat a fragment.
+                Err(Error::Ipc(IpcError::Pending(_))) => Err(rejected(CsError::CS_ERR_TOO_BIG)),
+                sent => sent,
+            };
+        }
         if let Some(sent) = self.multicast_in_place(guarantee, parts.clone()) {
             return Ok(sent?);
         }
@@ -117,7 +121,6 @@ impl<L: Link> Cpg<L> {
         let data = match [parts.next(), parts.next()] {
             [first, None] => first.unwrap_or_default(),
             _ => {
-                let total: usize = all.clone().map(<[u8]>::len).sum();
                 gather(&mut gathered, 0, all, 0, total)?;
                 &gathered
             }

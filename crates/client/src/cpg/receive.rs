@@ -1,49 +1,12 @@
 //! Takes events from the connection, and decodes them in the caller's buffer.
 
-use super::{Cpg, CpgEvent, CpgFragments, Event};
+use super::{Cpg, CpgBuffer, CpgEvent, CpgFragments, Event};
 use crate::Error;
-use crate::options::MAX_MSG_SIZE;
 use crate::session::{Link, MAX_SKIPPED, Taken, event_methods, waiting_methods};
+use quorate_ipc::Error as IpcError;
 use quorate_ipc::client::{RecvArray, RecvBuf};
-use quorate_ipc::{Connection, Error as IpcError};
 use quorate_proto::ReplyError;
 use quorate_proto::cpg::{Event as RawEvent, Message};
-use std::sync::PoisonError;
-
-type EventArray = RecvArray<MAX_MSG_SIZE>;
-
-/// A buffer for one event of a [`Cpg`] session.
-#[derive(Debug, Default)]
-pub struct CpgBuffer {
-    event: Option<Box<EventArray>>,
-    /// A message that was received in fragments.
-    message: Vec<u8>,
-}
-
-impl CpgBuffer {
-    /// An empty buffer, which allocates its memory when it is used.
-    pub const fn new() -> Self {
-        Self {
-            event: None,
-            message: Vec::new(),
-        }
-    }
-
-    /// Frees the last message that was received in fragments, which can have any size. 1 MiB remains at most.
-    pub fn shrink(&mut self) {
-        self.message = Vec::new();
-    }
-
-    /// Decodes a whole message that is outside of a buffer. Other events must wait for their turn,
-    /// because they change the session's fragments. Internal to Quorate.
-    #[doc(hidden)]
-    pub fn decode_ahead(bytes: &mut [u8]) -> Option<CpgEvent<'_>> {
-        let RawEvent::Deliver { .. } = RawEvent::decode(bytes).ok()?? else {
-            return None;
-        };
-        Message::decode(bytes).ok().map(CpgEvent::Deliver)
-    }
-}
 
 /// Bytes of a small event: a message of 8 KiB, or a change of a hundred members.
 const SMALL: usize = 8 * 1024 + 256;
@@ -60,11 +23,9 @@ impl Cpg {
     /// As [`Self::wait`]; [`Error::Reply`]: the event is malformed, and the session has ended.
     #[doc(hidden)]
     pub fn next_event<'a>(&self, buffer: &'a mut CpgBuffer) -> Result<Option<CpgEvent<'a>>, Error> {
-        let mut fragments = self
-            .fragments
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        let taken = self.next(buffer, &mut fragments, |link, event| link.take_event(event))?;
+        let taken = self.state.with_fragments(|fragments| {
+            self.next(buffer, fragments, |room| self.session.link.take_event(room))
+        })?;
         Ok(taken.into_event())
     }
 
@@ -89,6 +50,10 @@ event_methods! {
     #[doc(alias = "cpg_fd_get")]
     fd,
     #[doc(alias = "cpg_finalize")]
+    ///
+    /// This does not wait, so corosync discards the messages that it has not read yet, although
+    /// [`Self::multicast`] has accepted them. To keep them, call [`Self::finalize`] first, or only
+    /// drop the session.
     close,
 }
 
@@ -104,8 +69,8 @@ impl<L: Link> Cpg<L> {
         buffer: &'a mut CpgBuffer,
         fragments: &mut CpgFragments,
     ) -> Result<Taken<CpgEvent<'a>>, Error> {
-        self.next(buffer, fragments, |_, event| {
-            self.session.link.try_take_event(&mut event.into())
+        self.next(buffer, fragments, |mut room| {
+            self.session.link.try_take_event(&mut room)
         })
     }
 
@@ -113,16 +78,14 @@ impl<L: Link> Cpg<L> {
         &self,
         buffer: &'a mut CpgBuffer,
         fragments: &mut CpgFragments,
-        take: impl Fn(&Connection, &mut EventArray) -> Result<Option<usize>, IpcError>,
+        take: impl Fn(RecvBuf<'_>) -> Result<Option<usize>, IpcError>,
     ) -> Result<Taken<CpgEvent<'a>>, Error> {
-        let CpgBuffer { event, message } = buffer;
-        if event.is_none() {
-            *event = EventArray::boxed();
-        }
-        let event = event.as_mut().ok_or(IpcError::NoMemory)?;
-        let taken = self.session.take_known(event, take, is_known)?;
+        let take = |buffer: &mut CpgBuffer| buffer.receive(&take);
+        let session = &self.session;
+        let taken = session.take_known(buffer, take, |it| it.parts().0, is_known)?;
+        let (event, message) = buffer.parts();
         taken.decode(|| {
-            decode(event.filled(), fragments, |whole| {
+            decode(event, fragments, |whole| {
                 *message = whole;
                 Some(message)
             })
@@ -145,10 +108,11 @@ impl<L: Link> Cpg<L> {
         let event = &mut buffer.0;
         let taken = self.session.take_known(
             event,
-            |_, event| {
+            |event| {
                 let event = &mut RecvBuf::from(event).without_truncation();
                 self.session.link.try_take_event(event)
             },
+            RecvArray::filled,
             is_known,
         );
         match taken {
@@ -159,8 +123,9 @@ impl<L: Link> Cpg<L> {
                     Some(&mut buffer.message)
                 })
             }),
-            Err(Error::Ipc(IpcError::TooBig { .. })) => {
+            Err(Error::Ipc(IpcError::TooBig { size, .. })) => {
                 let buffer = large().ok_or(IpcError::NoMemory)?;
+                buffer.grow(size)?;
                 self.try_next_event(buffer, fragments)
             }
             Err(error) => Err(error),

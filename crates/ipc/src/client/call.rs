@@ -188,7 +188,8 @@ impl<T: Transport> Exchange<'_, T> {
         let setup = self.conn.setup.as_fd();
         match self.transport.send(&self.state, setup, request, has_reply) {
             Err(Error::FlowControl) => Err(self.conn.flow_control_error()),
-            Err(error @ Error::TooBig { .. }) => Err(error),
+            // The datagram exceeds the socket's buffer, and nothing was sent.
+            Err(error) if error.errno() == Some(libc::EMSGSIZE) => Err(error),
             Err(error) => Err(self.conn.mark_broken(error)),
             Ok(true) => Ok(()),
             Ok(false) => Err(self.conn.wait_for_room(self.transport, self.call)),

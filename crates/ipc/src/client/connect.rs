@@ -7,9 +7,11 @@ use super::kept_replies;
 use super::{Connection, Options, complete};
 use crate::endpoint::{Endpoint, Service};
 use crate::error::Error;
-use crate::handshake::{CallbackSet, ConnectionRequest, ConnectionResponse, MARKED_MESSAGE_SIZE};
+use crate::handshake::{ConnectionRequest, ConnectionResponse};
 use crate::header::{AUTHENTICATE, ResponseHeader};
+use crate::proc_status::ProcStatus;
 use crate::process::{self, Forks};
+use crate::side_channels::{CallbackSet, MARKED_MESSAGE_SIZE};
 use crate::sys::lock::ForkShared;
 use crate::sys::{self, Transfer, Until};
 use std::io;
@@ -64,10 +66,13 @@ impl Connecting {
         let call = Call::new();
         call.start(options.timeout);
         let setup = endpoint.connect(service)?;
-        let is_filtered = process::has_system_call_filter();
+        let own_status = ProcStatus::of("thread-self");
+        if let Some(id) = own_status.process_id() {
+            process::record_own_id(id);
+        }
+        let is_filtered = own_status.may_have_filter();
         let mut uid = None;
         if !is_filtered {
-            process::record_own_id();
             // Check the daemon's user before the handshake, since an impostor may never answer.
             uid = sys::peer(setup.as_fd()).ok().map(|daemon| daemon.uid);
             Endpoint::daemon(endpoint.is_system(), uid)?;
@@ -126,7 +131,6 @@ impl Connecting {
             busy_poll: self.options.busy_poll,
             start: Instant::now(),
             forks: Forks::now(),
-            is_filtered: self.is_filtered,
             reports_refusals: !self.is_system && self.options.max_msg_size != MARKED_MESSAGE_SIZE,
             closed: AtomicBool::new(false),
             broken: AtomicBool::new(false),

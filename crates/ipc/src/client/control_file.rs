@@ -9,7 +9,7 @@ use std::fs::File;
 use std::sync::atomic::Ordering;
 
 const LEN: usize = 24;
-const FLOW_CONTROL: usize = 4;
+pub(super) const FLOW_CONTROL: usize = 4;
 
 /// Selects a counter of messages in flight. The value is the counter's byte offset in the file.
 #[derive(Clone, Copy, Debug)]
@@ -46,10 +46,11 @@ impl Control {
         }
     }
 
-    pub(super) fn flow_control(&self) -> Result<u32, Error> {
+    /// Reads the word at this byte offset.
+    pub(super) fn get(&self, offset: usize) -> Result<u32, Error> {
         match self {
-            Self::Mapped(words) => Ok(words.u32_at(FLOW_CONTROL).load(Ordering::Relaxed)),
-            Self::Unmapped(words) => words.get(FLOW_CONTROL),
+            Self::Mapped(words) => Ok(words.u32_at(offset).load(Ordering::Relaxed)),
+            Self::Unmapped(words) => words.get(offset),
         }
     }
 

@@ -1,7 +1,7 @@
 //! The datagram connection type: a pair of sockets, one message per datagram.
 
 use super::check_size;
-use super::control_file::{Control, Count};
+use super::control_file::{Control, Count, FLOW_CONTROL};
 use super::files::{self, Cleanup, Removal};
 use super::relaxed::add;
 use super::state::State;
@@ -22,8 +22,6 @@ pub(super) struct Datagrams {
     calls: OwnedFd,
     events: OwnedFd,
     control: Control,
-    /// The size of the largest message in bytes.
-    max: usize,
     cleanup: Cleanup,
 }
 
@@ -47,18 +45,19 @@ impl Datagrams {
             calls: pair(base, "-response", "-request", max)?,
             events: pair(base, "-event", "-event-tx", max)?,
             control,
-            max: response.max_msg_size as usize,
             cleanup,
         })
     }
 
+    /// Takes a datagram. The first `most` bytes of the buffer are cleared for it.
     fn take(
         &self,
         socket: &OwnedFd,
         of: Count,
+        most: usize,
         buf: &mut RecvBuf<'_>,
     ) -> Result<Option<usize>, Error> {
-        let len = buf.read(usize::MAX, |bytes| {
+        let len = buf.read(most, |bytes| {
             Ok(match sys::recv_datagram(socket.as_fd(), bytes)? {
                 Transfer::Done(len) => len,
                 Transfer::WouldBlock => 0,
@@ -85,7 +84,7 @@ impl Transport for Datagrams {
     }
 
     fn flow_control(&self) -> Result<u32, Error> {
-        self.control.flow_control()
+        self.control.get(FLOW_CONTROL)
     }
 
     fn send(
@@ -112,9 +111,8 @@ impl Transport for Datagrams {
         Ok(true)
     }
 
-    fn is_irrevocable(&self) -> Result<bool, Error> {
-        // Corosync reads queued datagrams before it notices that their sender has left.
-        Ok(true)
+    fn unread_requests(&self) -> Result<u32, Error> {
+        self.control.get(Count::Requests as usize)
     }
 
     fn has_reply(&self) -> Result<bool, Error> {
@@ -130,7 +128,7 @@ impl Transport for Datagrams {
     }
 
     fn receive(&self, state: &State, reply: &mut RecvBuf<'_>) -> Result<Option<usize>, Error> {
-        let len = self.take(&self.calls, Count::Responses, reply)?;
+        let len = self.take(&self.calls, Count::Responses, usize::MAX, reply)?;
         add(&state.received, len.is_some().into());
         Ok(len)
     }
@@ -145,10 +143,12 @@ impl Transport for Datagrams {
         _: BorrowedFd<'_>,
         event: &mut RecvBuf<'_>,
     ) -> Result<Option<usize>, Error> {
-        // The next datagram's length is unknown, so a buffer that must not truncate has to hold the
-        // largest message.
-        check_size(self.max, event.longest())?;
-        self.take(&self.events, Count::Events, event)
+        // Asking for the length first lets the caller's buffer be as small as the event.
+        let Transfer::Done(len) = sys::peek_datagram(self.events.as_fd(), &mut [])? else {
+            return Ok(None);
+        };
+        check_size(len, event.longest())?;
+        self.take(&self.events, Count::Events, len, event)
     }
 
     fn has_event(&self) -> bool {

@@ -23,6 +23,7 @@ use crate::endpoint::Daemon;
 use crate::error::Error;
 use crate::process::{self, Forks};
 use crate::ring::parts_len;
+use crate::side_channels::Hint;
 use crate::sys;
 use crate::sys::lock::{ForkShared, Lock, Locked};
 pub use crate::sys::{EventWait, MAX_PARTS, Pause, PollResult, RecvArray, RecvBuf};
@@ -37,6 +38,14 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 use sys::Until;
 use transport::Transport;
+
+/// How often a forked child that waits for events checks whether another of its threads has closed
+/// the connection. The child must not end that wait by shutting down the socket.
+pub const CLOSE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long a dropped connection waits for the daemon to read its messages. With the last sleep,
+/// this stays below the second that is promised.
+const LINGER: Duration = Duration::from_millis(990);
 
 /// Options of a connection.
 #[derive(Clone, Copy, Debug)]
@@ -70,9 +79,6 @@ pub struct Connection {
     busy_poll: bool,
     start: Instant,
     forks: Forks,
-    /// Whether a seccomp filter may forbid the system calls that check if another process has
-    /// ended.
-    is_filtered: bool,
     /// Whether to report multicasts that flow control refuses, so that a simulated node can log
     /// them. Set only for a program's own connections to such a node, not for libncssdk's.
     reports_refusals: bool,
@@ -109,7 +115,8 @@ impl Connection {
     /// Sends a request and waits for its reply; returns the reply's length.
     ///
     /// A reply longer than the buffer is a protocol violation. The connection is unusable after any
-    /// error except [`Error::TooBig`], [`Error::FlowControl`] and [`Error::TimedOut`].
+    /// error except [`Error::TooBig`], [`Error::FlowControl`], [`Error::TimedOut`], and `EMSGSIZE`
+    /// for a datagram that exceeds the socket's buffer.
     ///
     /// # Errors
     ///
@@ -282,7 +289,7 @@ impl Connection {
     pub fn advance_send_parts(&self, call: &Call, request: &[&[u8]]) -> Result<(), Error> {
         let sent = self.try_send(call, request);
         if matches!(sent, Err(Error::FlowControl)) && self.reports_refusals {
-            sys::Hint::RefusedMulticast.give();
+            Hint::RefusedMulticast.give();
         }
         sent
     }
@@ -360,9 +367,21 @@ impl Connection {
     /// [`Error::Closed`], [`Error::Disconnected`]; [`Error::System`]: a system call
     /// failed.
     pub fn wait_event(&self, limit: Option<Duration>) -> Result<Wait, Error> {
-        self.check_readable()?;
-        let polled = self.event_pause().wait(limit.unwrap_or(Duration::MAX));
-        complete(|| self.examine(polled))
+        let wait = |limit| {
+            self.check_readable()?;
+            let polled = self.event_pause().wait(limit);
+            complete(|| self.examine(polled))
+        };
+        let mut left = limit.unwrap_or(Duration::MAX);
+        while left > CLOSE_CHECK_INTERVAL && process::generation() != self.forks.generation() {
+            let start = Instant::now();
+            let result = wait(CLOSE_CHECK_INTERVAL)?;
+            if result == Wait::Ready || start.elapsed() < CLOSE_CHECK_INTERVAL {
+                return Ok(result);
+            }
+            left -= CLOSE_CHECK_INTERVAL;
+        }
+        wait(left)
     }
 
     /// Whether an event is known to be queued, without a system call. The event can be taken once
@@ -495,6 +514,16 @@ impl Connection {
         }
     }
 
+    /// Whether the daemon has yet to read a request without a reply, and can still do so.
+    fn has_unread_messages(&self) -> Result<bool, Error> {
+        self.check_usable()?;
+        let has_messages = with_transport!(&self.channel, transport => {
+            let has_unanswered_call = self.state.get().is_busy() && !transport.has_reply()?;
+            transport.unread_requests()? > u32::from(has_unanswered_call)
+        });
+        Ok(has_messages && !self.has_daemon_ended()?)
+    }
+
     /// Closes the connection after a malformed message, because later messages cannot be trusted.
     pub fn distrust(&self, why: &'static str) -> Error {
         self.mark_broken(Error::Protocol(why))
@@ -543,15 +572,14 @@ impl Connection {
     /// wakes the program's polls. True in the process that connected, and in a descendant whose
     /// ancestors with the connection have all ended, as after `daemon(3)`.
     pub fn is_own(&self) -> bool {
-        process::generation() == self.forks.generation()
-            || (!self.is_filtered && self.forks.have_ancestors_ended())
+        process::generation() == self.forks.generation() || self.forks.have_ancestors_ended()
     }
 
     /// Whether this process may undo what process `pid` did with the connection. True if `pid` is
     /// this process, or if `pid` is known to have ended and no living ancestor of this process has
     /// taken over from `pid`.
     pub fn acts_for(&self, pid: u32) -> bool {
-        pid == std::process::id() || (!self.is_filtered && self.forks.is_heir_of(pid))
+        pid == std::process::id() || self.forks.is_heir_of(pid)
     }
 
     /// A word in which a service's client can keep state for all processes that share the
@@ -578,8 +606,20 @@ fn complete<T>(mut step: impl FnMut() -> Result<T, Error>) -> Result<T, Error> {
     }
 }
 
+/// Corosync discards the messages of a closed connection that it has not read. So unless the
+/// connection was closed before, this gives corosync a second to read them.
 impl Drop for Connection {
     fn drop(&mut self) {
+        let mut start = None;
+        // The sleeps are counted too, because a test's manual clock stands still meanwhile.
+        for _ in 0..LINGER.as_millis() {
+            if !self.has_unread_messages().unwrap_or(false)
+                || start.get_or_insert_with(Instant::now).elapsed() > LINGER
+            {
+                break;
+            }
+            sys::sleep(Duration::from_millis(1));
+        }
         self.close();
     }
 }

@@ -367,8 +367,8 @@ impl<R: Ring> Transport for Rings<R> {
         owed > 0 && self.request.count().is_ok_and(|unread| unread != owed)
     }
 
-    fn is_irrevocable(&self) -> Result<bool, Error> {
-        Ok(!self.request.has_chunk()?)
+    fn unread_requests(&self) -> Result<u32, Error> {
+        self.request.count()
     }
 
     fn has_reply(&self) -> Result<bool, Error> {

@@ -41,7 +41,13 @@ pub(super) trait Transport {
     }
 
     /// Whether corosync would execute the last request even if the client disconnected now.
-    fn is_irrevocable(&self) -> Result<bool, Error>;
+    /// Corosync reads queued datagrams before it notices that their sender has left.
+    fn is_irrevocable(&self) -> Result<bool, Error> {
+        Ok(!Self::HAS_RINGS || self.unread_requests()? == 0)
+    }
+
+    /// The number of requests that the daemon has not read.
+    fn unread_requests(&self) -> Result<u32, Error>;
 
     /// Whether a reply has arrived.
     fn has_reply(&self) -> Result<bool, Error>;

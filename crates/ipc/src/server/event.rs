@@ -3,7 +3,7 @@
 use crate::Credentials;
 use crate::endpoint::Service;
 use crate::error::Error;
-use crate::handshake::CallbackSet;
+use crate::side_channels::CallbackSet;
 
 /// A listening socket, made by [`Server::bind_dir`](super::Server::bind_dir).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -36,6 +36,7 @@ mod limits;
 mod listener;
 mod lockstep;
 mod pending;
+mod proc_file;
 mod ring;
 #[cfg(test)]
 mod ring_tests;
@@ -55,6 +56,7 @@ use listener::Listener;
 use lockstep::Lockstep;
 pub use lockstep::{Held, HeldKind};
 use pending::PendingConnections;
+pub use proc_file::read_proc_file;
 use runtime_dir::RuntimeDir;
 pub use runtime_dir::{remove_abandoned, remove_tree};
 pub use shortage::Shortage;

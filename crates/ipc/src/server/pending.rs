@@ -3,8 +3,9 @@
 use super::runtime_dir::Rings;
 use crate::Credentials;
 use crate::error::Error;
-use crate::handshake::{CallbackSet, ConnectionRequest, ConnectionResponse, PATH_LEN, TYPE_SHM};
+use crate::handshake::{ConnectionRequest, ConnectionResponse, PATH_LEN, TYPE_SHM};
 use crate::header::{AUTHENTICATE, ResponseHeader};
+use crate::side_channels::CallbackSet;
 use crate::sys as common;
 use crate::sys::Transfer;
 use std::cmp::Reverse;

@@ -1,5 +1,6 @@
 //! Waiting between the steps of a call.
 
+use crate::side_channels::Hint;
 use std::os::fd::{AsRawFd, BorrowedFd, RawFd};
 use std::ptr;
 use std::sync::atomic::AtomicU32;
@@ -193,36 +194,18 @@ pub fn sleep(time: Duration) {
     while !left.is_zero() {
         let ms = i32::try_from(left.as_nanos().div_ceil(1_000_000)).unwrap_or(i32::MAX);
         // SAFETY: the address of errno is valid in this thread.
-        if Hint::Sleep.poll(ms) < 0 && unsafe { *libc::__errno_location() } != libc::EINTR {
+        if poll_nothing(Hint::Sleep, ms) < 0 && unsafe { *libc::__errno_location() } != libc::EINTR
+        {
             return;
         }
         left = end.saturating_sub(now());
     }
 }
 
-/// A message from a client library to the preload library of a simulated node: see `waits/poll.rs`
-/// there. The value is passed to `poll` as the address of an empty array, which the kernel ignores.
-#[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
-pub enum Hint {
-    /// This `poll` comes from [`sleep`].
-    Sleep = 0x51ee0,
-    /// A multicast was refused.
-    RefusedMulticast = 0x51ee8,
-    /// The program has called a function of libncssdk that it may be calling in a polling loop.
-    SdkQuery = 0x51ef0,
-}
-
-impl Hint {
-    /// Gives the hint. Without the preload library, this does nothing.
-    pub fn give(self) {
-        self.poll(0);
-    }
-
-    fn poll(self, ms: i32) -> i32 {
-        // SAFETY: the kernel reads no entry.
-        unsafe { poll(std::ptr::without_provenance_mut(self as usize), 0, ms) }
-    }
+/// Polls no descriptor, and passes the hint as the address of the empty array.
+pub(crate) fn poll_nothing(hint: Hint, timeout_ms: i32) -> i32 {
+    // SAFETY: the kernel reads no entry.
+    unsafe { poll(ptr::without_provenance_mut(hint as usize), 0, timeout_ms) }
 }
 
 /// The monotonic time. Avoids `Instant::now`, during which a thread that exits in a signal handler

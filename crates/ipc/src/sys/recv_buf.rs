@@ -1,6 +1,5 @@
 //! Receive buffers that are not cleared before use.
 
-use std::alloc::{Layout, alloc};
 use std::mem::{self, MaybeUninit};
 
 /// A buffer that a message is appended to. It borrows a byte slice or a [`RecvArray`].
@@ -142,21 +141,6 @@ impl<const N: usize> RecvArray<N> {
         Self {
             bytes: [const { MaybeUninit::uninit() }; N],
             filled: 0,
-        }
-    }
-
-    /// An empty buffer on the heap; `None` if memory is out. Its pages are not touched.
-    pub fn boxed() -> Option<Box<Self>> {
-        let layout = Layout::new::<Self>();
-        // SAFETY: the layout is not empty because of `filled`, which is also the only field that
-        // must be initialized.
-        unsafe {
-            let space = alloc(layout).cast::<Self>();
-            if space.is_null() {
-                return None;
-            }
-            (&raw mut (*space).filled).write(0);
-            Some(Box::from_raw(space))
         }
     }
 

@@ -157,6 +157,17 @@ pub fn slice_ns(start: u64, now: u64) -> u64 {
     period - now % period
 }
 
+/// The values of `Hint` in `quorate-ipc`, which the preload library does not link. `tests/layers.rs`
+/// compares the two.
+pub mod hint {
+    /// The `poll` is a sleep of a client library.
+    pub const SLEEP: usize = 0x51ee0;
+    /// Flow control has refused a multicast.
+    pub const REFUSED_MULTICAST: usize = 0x51ee8;
+    /// The program may be polling a function of libncssdk.
+    pub const SDK_QUERY: usize = 0x51ef0;
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

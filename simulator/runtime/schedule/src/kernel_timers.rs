@@ -15,7 +15,7 @@ use std::fs;
 use std::time::Duration;
 
 use quorate_clock::programs::{LIBRARY, Obstacle};
-use quorate_ipc::process::read_proc_file;
+use quorate_ipc::server::read_proc_file;
 use rustix::fs::{Dir, FileType, readlinkat};
 
 use crate::process::{FileId, executable, has_signal};

@@ -12,7 +12,8 @@ use std::sync::LazyLock;
 use std::time::Duration;
 use std::{fs, io};
 
-use quorate_ipc::process::{Signals, read_proc_file, start_thread};
+use quorate_ipc::process::{Signals, start_thread};
+use quorate_ipc::server::read_proc_file;
 use rustix::io::Errno;
 use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
 

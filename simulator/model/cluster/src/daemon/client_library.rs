@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use quorate_ipc::process::read_proc_file;
 use quorate_ipc::server::ClientInfo;
+use quorate_ipc::server::read_proc_file;
 use quorate_scenario::{OriginalUses, Vendor};
 
 const MOST_KNOWN: usize = 1000;

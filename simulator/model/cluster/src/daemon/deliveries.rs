@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, VecDeque};
 
 use quorate_engine::NodeId;
 use quorate_ipc::Service;
-use quorate_ipc::handshake::CallbackSet;
 use quorate_ipc::server::{ConnId, Sent};
+use quorate_ipc::side_channels::CallbackSet;
 use quorate_proto::{
     CS_TRACK_CHANGES, CS_TRACK_CHANGES_ONLY, CsError, HandleReply, cmap, cpg, quorum, votequorum,
 };

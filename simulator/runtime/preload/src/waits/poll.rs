@@ -4,7 +4,7 @@
 //! program sees neither the additional entry nor, after a signal, a change.
 
 use libc::{c_int, c_short, nfds_t, pollfd, sigset_t, size_t, timespec};
-use quorate_clock::waits::Kind;
+use quorate_clock::waits::{Kind, hint};
 
 use crate::limits::{polling, refusals};
 use crate::scheduling::wait::{Wait, count_of, poll_real_raw, readable};
@@ -19,20 +19,17 @@ const _: () = assert!(size_of::<pollfd>() == size_of::<u64>());
 /// Follows a `Hint` of `quorate-ipc`, which is the address of an empty array. `None` if the call is an
 /// ordinary `poll`.
 fn follow_hint(fds: *mut pollfd, timeout: c_int) -> Option<c_int> {
-    const SLEEP: usize = 0x51ee0;
-    const REFUSED_MULTICAST: usize = 0x51ee8;
-    const SDK_QUERY: usize = 0x51ef0;
     match fds.addr() {
         // A dispatch lingers after `finalize`. A test cannot know that it would have to advance time
         // for that, so the sleep takes real time, and an error ends it.
-        SLEEP if Clock::current()?.is_manual() => {
+        hint::SLEEP if Clock::current()?.is_manual() => {
             let timeout = Clock::current()?.timeout_ms(timeout)?;
             // SAFETY: the kernel reads no entry.
             unsafe { poll_real_raw(fds, 0, Some(timespec_of(timeout)), None) };
             return Some(fail(libc::ETIME));
         }
-        REFUSED_MULTICAST => refusals::multicast_refused(),
-        SDK_QUERY => polling::charge_sdk_query(),
+        hint::REFUSED_MULTICAST => refusals::multicast_refused(),
+        hint::SDK_QUERY => polling::charge_sdk_query(),
         _ => return None,
     }
     Some(0)

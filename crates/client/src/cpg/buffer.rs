@@ -1,0 +1,82 @@
+//! The buffer for an event of any size.
+//!
+//! An event can have a mebibyte. But malloc may map so much memory afresh for each event, and a
+//! program that has locked its memory then pays for every page. So a buffer is only as large as the
+//! largest event that it has received.
+
+use super::CpgEvent;
+use quorate_ipc::Error as IpcError;
+use quorate_ipc::client::RecvBuf;
+use quorate_proto::cpg::{Event as RawEvent, Message};
+use zerocopy::IntoBytes;
+
+/// A buffer for one event of a [`Cpg`](super::Cpg) session.
+#[derive(Debug, Default)]
+pub struct CpgBuffer {
+    /// The event, which must be aligned to eight bytes.
+    words: Vec<u64>,
+    /// The event's length in bytes.
+    len: usize,
+    /// A message that was received in fragments.
+    pub(super) message: Vec<u8>,
+}
+
+impl CpgBuffer {
+    /// An empty buffer, which allocates its memory when it is used.
+    pub const fn new() -> Self {
+        Self {
+            words: Vec::new(),
+            len: 0,
+            message: Vec::new(),
+        }
+    }
+
+    /// Frees the last message that was received in fragments, which can have any size. 1 MiB remains at most.
+    pub fn shrink(&mut self) {
+        self.message = Vec::new();
+    }
+
+    /// Decodes a whole message that is outside of a buffer. Other events must wait for their turn,
+    /// because they change the session's fragments. Internal to Quorate.
+    #[doc(hidden)]
+    pub fn decode_ahead(bytes: &mut [u8]) -> Option<CpgEvent<'_>> {
+        let RawEvent::Deliver { .. } = RawEvent::decode(bytes).ok()?? else {
+            return None;
+        };
+        Message::decode(bytes).ok().map(CpgEvent::Deliver)
+    }
+
+    /// Lets `take` write an event, and returns the event's length.
+    pub(super) fn receive(
+        &mut self,
+        take: impl Fn(RecvBuf<'_>) -> Result<Option<usize>, IpcError>,
+    ) -> Result<Option<usize>, IpcError> {
+        loop {
+            let capacity = size_of_val(&self.words[..]).saturating_sub(1);
+            let room = RecvBuf::from(&mut self.words.as_mut_bytes()[..capacity]);
+            match take(room.without_truncation()) {
+                Err(IpcError::TooBig { size, .. }) => self.grow(size)?,
+                taken => return taken.inspect(|len| self.len = len.unwrap_or(0).min(capacity)),
+            }
+        }
+    }
+
+    /// Makes room for an event of `len` bytes, and for the NUL behind it.
+    pub(super) fn grow(&mut self, len: usize) -> Result<(), IpcError> {
+        let more = (len / size_of::<u64>() + 1).saturating_sub(self.words.len());
+        let reserved = self.words.try_reserve_exact(more);
+        reserved.map_err(|_| IpcError::NoMemory)?;
+        self.words.resize(self.words.len() + more, 0);
+        Ok(())
+    }
+
+    /// The last event, and the place for a message that it completes. A NUL follows the event,
+    /// because programs read a message as a string, which usually works with corosync's own library.
+    pub(super) fn parts(&mut self) -> (&mut [u8], &mut Vec<u8>) {
+        let (event, rest) = self.words.as_mut_bytes().split_at_mut(self.len);
+        if let Some(next) = rest.first_mut() {
+            *next = 0;
+        }
+        (event, &mut self.message)
+    }
+}

@@ -1,0 +1,98 @@
+//! What a session remembers between its calls: its group, and the unfinished messages.
+//!
+//! A [`Cpg`] contains this state. libcpg keeps the state beside its connection, because it makes a
+//! new `Cpg` for each step of a call.
+
+use super::{Cpg, CpgFinalizing, CpgFragments, CpgJoining, checked};
+use crate::Error;
+use crate::session::Link;
+use quorate_ipc::process;
+use quorate_proto::cpg::GroupName;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// The state of a session. Its methods never abort for lack of memory. Internal to Quorate.
+#[derive(Debug, Default)]
+pub struct CpgState {
+    fragments: ForkSafeMutex<CpgFragments>,
+    /// The group that was joined last.
+    group: ForkSafeMutex<Option<GroupName>>,
+}
+
+impl CpgState {
+    /// [`Cpg::try_join`], which also records the group.
+    ///
+    /// # Errors
+    ///
+    /// As [`Cpg::join`].
+    pub fn join(
+        &self,
+        cpg: &Cpg<impl Link>,
+        progress: &CpgJoining,
+        group: &[u8],
+        flags: u32,
+    ) -> Result<(), Error> {
+        self.with_group(|left| cpg.try_join(progress, group, flags, left.unwrap_or_default()))?;
+        if let Some(mut joined) = self.group.lock() {
+            *joined = Some(GroupName::new(group));
+        }
+        Ok(())
+    }
+
+    /// Leaves the joined group, whatever name is given. Corosync accepts a request with another
+    /// name, and then keeps the member for ever.
+    ///
+    /// # Errors
+    ///
+    /// As [`Cpg::leave`].
+    pub fn leave(&self, cpg: &Cpg<impl Link>, given: &[u8]) -> Result<(), Error> {
+        let given = checked(given)?;
+        self.with_group(|joined| cpg.try_leave(joined.unwrap_or(given)))
+    }
+
+    /// [`Cpg::try_finalize`] with the joined group.
+    ///
+    /// # Errors
+    ///
+    /// As [`Cpg::finalize`].
+    pub fn finalize(&self, cpg: &Cpg<impl Link>, progress: &CpgFinalizing) -> Result<(), Error> {
+        self.with_group(|joined| cpg.try_finalize(progress, joined.unwrap_or_default()))
+    }
+
+    /// Lends the unfinished messages to `take_event`. The lock covers the whole call, so that
+    /// concurrent threads store the fragments in order.
+    pub fn with_fragments<T>(&self, take_event: impl FnOnce(&mut CpgFragments) -> T) -> T {
+        match self.fragments.lock() {
+            Some(mut fragments) => take_event(&mut fragments),
+            // This forked child misses the fragments that its parent takes anyway.
+            None => take_event(&mut CpgFragments::new()),
+        }
+    }
+
+    fn with_group<T>(&self, request: impl FnOnce(Option<&[u8]>) -> T) -> T {
+        let group = self.group.lock().and_then(|group| *group);
+        request(group.as_ref().and_then(GroupName::get))
+    }
+}
+
+/// A mutex that does not block a forked child if a thread of the parent held it during the fork.
+#[derive(Debug, Default)]
+pub(super) struct ForkSafeMutex<T> {
+    mutex: Mutex<T>,
+    /// The last [`process::generation`] that has used the mutex, or 0 before its first use.
+    generation: AtomicU32,
+}
+
+impl<T> ForkSafeMutex<T> {
+    /// Returns `None` if the mutex has been locked ever since the fork.
+    pub(super) fn lock(&self) -> Option<MutexGuard<'_, T>> {
+        let generation = process::generation();
+        if [0, generation].contains(&self.generation.load(Ordering::Relaxed)) {
+            self.generation.store(generation, Ordering::Relaxed);
+            return Some(self.mutex.lock().unwrap_or_else(PoisonError::into_inner));
+        }
+        let guard = self.mutex.try_lock().ok()?;
+        self.generation.store(generation, Ordering::Relaxed);
+        Some(guard)
+    }
+}

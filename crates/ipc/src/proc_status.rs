@@ -1,0 +1,49 @@
+//! Reads `/proc/PID/status`, without memory on the heap and only with system calls that corosync's
+//! own libraries make.
+
+use std::fmt::Display;
+use std::fs::File;
+use std::io::{Read as _, Write as _};
+
+/// The beginning of a status file, which is empty if the file cannot be read.
+pub(crate) struct ProcStatus([u8; 2048]);
+
+impl ProcStatus {
+    /// `process` is an id, or "thread-self".
+    pub(crate) fn of(process: impl Display) -> Self {
+        let mut path = [0; 32];
+        let _ = write!(&mut path[..], "/proc/{process}/status");
+        let path = std::str::from_utf8(&path).unwrap_or_default();
+        let mut text = [0; 2048];
+        let _ = File::open(path.trim_end_matches('\0')).and_then(|mut file| file.read(&mut text));
+        Self(text)
+    }
+
+    /// Whether the thread may run under a system call filter (seccomp).
+    ///
+    /// A filter may kill the process for a system call that corosync's own library does not make, so
+    /// precautions that need such a call are skipped under a filter. `rt_sigprocmask` is still called,
+    /// as in every program with threads.
+    pub(crate) fn may_have_filter(&self) -> bool {
+        self.last_number(b"Seccomp:") != Some(0)
+    }
+
+    /// The result of `getpid`, which a filter may forbid.
+    pub(crate) fn process_id(&self) -> Option<u32> {
+        // A long list of groups can push the id in the innermost namespace out of the buffer.
+        self.last_number(b"NStgid:").or(self.last_number(b"Tgid:"))
+    }
+
+    /// Whether a thread runs. A main thread that has ended still counts, but has no page tables.
+    pub(crate) fn is_running(&self) -> bool {
+        self.last_number(b"Threads:") > Some(1) || self.last_number(b"VmPTE:").is_some()
+    }
+
+    /// The last number in the line that starts with `field`, unless that line was cut off.
+    fn last_number(&self, field: &[u8]) -> Option<u32> {
+        let mut lines = self.0.split_inclusive(|byte| *byte == b'\n');
+        let line = lines.find(|line| line.starts_with(field) && line.ends_with(b"\n"))?;
+        let words = std::str::from_utf8(line).ok()?.split_whitespace();
+        words.rev().find_map(|word| word.parse().ok())
+    }
+}
