@@ -7,6 +7,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use quorate_clock::waits::hint;
+use quorate_ipc::side_channels::Hint;
 use quorate_testkit::source_root;
 use serde_json::Value;
 
@@ -65,6 +67,15 @@ fn no_crate_depends_on_higher_layer() {
     assert!(
         of_drop_in > 0,
         "cargo has listed no dependency within the drop-in"
+    );
+}
+
+/// The preload library links nothing of the drop-in, so it has its own copy of these numbers.
+#[test]
+fn hints_of_libraries_equal_those_of_preload_library() {
+    assert_eq!(
+        [Hint::Sleep, Hint::RefusedMulticast, Hint::SdkQuery].map(|hint| hint as usize),
+        [hint::SLEEP, hint::REFUSED_MULTICAST, hint::SDK_QUERY]
     );
 }
 

@@ -35,6 +35,10 @@ fn main() -> ExitCode {
             ncssdk::sessions::use_all();
             ExitCode::SUCCESS
         }
+        Some(clients::rust_api::ROLE) => {
+            clients::rust_api::run_on_node(&arguments.next().unwrap_or_default());
+            ExitCode::SUCCESS
+        }
         Some(hardening::original::ATTACK) => {
             hardening::original::attack(&arguments.next().unwrap_or_default())
         }

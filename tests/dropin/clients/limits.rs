@@ -1,8 +1,10 @@
-//! Sizes at corosync's limits, and bursts of events, beside the original libraries on a real daemon.
+//! Sizes at corosync's limits, and bursts of events, with our C libraries and the Rust API
+//! beside the original libraries on a real daemon.
 
-use quorate_testkit::compare::{run, run_with_both};
-use quorate_testkit::{Cluster, Library, Load, Requirements, Suite};
+use quorate_testkit::compare::{assert_same, run, run_with_both};
+use quorate_testkit::{Cluster, Library, Load, Node, Requirements, Suite};
 
+use super::api::Api;
 use super::program;
 
 #[quorate_testkit::test_table]
@@ -25,8 +27,23 @@ fn cases(suite: &mut Suite) {
             let cluster = Cluster::on_any_transport().start();
             let text = run_with_both(cluster.node(1), &program("limits"), &[part]);
             assert!(text.contains(line), "{text}");
+            assert_same(
+                "original and Rust",
+                &text,
+                &run_with_rust(cluster.node(1), part),
+            );
         });
     }
+}
+
+fn run_with_rust(node: &Node, part: &str) -> String {
+    let mut command = node.command(program("limits")).with_args([part]);
+    Api::Rust.apply(&mut command);
+    let output = command.output().expect("the program starts");
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{}: {errors}", output.status);
+    Api::Rust.check_first_line(errors.trim_end());
+    String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
 #[quorate_testkit::test("cluster dropin corosync/cpg.h")]

@@ -4,10 +4,12 @@ use std::path::PathBuf;
 
 use quorate_testkit::CProgram;
 
+mod api;
 mod daemon_end;
 mod differential;
 mod limits;
 mod requests;
+pub(crate) mod rust_api;
 mod system_calls;
 mod user_namespace;
 

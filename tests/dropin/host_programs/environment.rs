@@ -64,6 +64,14 @@ fn parts_arrive_as_one_message_through_sockets() {
 }
 
 #[quorate_testkit::test("cluster dropin")]
+fn large_messages_pass_through_sockets() {
+    let builder = Cluster::on_any_transport().system("qb_ipc_type: socket");
+    let cluster = builder.start();
+    HostTest::named("cpg_message_with_locked_memory_maps_no_buffer", None).run(&cluster);
+    HostTest::named("cpg_message_beyond_socket_buffer_keeps_membership", None).run(&cluster);
+}
+
+#[quorate_testkit::test("cluster dropin")]
 fn delayed_threads_get_their_replies_through_sockets() {
     let cluster = Cluster::on_any_transport()
         .system("qb_ipc_type: socket")

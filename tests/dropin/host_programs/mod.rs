@@ -3,6 +3,9 @@
 //!
 //! Each `TEST` in a C file of this directory is a test. The modules here run the programs of `programs/`, which need more
 //! than a node: a faulty daemon, another user, a sandbox.
+//!
+//! Each `TEST` also runs under a seccomp filter that allows everything. Every container has a filter,
+//! and our libraries avoid some system calls when they see one.
 
 use quorate_testkit::{
     CProgram, Cluster, Ended, HostTest, Library, Node, NodeCommand, ProgramOutcome, Requirements,
@@ -28,7 +31,16 @@ fn cases(suite: &mut Suite) {
     for test in HostTest::all().iter().cloned().chain([cfg]) {
         let service = test.service.map(|name| format!("/{name}"));
         let name = format!("{}/{}{}", test.file, test.name, service.unwrap_or_default());
+        let filtered = test.clone();
         suite.test_on(&name, &needs, move |cluster| test.run(cluster));
+        // Under a filter the files keep their names, as `docs/differences.md` says.
+        if filtered.name == "truncated_ring_file_does_no_harm" {
+            continue;
+        }
+        suite.test_on(&format!("filtered/{name}"), &needs, move |cluster| {
+            let allow_all = program("allow_all").build();
+            filtered.run_ours_under(cluster, &[allow_all.to_str().expect("text")]);
+        });
     }
 }
 

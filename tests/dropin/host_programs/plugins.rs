@@ -65,3 +65,11 @@ fn library_loaded_repeatedly_leaks_nothing(cluster: &Cluster) {
         assert!(more.is_none_or(|bytes| bytes < limit), "{errors}");
     }
 }
+
+#[quorate_testkit::test("cluster dropin")]
+fn worker_leaves_connection_of_ended_loading_thread_intact(cluster: &Cluster) {
+    let command = running(cluster).command(program("dlopen_in_thread").build());
+    let output = command.with_args([Library::Ours.file()]).output();
+    let printed = output.expect("the program starts").stdout;
+    assert_eq!(String::from_utf8_lossy(&printed), "worker 0 usable 1\n");
+}

@@ -58,6 +58,21 @@ TEST(calls_interrupted_by_signals_succeed, .both = "none failed, signals\n")
 	printf("%s, signals\n", failed ? "some failed" : "none failed");
 }
 
+/* A daemon that reads its signals from a signalfd has blocked even those that report faults. */
+TEST(blocked_signals_stay_pending_during_call, .both = "usable 1\n")
+{
+	static const int signals[] = {SIGTERM, SIGTRAP, SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGSYS};
+	sigset_t blocked;
+
+	sigemptyset(&blocked);
+	for (size_t i = 0; i < sizeof(signals) / sizeof(*signals); i++) {
+		sigaddset(&blocked, signals[i]);
+		sigprocmask(SIG_BLOCK, &blocked, NULL);
+		raise(signals[i]);
+	}
+	printf("usable %d\n", usable(opened()));
+}
+
 TEST(initialize_without_descriptors_returns_library,
      .original = "CS_ERR_LIBRARY stdin closed, some lost, at last CS_ERR_LIBRARY\n",
      .ours = "CS_ERR_LIBRARY stdin open, none lost, at last CS_OK\n")

@@ -133,25 +133,29 @@ impl HostTest {
     /// Runs it on node 1 as the arguments of another command, such as `unshare`.
     pub fn run_under(&self, cluster: &Cluster, wrapper: &[&str]) {
         let program = self.program().build();
-        let words = [wrapper, &[program.to_str().expect("text"), &self.name]].concat();
-        let command = |node: &Node| node.command(words[0]).with_args(&words[1..]);
-        let [original, ours] =
-            Library::BOTH.map(|library| declared_output(&program, &self.name, library));
-        if let Some(declared) = original {
-            assert_output(
-                cluster,
-                Library::Original,
-                command(cluster.node(1)),
-                &declared,
-            );
+        if let Some(declared) = declared_output(&program, &self.name, Library::Original) {
+            let command = self.command(cluster.node(1), wrapper);
+            assert_output(cluster, Library::Original, command, &declared);
         }
-        match ours {
+        self.run_ours_under(cluster, wrapper);
+    }
+
+    /// [`Self::run_under`] without the output that the test declares for the original.
+    pub fn run_ours_under(&self, cluster: &Cluster, wrapper: &[&str]) {
+        let command = |node: &Node| self.command(node, wrapper);
+        match declared_output(&self.program().build(), &self.name, Library::Ours) {
             Some(declared) => {
                 assert_output(cluster, Library::Ours, command(cluster.node(1)), &declared)
             }
             None if self.service == Some(NCSSDK) => assert_own_checks_hold(cluster, command),
             None => assert_checks_hold(cluster, command),
         }
+    }
+
+    fn command(&self, node: &Node, wrapper: &[&str]) -> NodeCommand {
+        let program = self.program().build();
+        let words = [wrapper, &[program.to_str().expect("text"), &self.name]].concat();
+        node.command(words[0]).with_args(&words[1..])
     }
 }
 

@@ -3,7 +3,7 @@
 #include "sequences.h"
 #include <corosync/cpg.h>
 
-enum { SHORT_GROUP, GROUP_WITH_NUL, LONGEST_GROUP, FLOOD_GROUP };
+enum { SHORT_GROUP, GROUP_WITH_NUL, LONGEST_GROUP, FLOOD_GROUP, OTHER_GROUP };
 
 /* A longer message is sent in fragments. */
 enum { LONGEST_WHOLE = 1047552 };
@@ -75,19 +75,30 @@ static void on_ring(cpg_handle_t handle, struct cpg_ring_id ring, uint32_t count
 	in_callback(client, nodes, count * sizeof(*nodes));
 }
 
-/* Difference: a handle joins and leaves only one group, because the original hangs otherwise. */
+/* Difference: a handle stays with its first group, while the original would hang or corrupt it. */
+static struct cpg_name requested_name(struct client *client, const char *function)
+{
+	bool is_other = client->has_joined && one_in(3);
+
+	if (is_other) {
+		record(client, "%s by another name", function);
+	}
+	return group_name(is_other && !is_original ? OTHER_GROUP : client->cpg_group);
+}
+
 static void join(struct client *client)
 {
-	struct cpg_name group = group_name(client->cpg_group);
+	struct cpg_name group = requested_name(client, "join");
 
 	if (make_room(&libcpg, 3, 0) && CALL(client, cpg_join, &group)) {
+		client->has_joined = true;
 		barrier(client);
 	}
 }
 
 static void leave(struct client *client)
 {
-	struct cpg_name group = group_name(client->cpg_group);
+	struct cpg_name group = requested_name(client, "leave");
 
 	if (make_room(&libcpg, 1, 0) && CALL(client, cpg_leave, &group)) {
 		barrier(client);
@@ -119,7 +130,6 @@ static bool initialize(struct client *client)
 static void multicast(struct client *client, size_t len)
 {
 	struct iovec parts[63];
-	/* Difference: the original ends a fragment with each part. */
 	int count = len >= LONGEST_WHOLE ? 1 : ONE_OF(1, 1, 1, 1, 2, 2, 3, 9, 14, 15, 16, 17, 63);
 	cs_error_t result;
 
@@ -127,6 +137,11 @@ static void multicast(struct client *client, size_t len)
 		parts[i].iov_base = random_bytes();
 		parts[i].iov_len = i == count - 1 ? len : below(2 * len / (count - i) + 1);
 		len -= parts[i].iov_len;
+	}
+	/* Difference: the original ends a fragment with each part, so it gets the message whole. */
+	if (parts[0].iov_len >= LONGEST_WHOLE && one_in(2) && !is_original) {
+		parts[count++] = (struct iovec){(char *)parts[0].iov_base + 100, parts[0].iov_len - 100};
+		parts[0].iov_len = 100;
 	}
 	for (;; usleep(1000)) {
 		result = cpg_mcast_joined(client->handle, CPG_TYPE_AGREED, parts, count);
@@ -151,7 +166,7 @@ static void flush(struct client *client)
 static void send_burst(struct client *client)
 {
 	int messages = burst_length();
-	bool is_large = messages <= 12 && one_in(3);
+	bool is_large = messages <= 12 && !has_small_sockets && one_in(3);
 
 	if (!make_room(&libcpg, messages, messages * (is_large ? 70000 : 1400))) {
 		return;
@@ -163,6 +178,21 @@ static void send_burst(struct client *client)
 		multicast(client, is_large ? large : below(one_in(4) ? 1100 : 41));
 	}
 	flush(client);
+}
+
+/* Nothing waits for these messages but the end of the session, which the Rust API only drops. */
+void send_last_messages(struct client *client)
+{
+	int messages = burst_length();
+
+	/* Difference: whether the original notices a daemon's death in time is not determined. */
+	if (client->has_lost_daemon || !make_room(&libcpg, messages, messages * 300)) {
+		return;
+	}
+	for (; messages > 0; messages--) {
+		multicast(client, below(41));
+	}
+	record(client, "finalize right after messages");
 }
 
 static void iterate(struct client *client)
@@ -228,15 +258,15 @@ static void call(struct client *client)
 static long flood(struct client *client)
 {
 	struct cpg_name group = group_name(FLOOD_GROUP);
-	bool is_large = one_in(2);
+	bool is_large = !has_small_sockets && one_in(2);
 	long messages = is_large ? 6 : ONE_OF(150, 300, 600, 2500);
 
 	MUST(cpg_join(client->handle, &group));
 	barrier(client);
 	for (long i = 0; i < messages; i++) {
 		if (is_large) {
-			multicast(client, ONE_OF(9, 9, 9000, 300000, LONGEST_WHOLE,
-						 LONGEST_WHOLE + 1, 2200000));
+			multicast(client, ONE_OF(9, 9, 9000, 300000, LONGEST_WHOLE, LONGEST_WHOLE + 1,
+						 (1 << 20) - 100, 2 * LONGEST_WHOLE, 2200000));
 			flush(client);
 		} else {
 			multicast(client, below(700));

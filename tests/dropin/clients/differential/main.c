@@ -1,9 +1,12 @@
 /*
- * usage: differential alone|shared LETTER SEQUENCES DAEMON_PID...
+ * usage: differential alone|shared shm|socket LETTER SEQUENCES DAEMON_PID...
  *
  * Makes seeded random calls of all five libraries, also from inside callbacks. It prints every
  * result, every callback, and which descriptors are readable. A barrier follows each call that has
  * a delayed effect, so the output depends only on the seed and on the libraries.
+ *
+ * The letter "o" says that the libraries are the originals. Where docs/differences.md lists a
+ * difference, the originals then get the call that ours must be equivalent to.
  *
  * On a shared cluster, the program stops in the middle of each sequence and lets the test change
  * the membership.
@@ -28,6 +31,8 @@ struct client clients[CLIENTS + 1];
 int nesting;
 char name_prefix;
 bool shares_cluster;
+bool has_small_sockets;
+bool is_original;
 bool is_flooding;
 
 /* How many more steps the callbacks of this sequence may take. */
@@ -106,7 +111,7 @@ static void drain(struct client *client)
 bool make_room(struct library *library, long events, long bytes)
 {
 	if (library->queued_events + events > MAX_QUEUED_EVENTS ||
-	    library->queued_bytes + bytes > MAX_QUEUED_BYTES) {
+	    library->queued_bytes + bytes > MAX_QUEUED_BYTES / (has_small_sockets ? 6 : 1)) {
 		if (nesting > 0) {
 			return false;
 		}
@@ -150,6 +155,9 @@ static void initialize(struct client *client, struct library *library)
 
 static void finalize(struct client *client)
 {
+	if (client->library == &libcpg && client->is_open && !is_flooding && one_in(3)) {
+		send_last_messages(client);
+	}
 	cs_error_t result = client->library->finalize(client->handle);
 
 	/* Difference: cpg_finalize after the daemon's death. */
@@ -297,17 +305,31 @@ static void run_sequence(unsigned seed)
 	memset(clients, 0, sizeof(clients));
 }
 
+static long largest_socket_buffer(void)
+{
+	FILE *setting = fopen("/proc/sys/net/core/wmem_max", "r");
+	long bytes;
+
+	if (setting == NULL || fscanf(setting, "%ld", &bytes) != 1) {
+		fail("wmem_max");
+	}
+	fclose(setting);
+	return bytes;
+}
+
 int main(int argc, char **argv)
 {
-	if (argc != 4 + NODES) {
+	if (argc != 5 + NODES) {
 		fail("the number of arguments");
 	}
 	name_library("votequorum_dispatch");
 	shares_cluster = strcmp(argv[1], "shared") == 0;
-	name_prefix = argv[2][0];
-	find_nodes(argv + 4);
+	has_small_sockets = strcmp(argv[2], "socket") == 0 && largest_socket_buffer() < 1 << 20;
+	name_prefix = argv[3][0];
+	is_original = name_prefix == 'o';
+	find_nodes(argv + 5);
 	connect_barrier(NODES);
-	for (int seed = 1; seed <= atoi(argv[3]); seed++) {
+	for (int seed = 1; seed <= atoi(argv[4]); seed++) {
 		run_sequence(seed);
 	}
 	puts("end");

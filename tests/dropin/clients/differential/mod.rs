@@ -1,5 +1,6 @@
 //! The same seeded random calls give the same results, callbacks and readiness with the original
-//! libraries and with ours, on real daemons. `main.c` describes the program that makes the calls.
+//! libraries, with ours and with the Rust API, on real daemons. `main.c` describes the program that
+//! makes the calls.
 
 use std::io::{BufRead, BufReader, Lines, Write};
 use std::path::PathBuf;
@@ -8,27 +9,38 @@ use std::thread;
 
 use quorate_testkit::compile::c_files;
 use quorate_testkit::random::is_long;
-use quorate_testkit::{Builder, CProgram, Cluster, Library, Load, Transport};
+use quorate_testkit::{Builder, CProgram, Cluster, Requirements, Suite, Transport};
+
+use super::api::Api;
 
 /// How many lines before a difference or a failure are shown.
 const CONTEXT: usize = 30;
 
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let needs = Requirements::of("cluster dropin corosync/cpg.h");
+    for ipc_type in ["shm", "socket"] {
+        let name = format!("random_calls_give_same_transcript/{ipc_type}");
+        suite.test_with(&name, &needs, move || random_calls(ipc_type));
+    }
+}
+
 /// Each side has its own cluster, because its calls change the votes.
-#[quorate_testkit::test("cluster dropin corosync/cpg.h")]
-fn random_calls_give_same_transcript() {
+fn random_calls(ipc_type: &str) {
     let sequences = if is_long() { 3000 } else { 60 };
-    let run = |library| {
+    let run = |api| {
         // No timer of the daemons may expire, however busy the machine is. Corosync reads the
         // timeout of a device only if the device has a model.
         let device = "device {\nmodel: net\nvotes: 0\ntimeout: 100000000\n}";
-        let cluster = two_nodes().token(30_000).quorum(device).start();
-        Side::start(&cluster, library, "alone", sequences).read_until("end")
+        let cluster = two_nodes().token(30_000).quorum(device);
+        let cluster = cluster.system(&format!("qb_ipc_type: {ipc_type}")).start();
+        Side::start(&cluster, api, ["alone", ipc_type], sequences).read_until("end")
     };
-    let [original, ours] = thread::scope(|scope| {
-        let sides = Library::BOTH.map(|library| scope.spawn(move || run(library)));
+    let transcripts = thread::scope(|scope| {
+        let sides = Api::ALL.map(|api| scope.spawn(move || run(api)));
         sides.map(|side| side.join().expect("the side runs to its end"))
     });
-    assert_same_lines(&original, &ours);
+    let ours = assert_same_lines(transcripts);
     assert_reached(
         &ours,
         &[
@@ -38,21 +50,23 @@ fn random_calls_give_same_transcript() {
             "on_key",
             "on_shutdown",
             "poll after the flood",
+            "leave by another name",
+            "finalize right after messages",
             "dispatch CS_ERR_BAD_HANDLE",
         ],
     );
 }
 
-/// Two clusters can go through different rings in one change, so both sides share a cluster. They
-/// take turns, so that neither side meets the flow control that the other one causes.
+/// Two clusters can go through different rings in one change, so the sides share a cluster. They
+/// take turns, so that no side meets the flow control that another one causes.
 #[quorate_testkit::test("cluster dropin corosync/cpg.h")]
 fn membership_changes_give_same_transcript() {
     let sequences = if is_long() { 40 } else { 12 };
     let cluster = two_nodes().token(3000).start();
-    let mut transcripts = [Vec::new(), Vec::new()];
+    let mut transcripts = Api::ALL.map(|_| Vec::new());
     let mut sides = Vec::new();
-    for (library, transcript) in Library::BOTH.into_iter().zip(&mut transcripts) {
-        let mut side = Side::start(&cluster, library, "shared", sequences);
+    for (api, transcript) in Api::ALL.into_iter().zip(&mut transcripts) {
+        let mut side = Side::start(&cluster, api, ["shared", "shm"], sequences);
         transcript.extend(side.read_until("waiting for a change"));
         sides.push(side);
     }
@@ -68,8 +82,7 @@ fn membership_changes_give_same_transcript() {
             transcript.extend(side.read_until(last_line));
         }
     }
-    let [original, ours] = transcripts;
-    assert_same_lines(&original, &ours);
+    let ours = assert_same_lines(transcripts);
     assert_reached(
         &ours,
         &[
@@ -122,21 +135,26 @@ fn program() -> PathBuf {
     libraries.into_iter().fold(program, CProgram::link).build()
 }
 
-/// The running program, with one set of libraries.
+/// The running program, with one API.
 struct Side {
-    library: Library,
+    api: Api,
     child: Child,
     lines: Lines<BufReader<ChildStdout>>,
 }
 
 impl Side {
-    fn start(cluster: &Cluster, library: Library, sharing: &str, sequences: usize) -> Self {
-        let name_prefix = if library == Library::Ours { "x" } else { "y" };
+    fn start(cluster: &Cluster, api: Api, setting: [&str; 2], sequences: usize) -> Self {
+        let name_prefix = match api {
+            Api::Original => "o",
+            Api::C => "x",
+            Api::Rust => "y",
+        };
         let daemons = cluster.nodes().iter().map(|node| node.daemon_pid());
         let mut command = Command::new(program());
-        library.apply(&mut command, Load::Path);
+        api.apply(&mut command);
         let mut child = command
-            .args([sharing, name_prefix, &sequences.to_string()])
+            .args(setting)
+            .args([name_prefix, &sequences.to_string()])
             .args(daemons.map(|pid| pid.to_string()))
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -144,14 +162,10 @@ impl Side {
             .spawn()
             .expect("the program starts");
         let lines = BufReader::new(child.stdout.take().expect("a pipe")).lines();
-        let mut side = Self {
-            library,
-            child,
-            lines,
-        };
+        let mut side = Self { api, child, lines };
         let errors = BufReader::new(side.child.stderr.as_mut().expect("a pipe"));
         let first_line = errors.lines().next().expect("a line").expect("text");
-        assert_eq!(library.check_first_line(&first_line), "");
+        api.check_first_line(&first_line);
         side
     }
 
@@ -170,7 +184,7 @@ impl Side {
             lines.push(line);
         }
         let status = self.child.wait().expect("the program is a child");
-        panic!("{:?} ended with {status} in {}", self.library, tail(&lines));
+        panic!("{:?} ended with {status} in {}", self.api, tail(&lines));
     }
 }
 
@@ -188,20 +202,21 @@ fn tail(lines: &[String]) -> String {
     format!("{}:\n{}", seed.map_or("", String::as_str), last.join("\n"))
 }
 
-fn assert_same_lines(original: &[String], ours: &[String]) {
-    let equal = original
-        .iter()
-        .zip(ours)
-        .take_while(|(a, b)| a == b)
-        .count();
-    assert!(
-        original == ours,
-        "the libraries differ in {}\noriginal: {:?}\nours:     {:?}",
-        tail(&ours[..equal]),
-        original.get(equal),
-        ours.get(equal)
-    );
-    println!("{equal} equal lines");
+/// Returns the common transcript.
+fn assert_same_lines([original, c, rust]: [Vec<String>; 3]) -> Vec<String> {
+    for (api, ours) in [(Api::C, c), (Api::Rust, rust)] {
+        let pairs = original.iter().zip(&ours);
+        let equal = pairs.take_while(|(a, b)| a == b).count();
+        assert!(
+            original == ours,
+            "{api:?} differs in {}\noriginal: {:?}\nours:     {:?}",
+            tail(&ours[..equal]),
+            original.get(equal),
+            ours.get(equal)
+        );
+    }
+    println!("{} equal lines", original.len());
+    original
 }
 
 /// Equal transcripts prove nothing about what neither of them contains.

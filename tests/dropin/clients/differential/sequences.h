@@ -27,6 +27,7 @@ struct client {
 	/* The number of this handle's dispatches that are on the stack. */
 	int dispatches;
 	int cpg_group;
+	bool has_joined;
 	bool tracks_shutdown;
 	bool reads_statistics;
 	/* 0 for a tracker that does not exist. */
@@ -62,12 +63,19 @@ extern int nesting;
 extern char name_prefix;
 /* Whether the other side runs on the same daemons, and must not notice this side's calls. */
 extern bool shares_cluster;
+/* Whether messages pass through sockets for which the kernel grants less than a mebibyte. */
+extern bool has_small_sockets;
+extern bool is_original;
 extern bool is_flooding;
 
 struct client *client_of(struct library *library, uint64_t handle);
 void in_callback(struct client *client, const void *data, size_t len);
 void dispatch(struct client *client, cs_dispatch_flags_t mode);
 bool make_room(struct library *library, long events, long bytes);
+
+/* cpg.c */
+
+void send_last_messages(struct client *client);
 
 /* cluster.c */
 
