@@ -138,6 +138,22 @@ void measure_parts(long bytes, long count)
 	free(data);
 }
 
+/* The time of each dispatch that finds a single message. */
+void measure_receipt(long bytes, long count)
+{
+	struct iovec part = { calloc(1, (size_t)bytes), (size_t)bytes };
+
+	join();
+	for (long i = 0; i < count; i++) {
+		send_times(1, &part, 1);
+		poll(&event, 1, -1);
+		uint64_t start = now();
+		must("cpg_dispatch", cpg_dispatch(handle, CS_DISPATCH_ONE));
+		sample("receipt", (double)(now() - start));
+	}
+	free(part.iov_base);
+}
+
 struct sender {
 	pthread_t thread;
 	pthread_mutex_t *lock;

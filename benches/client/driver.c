@@ -2,9 +2,11 @@
  * Measures the loaded libraries. Reads one command per line from standard input and replies with
  * lines "KIND NUMBER" and a last line "end". Times are in nanoseconds.
  */
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <time.h>
 #include "driver.h"
@@ -80,6 +82,13 @@ votequorum_handle_t open_handle(void)
 	return handle;
 }
 
+/* Any parameter of malloc fixes its threshold, above which each allocation is a new mapping. */
+static void lock_memory(void)
+{
+	mallopt(M_TRIM_THRESHOLD, 128 << 10);
+	must("mlockall", mlockall(MCL_CURRENT | MCL_FUTURE) == 0 ? CS_OK : CS_ERR_NO_MEMORY);
+}
+
 static int execute(const char *line)
 {
 	char word[32];
@@ -107,6 +116,10 @@ static int execute(const char *line)
 		measure_backlog(number[0], number[1], CS_DISPATCH_ONE);
 	} else if (strcmp(word, "parts") == 0) {
 		measure_parts(number[0], number[1]);
+	} else if (strcmp(word, "receipt") == 0) {
+		measure_receipt(number[0], number[1]);
+	} else if (strcmp(word, "lock") == 0) {
+		lock_memory();
 	} else if (strcmp(word, "stream") == 0) {
 		measure_stream(number[0], number[1], number[2], number[3]);
 	} else if (strcmp(word, "burst-votequorum") == 0) {

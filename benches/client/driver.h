@@ -39,6 +39,7 @@ void measure_burst(long events);
 void measure_delivery(long bytes, long count);
 void measure_backlog(long bytes, long count, cs_dispatch_flags_t mode);
 void measure_parts(long bytes, long count);
+void measure_receipt(long bytes, long count);
 void measure_stream(long threads, long locked, long bytes, long count);
 
 #endif

@@ -6,6 +6,8 @@ use std::process::{ChildStdin, ChildStdout, Stdio};
 
 use quorate_testkit::{CProgram, Library, Load, Node, NodeCommand, Process};
 
+use crate::rust_driver;
+
 /// The program, compiled with the original's header.
 pub(crate) fn program() -> PathBuf {
     [
@@ -100,18 +102,33 @@ impl Driver {
         Self::spawn(command, side.library())
     }
 
-    fn spawn(mut command: NodeCommand, library: Library) -> Self {
+    /// The driver that uses the Rust API, on one processor.
+    pub(crate) fn start_rust_on(processor: &str, node: &Node) -> Self {
+        let this = std::env::current_exe().expect("a running program has a path");
+        let mut command = node.command("taskset");
+        command
+            .args(["-c", processor])
+            .arg(this)
+            .arg(rust_driver::ROLE);
+        Self::spawn_unchecked(command)
+    }
+
+    fn spawn(command: NodeCommand, library: Library) -> Self {
+        let driver = Self::spawn_unchecked(command);
+        driver.check(library);
+        driver
+    }
+
+    fn spawn_unchecked(mut command: NodeCommand) -> Self {
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut process = command.spawn().expect("the driver starts");
         let commands = process.stdin.take().expect("it was piped");
         let answers = BufReader::new(process.stdout.take().expect("it was piped"));
-        let driver = Self {
+        Self {
             process,
             commands,
             answers,
-        };
-        driver.check(library);
-        driver
+        }
     }
 
     /// Verifies the loaded library.

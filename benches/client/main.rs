@@ -26,6 +26,7 @@ mod driver;
 mod measure;
 mod ncssdk;
 mod published;
+mod rust_driver;
 mod scale;
 
 use quorate_testkit::bench::{document, figures, report};
@@ -36,12 +37,15 @@ use report::{table, targets};
 use scale::Many;
 
 fn main() {
+    let asked = |what: &str| std::env::args().any(|argument| argument == what);
+    if asked(rust_driver::ROLE) {
+        return rust_driver::run();
+    }
     let needs = Requirements::of("cluster dropin taskset");
     if let Err(why) = needs.check().and(Library::Original.find().map(drop)) {
         eprintln!("nothing was measured: {why}");
         std::process::exit(1);
     }
-    let asked = |what: &str| std::env::args().any(|argument| argument == what);
     if asked("ncssdk") {
         ncssdk::run();
         return;

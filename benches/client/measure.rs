@@ -21,6 +21,22 @@ impl Pair {
         Self(Side::ALL.map(|side| Driver::start_on(processor, node, program, side)))
     }
 
+    /// [`Self::start_on`] with the Rust API in place of our C libraries. That API has no guard.
+    pub(crate) fn start_rust_on(processor: &str, node: &Node, program: &Path) -> Self {
+        Self(Side::ALL.map(|side| match side {
+            Side::Original => Driver::start_on(processor, node, program, side),
+            Side::Ours | Side::Unguarded => Driver::start_rust_on(processor, node),
+        }))
+    }
+
+    /// Makes each driver lock its memory, and fix the threshold of malloc.
+    pub(crate) fn with_locked_memory(mut self) -> Self {
+        for driver in &mut self.0 {
+            driver.ask("lock");
+        }
+        self
+    }
+
     /// Sends the command to both in this number of rounds, in alternating order, and compares the `summary`
     /// of each round.
     pub(crate) fn rounds(

@@ -23,6 +23,7 @@ const SLOW_ROUNDS: usize = 12;
 pub(crate) fn run(program: &Path) -> Vec<Row> {
     let mut rows = with_knet(program);
     rows.extend(with_udpu(program));
+    rows.extend(single_messages(program));
     rows.extend(bursts_of_32_nodes(program));
     rows.extend(memory(program));
     document::replace("client", &summary_of(&rows));
@@ -105,6 +106,37 @@ fn with_udpu(program: &Path) -> Vec<Row> {
             ["backlog-one 2000 200", "backlog"],
             "a backlog of 200 messages, with poll and `CS_DISPATCH_ONE`",
             0.75,
+        ),
+    ]
+}
+
+/// The time to take one queued message, in the settings in which a buffer is most expensive.
+fn single_messages(program: &Path) -> [Row; 3] {
+    let [rings, sockets] = ["shm", "socket"].map(|ipc_type| {
+        let builder = Cluster::builder().transport(Transport::Udpu);
+        let cluster = builder.system(&format!("qb_ipc_type: {ipc_type}")).start();
+        driver::pin(cluster.node(1), "0");
+        cluster
+    });
+    let large = ["receipt 9000 20", "receipt"];
+    [
+        time(
+            &mut Pair::start_on("1", rings.node(1), program).with_locked_memory(),
+            large,
+            "receiving 9,000 bytes, with locked memory",
+            2.0,
+        ),
+        time(
+            &mut Pair::start_rust_on("1", rings.node(1), program).with_locked_memory(),
+            large,
+            "receiving 9,000 bytes, with locked memory, in Rust",
+            2.0,
+        ),
+        time(
+            &mut Pair::start_on("1", sockets.node(1), program),
+            ["receipt 64 20", "receipt"],
+            "receiving a small message, with `qb_ipc_type: socket`",
+            2.0,
         ),
     ]
 }
