@@ -156,8 +156,14 @@ static void multicast(struct client *client, size_t len)
 static void flush(struct client *client)
 {
 	unsigned id;
+	cs_error_t result;
 
-	if (CALL(client, cpg_local_get, &id)) {
+	/* After a burst, it depends on timing whether the daemon's queue is still full. */
+	while ((result = cpg_local_get(client->handle, &id)) == CS_ERR_TRY_AGAIN &&
+	       !client->has_lost_daemon) {
+		usleep(1000);
+	}
+	if (record_result(client, "cpg_local_get", result)) {
 		record(client, "node %u", id);
 		barrier(client);
 	}
