@@ -194,22 +194,18 @@ install-command: ## install only the command and libquorate; corosync's librarie
 	@$(call pages,$(DESTDIR)$(MANDIR),$(COMMAND_PAGES))
 	$(call install_pkgconfig,quorate.pc)
 
-uninstall: ## remove the installed files
-	rm -f $(addprefix $(DESTDIR)$(LIBDIR)/,$(notdir $(STATIC_LIBRARIES) $(LIBRARIES)) \
-		$(foreach library,$(LIBRARIES),$(call links,$(library))))
+uninstall: ## remove the installed files, and none of corosync's
 	rm -f $(DESTDIR)$(BINDIR)/quorate $(DESTDIR)$(PRIVATELIBDIR)/libquorate_preload.so
 	rm -f $(addprefix $(DESTDIR),$(BASH_COMPLETION) $(ZSH_COMPLETION) $(FISH_COMPLETION))
 	rmdir $(DESTDIR)$(PRIVATELIBDIR) 2>/dev/null || true
-	rm -f $(addprefix $(DESTDIR)$(INCLUDEDIR)/corosync/,$(notdir $(HEADERS)))
-	rm -f $(DESTDIR)$(INCLUDEDIR)/ncssdk.h $(DESTDIR)$(INCLUDEDIR)/quorate.h
-	for page in $(wildcard man/*.?); do \
-		for name in $(names); do \
-			rm -f $(DESTDIR)$(MANDIR)/man$${page##*.}/$$name.$${page##*.}; \
-		done; \
-	done
-	rmdir $(addprefix $(DESTDIR)$(MANDIR)/man,1 3 5) 2>/dev/null || true
-	rm -f $(addprefix $(DESTDIR)$(PKGCONFIGDIR)/,$(notdir $(PKGCONFIG)))
-	rmdir $(DESTDIR)$(INCLUDEDIR)/corosync $(DESTDIR)$(PKGCONFIGDIR) 2>/dev/null || true
+	@packaging/uninstall.sh \
+		$(addprefix $(DESTDIR)$(LIBDIR)/,$(notdir $(STATIC_LIBRARIES) $(LIBRARIES)) \
+			$(foreach library,$(LIBRARIES),$(call links,$(library)))) \
+		$(addprefix $(DESTDIR)$(INCLUDEDIR)/,$(HEADERS:include/%=%) ncssdk.h quorate.h) \
+		$(addprefix $(DESTDIR)$(PKGCONFIGDIR)/,$(PKGCONFIG)) \
+		$$(for page in $(wildcard man/*.?); do \
+			for name in $(names); do echo $(DESTDIR)$(MANDIR)/man$${page##*.}/$$name.$${page##*.}; done; \
+		done)
 
 clean: ## remove build results
 	$(CARGO) clean

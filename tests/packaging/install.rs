@@ -252,6 +252,27 @@ fn build_run_and_remove() {
     assert_eq!(files_below(prefix), [""; 0]);
 }
 
+/// Corosync's files have the names of those that `install-dropin` installs.
+#[quorate_testkit::test("build make cc pkg-config corosync/votequorum.h")]
+fn uninstall_keeps_files_of_corosync() {
+    let shell = Shell::new("uninstall");
+    shell.expect(
+        r"libraries=$(pkg-config --variable=libdir libvotequorum)
+        mkdir -p usr/include usr/lib/pkgconfig
+        cp -r /usr/include/corosync usr/include
+        cp -P $libraries/lib{vote,}quorum.so* usr/lib
+        cp $libraries/pkgconfig/lib{vote,}quorum.pc usr/lib/pkgconfig",
+        0,
+        &[],
+    );
+    let prefix = shell.path("usr");
+    let originals = files_below(&prefix);
+    let variables = [format!("PREFIX={}", prefix.display())];
+    make("install-command", &variables);
+    make("uninstall", &variables);
+    assert_eq!(files_below(&prefix), originals);
+}
+
 #[quorate_testkit::test("build make cc pkg-config")]
 fn destdir() {
     let scratch = Scratch::new("install");
