@@ -8,11 +8,18 @@ use crate::server::ring::{Consumer, FILES, Producer, with_suffix};
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{self, DirBuilder, File};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt, lchown};
+use std::os::unix::fs::{DirBuilderExt, FileTypeExt, MetadataExt, PermissionsExt, lchown};
 use std::path::{Path, PathBuf};
 
 /// Prefix of all servers' directories.
 const PREFIX: &str = "quorate-";
+
+/// The sticky bit, which means nothing in a directory that only its owner can write to. It shows
+/// that a server has made the directory. Unlike a file, it is there from `mkdir` to `rmdir`.
+const MARK: u32 = 0o1000;
+
+/// The control socket, which is the evidence in a directory of a release before 0.1.4.
+const CONTROL_SOCKET: &str = "control";
 
 /// The server's directory, with one subdirectory per connection.
 ///
@@ -43,7 +50,7 @@ impl RuntimeDir {
         remove_abandoned(base);
         for n in 0..u32::MAX {
             let path = base.join(format!("{PREFIX}{}-{n}", std::process::id()));
-            match DirBuilder::new().mode(0o700).create(&path) {
+            match DirBuilder::new().mode(MARK | 0o700).create(&path) {
                 Ok(()) => {}
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => continue,
                 Err(error) => return Err(Error::system("mkdir", error)),
@@ -62,7 +69,7 @@ impl RuntimeDir {
         loop {
             remove_abandoned(base);
             DirBuilder::new()
-                .mode(0o700)
+                .mode(MARK | 0o700)
                 .create(&path)
                 .map_err(|error| Error::system("mkdir", error))?;
             if let Some(lock) = lock_if_abandoned(&path) {
@@ -120,7 +127,7 @@ impl RuntimeDir {
 /// Lets other users traverse a directory, but neither list nor change it.
 pub(super) fn passable(path: &Path) -> Result<(), Error> {
     // mkdir(2) would apply the umask.
-    let mode = fs::Permissions::from_mode(0o711);
+    let mode = fs::Permissions::from_mode(MARK | 0o711);
     fs::set_permissions(path, mode).map_err(|e| Error::system("chmod", e))
 }
 
@@ -204,6 +211,7 @@ pub fn remove_abandoned(base: &Path) {
             .to_str()
             .and_then(|name| name.strip_prefix(PREFIX))
             .is_some_and(is_servers)
+            || !is_made_by_server(&entry.path())
         {
             continue;
         }
@@ -212,6 +220,14 @@ pub fn remove_abandoned(base: &Path) {
             let _ = remove_tree(&entry.path());
         }
     }
+}
+
+/// A user's directory can have a server's name too, such as `quorate-20270103-1200`.
+fn is_made_by_server(path: &Path) -> bool {
+    let mode = fs::symlink_metadata(path).map_or(0, |meta| meta.mode() & 0o1777);
+    let control = fs::symlink_metadata(path.join(CONTROL_SOCKET));
+    let has_control_socket = control.is_ok_and(|meta| meta.file_type().is_socket());
+    matches!(mode & !MARK, 0o700 | 0o711) && (mode & MARK != 0 || has_control_socket)
 }
 
 /// Removes a directory if it exists, also if programs have made directories in it read-only.
@@ -231,7 +247,7 @@ pub fn remove_tree(directory: &Path) -> io::Result<()> {
 }
 
 fn make_writable(directory: &Path) -> io::Result<()> {
-    fs::set_permissions(directory, fs::Permissions::from_mode(0o700))?;
+    fs::set_permissions(directory, fs::Permissions::from_mode(MARK | 0o700))?;
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         if entry.file_type()?.is_dir() {
@@ -268,10 +284,18 @@ mod tests {
             fs::create_dir_all(dir.join("7")).unwrap();
             fs::write(dir.join("7/qb-event-cmap-data"), b"x").unwrap();
         }
+        fs::set_permissions(&abandoned, fs::Permissions::from_mode(MARK | 0o700)).unwrap();
+        let [of_user, of_earlier_release] =
+            ["quorate-20270103-1200", "quorate-3-0"].map(|name| base.join(name));
+        for dir in [&of_user, &of_earlier_release] {
+            DirBuilder::new().mode(0o700).create(dir).unwrap();
+        }
+        std::os::unix::net::UnixListener::bind(of_earlier_release.join(CONTROL_SOCKET)).unwrap();
         let link = base.join("quorate-2-0");
         std::os::unix::fs::symlink(&foreign, &link).unwrap();
         let next = RuntimeDir::create(&base).unwrap();
-        assert!(!abandoned.exists());
+        assert!(!abandoned.exists() && !of_earlier_release.exists());
+        assert!(of_user.exists());
         assert!(foreign.join("7/qb-event-cmap-data").exists());
         assert!(living.path.exists() && next.path.exists());
         assert_ne!(living.path, next.path);
@@ -285,7 +309,10 @@ mod tests {
     #[test]
     fn named_replaces_only_abandoned_directory() {
         let base = crate::server::testing::private_dir("named");
-        fs::create_dir(base.join("quorate-served-one")).unwrap();
+        DirBuilder::new()
+            .mode(MARK | 0o700)
+            .create(base.join("quorate-served-one"))
+            .unwrap();
         fs::write(base.join("quorate-served-one/socket"), b"x").unwrap();
         let living = RuntimeDir::named(&base, "served-one").unwrap();
         assert_eq!(living.path, base.join("quorate-served-one"));
