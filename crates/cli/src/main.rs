@@ -37,7 +37,7 @@ use clap::error::ErrorKind;
 use clap::{CommandFactory as _, Parser, Subcommand};
 use nix::sys::resource::{Resource, getrlimit};
 use nix::sys::signal::{SigSet, SigmaskHow};
-use quorate_programs::{launch, sweep};
+use quorate_programs::{launch, signals, sweep};
 use std::process::ExitCode;
 
 use exit::{CommandError, Exit};
@@ -128,6 +128,8 @@ fn run_command() -> Result<Exit, CommandError> {
     if words().next().is_some_and(|verb| verb == launch::LAUNCH) {
         return run_launch(&launch::Launch::parse_from(words()));
     }
+    signals::reset_ignored();
+    quorate_schedule::process::disown_children();
     preloaded::consume_variables()?;
     let arguments = match Arguments::try_parse() {
         Ok(arguments) => arguments,

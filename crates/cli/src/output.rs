@@ -3,11 +3,11 @@
 
 use std::fmt::Display;
 use std::io::{self, ErrorKind, Write};
-use std::os::fd::AsFd;
 
 use anstream::{AutoStream, ColorChoice};
 use anyhow::Context as _;
-use quorate_programs::{Console, Stream, signals};
+use quorate_programs::signals::write_all;
+use quorate_programs::{Console, Stream};
 use quorate_scenario::log::Record;
 use quorate_timeline::text::Text;
 
@@ -59,21 +59,6 @@ pub(crate) fn eprint(text: impl Display) {
     output.lines(text);
     let _ = write_all(io::stderr(), output.as_str().as_bytes());
 }
-
-/// Writes bytes to a standard stream. Fails if its reader does not read after a signal to
-/// terminate.
-pub(crate) fn write_all(mut stream: impl Write + AsFd, bytes: &[u8]) -> io::Result<()> {
-    // So much fits into a pipe that is writable.
-    for part in bytes.chunks(PIPE_BUF) {
-        signals::wait_writable(stream.as_fd())?;
-        stream.write_all(part)?;
-        stream.flush()?;
-    }
-    Ok(())
-}
-
-/// The least room of a writable pipe, from pipe(7).
-const PIPE_BUF: usize = 4096;
 
 /// Puts an error and its causes into one message. A cause that its error already quotes is not
 /// repeated.

@@ -11,13 +11,12 @@ use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
 use anyhow::anyhow;
-use quorate_clock::programs::{CONSUMED, LIBRARY, OPTIONS, PRELOADED, SCENARIO};
+use quorate_clock::programs::{
+    CONSUMED, LIBRARY, OPTIONS, PRELOADED, SCENARIO, STARTING_SUBCOMMANDS,
+};
 use quorate_spawn::environment::{find_program, other_preloads};
 
 use crate::exit::CommandError;
-
-/// The subcommands that start other programs, and never use the machine's corosync.
-const STARTING: [&str; 4] = ["run", "search", "serve", "exec"];
 
 /// Executes this command again without the two variables, if they concern it.
 pub(crate) fn consume_variables() -> Result<(), CommandError> {
@@ -34,7 +33,9 @@ pub(crate) fn consume_variables() -> Result<(), CommandError> {
             command.arg("--").arg(program(file, name)).args(arguments);
             command.env("LD_PRELOAD", other_preloads().join(OsStr::new(" ")));
         }
-        all @ [first, ..] if is_preloaded() && STARTING.iter().any(|verb| first == verb) => {
+        all @ [first, ..]
+            if is_preloaded() && STARTING_SUBCOMMANDS.iter().any(|verb| first == verb) =>
+        {
             command.args(all);
         }
         _ => return Ok(()),

@@ -15,13 +15,13 @@ pub(crate) use arguments::Arguments;
 use arguments::Plan;
 use determinism::Trace;
 pub(crate) use event_log::EventLog;
-use nix::sys::prctl::set_child_subreaper;
 use nix::sys::signalfd::SignalFd;
 use quorate_programs::sweep::Sweeper;
-use quorate_programs::{NotPreloaded, OutputMode, Setup, signals};
+use quorate_programs::{NotPreloaded, OutputMode, Relay, Setup, signals};
 use quorate_run::findings;
 use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::{Check, Scenario, Verdict};
+use quorate_schedule::process::adopt_orphans;
 use quorate_search::find_text::RELEASE;
 use quorate_timeline::FailureExcerpt;
 use reports::Reports;
@@ -47,6 +47,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
 }
 
 fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
+    let _relay = Relay::start()?;
     let reports = Reports::open(arguments)?;
     let log = EventLog::open(arguments.quiet, arguments.log.as_deref())?;
     // Real nodes have networks of their own.
@@ -61,7 +62,7 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
         .then(reports::take_standard_output)
         .transpose()?;
     // Adopts the programs of a launch process that was killed.
-    set_child_subreaper(true).context(
+    adopt_orphans().context(
         "the programs' processes cannot be followed: the kernel refuses PR_SET_CHILD_SUBREAPER, \
          as old releases of gVisor do",
     )?;

@@ -12,7 +12,7 @@ use nix::unistd::getppid;
 use quorate_clock::programs::LIBRARY;
 use quorate_ipc::server::remove_tree;
 use quorate_programs::sweep::Sweeper;
-use quorate_programs::{Setup, Spec, signals, specs};
+use quorate_programs::{Relay, Setup, Spec, signals, specs};
 use quorate_real::Corosync;
 use quorate_remote::ClusterName;
 use quorate_run::{DriverError, findings, start_connector};
@@ -151,6 +151,8 @@ fn serve(
     if arguments.detached {
         nix::unistd::setsid()?;
     }
+    let prints_for_programs = !arguments.detached && !specs.is_empty();
+    let _relay = prints_for_programs.then(Relay::start).transpose()?;
     let quiet = arguments.quiet || arguments.detached;
     let mut log = EventLog::open(quiet, arguments.log.as_deref())?;
     let signals = signals::block(&signals::termination())?;

@@ -60,6 +60,9 @@ pub const CLIENT_LIBRARIES: [&str; 7] = [
 /// follows, and then all arguments of the program, from its name on.
 pub const PRELOADED: &core::ffi::CStr = c"--preloaded";
 
+/// The subcommands that start other programs, and never use the machine's corosync.
+pub const STARTING_SUBCOMMANDS: [&str; 4] = ["run", "search", "serve", "exec"];
+
 /// Where the command is, relative to the directory of libquorate or of the preload library: in an
 /// export or an installation, or in a built source tree.
 pub const COMMAND_PLACES: [&str; 5] = [
@@ -75,10 +78,6 @@ pub const FIRST_PROCESS: &core::ffi::CStr = c"QUORATE_FIRST_PROCESS";
 
 /// The initial value of [`FIRST_PROCESS`]. The library overwrites it in the first process.
 pub const UNKNOWN_PROCESS: &str = "--------------------------------";
-
-/// The initial value of [`FIRST_PROCESS`] for a program that ends by itself, and whose output
-/// Quorate does not keep. If that output is a pipe, it keeps its usual buffering.
-pub const UNATTENDED_PROCESS: &str = "-------------------------------|";
 
 /// Two spellings of 0 and 1 for `PYTHONUNBUFFERED`, by which the library tells the command's value
 /// from the user's. The library switches between them as a process's standard output changes.

@@ -59,8 +59,7 @@ impl NodeEntry {
     }
 
     /// Runs the program to its end, and returns its exit status as a shell shows it.
-    pub fn run(mut self, words: &[OsString], console: &dyn Console) -> io::Result<u8> {
-        quorate_spawn::environment::leave_pipe_buffered(&mut self.variables);
+    pub fn run(self, words: &[OsString], console: &dyn Console) -> io::Result<u8> {
         if let Some(entrance) = &self.entrance {
             return run_inside(entrance, Leftovers::End, &self.variables, words);
         }
@@ -105,9 +104,10 @@ fn run_inside(
             return Ok(launch::code(status) as u8);
         }
         let info = signals.read_signal()?;
-        let info = info.filter(|info| info.ssi_code != signals::FROM_TERMINAL);
-        match info.and_then(|info| Signal::try_from(info.ssi_signo as i32).ok()) {
+        let is_from_terminal = info.is_some_and(|info| info.ssi_code == signals::FROM_TERMINAL);
+        match info.as_ref().and_then(signals::note) {
             Some(Signal::SIGCHLD) | None => {}
+            Some(_) if is_from_terminal => {}
             Some(signal) => kill(Pid::from_raw(child.id() as i32), signal)?,
         }
     }

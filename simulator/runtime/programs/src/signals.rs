@@ -1,18 +1,31 @@
 //! Reads signals from a descriptor, so that they do not end the process before it has cleaned up.
 
-use std::io;
-use std::os::fd::{AsFd as _, BorrowedFd};
+use std::io::{self, Write};
+use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context as _;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::{SigSet, Signal};
-use nix::sys::signalfd::{SfdFlags, SignalFd};
+use nix::sys::signalfd::{SfdFlags, SignalFd, siginfo};
+use quorate_real::signals::{is_ignored, restore_default};
 
-/// Returns the signals that ask the command to terminate: SIGINT, SIGTERM and SIGHUP.
+/// Makes the command and its programs independent of the signals that their caller ignores.
+///
+/// A shell ignores SIGINT in its background jobs, but scripts send that signal to them all the same.
+/// While SIGCHLD is ignored, children leave no exit status. Only an ignored SIGHUP is kept, because
+/// it is what `nohup` asks for.
+pub fn reset_ignored() {
+    [Signal::SIGINT, Signal::SIGTERM, Signal::SIGCHLD]
+        .into_iter()
+        .for_each(restore_default);
+}
+
+/// Returns the signals that ask the command to terminate: SIGINT, SIGTERM and SIGHUP. An ignored
+/// signal is left out, because a descriptor would receive it.
 pub fn termination() -> SigSet {
     let signals = [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP];
-    signals.into_iter().collect()
+    signals.into_iter().filter(|it| !is_ignored(*it)).collect()
 }
 
 /// Returns the signals that ask the command to terminate, together with SIGCHLD.
@@ -20,13 +33,6 @@ pub fn termination_and_children() -> SigSet {
     let mut signals = termination();
     signals.add(Signal::SIGCHLD);
     signals
-}
-
-/// Whether this process ignores a signal.
-#[must_use]
-pub fn is_ignored(signal: Signal) -> bool {
-    let own = std::process::id();
-    quorate_schedule::process::has_signal(own, own, "SigIgn", signal as u32)
 }
 
 /// The `si_code` of a signal from the terminal (`SI_KERNEL`). Programs receive such a signal
@@ -49,12 +55,16 @@ fn descriptor(signals: &SigSet) -> nix::Result<SignalFd> {
 /// its output.
 static TERMINATING: AtomicBool = AtomicBool::new(false);
 
-/// Records that the command has received a signal to terminate.
-pub(crate) fn set_terminating() {
-    TERMINATING.store(true, Ordering::Relaxed);
+/// Returns a signal that was read from a descriptor, and records whether it asks for termination.
+pub(crate) fn note(info: &siginfo) -> Option<Signal> {
+    let signal = Signal::try_from(info.ssi_signo as i32).ok()?;
+    if signal != Signal::SIGCHLD && termination().contains(signal) {
+        TERMINATING.store(true, Ordering::Relaxed);
+    }
+    Some(signal)
 }
 
-/// Whether a run has read a signal to terminate.
+/// Whether the command has read a signal to terminate.
 pub fn is_terminating() -> bool {
     TERMINATING.load(Ordering::Relaxed)
 }
@@ -76,6 +86,20 @@ pub fn wait_writable(file: BorrowedFd<'_>) -> io::Result<()> {
         Some(true) => Ok(()),
         _ => Err(unread()),
     }
+}
+
+/// The least room of a writable pipe, from pipe(7).
+pub(crate) const PIPE_BUF: usize = 4096;
+
+/// Writes bytes to a standard stream. Fails if its reader does not read after a signal to
+/// terminate.
+pub fn write_all(mut stream: impl Write + AsFd, bytes: &[u8]) -> io::Result<()> {
+    for part in bytes.chunks(PIPE_BUF) {
+        wait_writable(stream.as_fd())?;
+        stream.write_all(part)?;
+        stream.flush()?;
+    }
+    Ok(())
 }
 
 /// Runs code that may block, such as opening a FIFO, and lets SIGINT, SIGTERM and SIGHUP end the

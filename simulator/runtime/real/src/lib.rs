@@ -22,6 +22,8 @@ mod namespaces;
 mod network;
 mod node;
 mod programs;
+#[allow(unsafe_code, reason = "system calls")]
+pub mod signals;
 mod stability;
 #[allow(
     unsafe_code,

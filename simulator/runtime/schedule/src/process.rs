@@ -8,14 +8,16 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
-use std::sync::LazyLock;
+use std::sync::{LazyLock, OnceLock};
 use std::time::Duration;
 use std::{fs, io};
 
 use quorate_ipc::process::{Signals, start_thread};
 use quorate_ipc::server::read_proc_file;
 use rustix::io::Errno;
-use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
+use rustix::process::{
+    Pid, PidfdFlags, Signal, getpid, kill_process, pidfd_open, set_child_subreaper,
+};
 
 /// Parses a whitespace-separated list of ids, as found in `/proc`.
 pub(crate) fn ids(text: &str) -> Vec<u32> {
@@ -40,11 +42,27 @@ pub fn own_thread() -> Option<u32> {
         .ok()
 }
 
+/// The children that this process had before its `exec`, such as the reader of `> >(tee log)`.
+static INHERITED: OnceLock<Vec<u32>> = OnceLock::new();
+
+/// Hides the present children of this process from [`children`], so that nothing ends them.
+pub fn disown_children() {
+    INHERITED.get_or_init(|| children(std::process::id()));
+}
+
+/// Makes this process the parent of its orphaned descendants, so that it can end them. It adopts
+/// none if it has [disowned](disown_children) a child, whose orphans would look like its own.
+pub fn adopt_orphans() -> io::Result<()> {
+    let adopts = INHERITED.get().is_none_or(Vec::is_empty);
+    Ok(set_child_subreaper(adopts.then(getpid))?)
+}
+
 /// Returns the pids of the children of all threads of a process.
 pub fn children(process: u32) -> Vec<u32> {
     let threads = threads(process).into_iter();
     let lists = threads.filter_map(|thread| read(process, thread, "children"));
-    lists.flat_map(|list| ids(&list)).collect()
+    let is_own = |child: &u32| INHERITED.get().is_none_or(|all| !all.contains(child));
+    lists.flat_map(|list| ids(&list)).filter(is_own).collect()
 }
 
 /// Returns the given processes and all their descendants, parents first.

@@ -7,9 +7,7 @@ use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::unistd::{AccessFlags, access};
-use quorate_clock::programs::{
-    FILES, LIBRARY, NODE_PREFIX, PYTHON_UNBUFFERED, UNATTENDED_PROCESS, UNKNOWN_PROCESS,
-};
+use quorate_clock::programs::{FILES, LIBRARY, NODE_PREFIX, PYTHON_UNBUFFERED, UNKNOWN_PROCESS};
 use quorate_scenario::Libraries;
 use quorate_schedule::process::{ancestors, run_dir_of};
 
@@ -88,13 +86,6 @@ pub fn of_program(
         variables.push(("PYTHONUNBUFFERED", PYTHON_UNBUFFERED[1].into()));
     }
     Ok(variables)
-}
-
-/// Changes the variables of a program that ends by itself, and whose output Quorate does not keep,
-/// so that it writes to a pipe as it would without Quorate.
-pub fn leave_pipe_buffered(variables: &mut Vec<Variable>) {
-    variables.retain(|(name, _)| *name != "QUORATE_FIRST_PROCESS");
-    variables.push(("QUORATE_FIRST_PROCESS", UNATTENDED_PROCESS.into()));
 }
 
 /// The directory of the files of the node that has these sockets. It is created with the shared one, unless the cluster belongs

@@ -6,11 +6,11 @@
 //! This applies only to the output with which Quorate has started the program, in all processes
 //! that inherit it. The program's own pipes and files are buffered as on a real machine.
 
-use std::ffi::{CStr, c_int};
+use std::ffi::CStr;
 
 use quorate_clock::programs::PYTHON_UNBUFFERED;
 
-use crate::processes::environment::{Strings, program_name, strings, variable};
+use crate::processes::environment::variable;
 use crate::processes::first_process;
 
 unsafe extern "C" {
@@ -19,18 +19,14 @@ unsafe extern "C" {
 
 #[used]
 #[unsafe(link_section = ".init_array")]
-static BUFFER_LINES: unsafe extern "C" fn(c_int, Strings) = buffer_lines;
+static BUFFER_LINES: extern "C" fn() = buffer_lines;
 
-/// # Safety
-///
-/// The arguments are those of `main`, as glibc passes them to a constructor.
-unsafe extern "C" fn buffer_lines(_: c_int, arguments: Strings) {
+extern "C" fn buffer_lines() {
     first_process::identify();
     let is_inherited = first_process::has_same_output();
     tell_python(is_inherited);
     let is_chosen_by_stdbuf = variable(c"_STDBUF_O").is_some();
-    // SAFETY: by the contract.
-    if is_inherited && !is_chosen_by_stdbuf && !unsafe { is_brief_tool(arguments) } {
+    if is_inherited && !is_chosen_by_stdbuf {
         // SAFETY: the C library has initialized the stream, and the program has not used it.
         unsafe { libc::setvbuf(stdout, std::ptr::null_mut(), libc::_IOLBF, 0) };
     }
@@ -45,22 +41,4 @@ fn tell_python(is_unbuffered: bool) {
         // SAFETY: the initial environment is writable, and the value keeps its length.
         unsafe { libc::getenv(NAME.as_ptr()).copy_from(new.as_ptr().cast(), new.len()) };
     }
-}
-
-/// Whether this is a tool of corosync that prints once and exits, without `-m` or `-t` to keep
-/// watching. Scripts pipe these tools into `grep -q`, where a second write would raise SIGPIPE.
-///
-/// # Safety
-///
-/// As for [`strings`].
-unsafe fn is_brief_tool(arguments: Strings) -> bool {
-    let watching = match program_name() {
-        b"corosync-quorumtool" => b'm',
-        b"corosync-cmapctl" => b't',
-        name => return matches!(name, b"corosync-cfgtool" | b"corosync-cpgtool"),
-    };
-    // SAFETY: by the contract.
-    let words = unsafe { strings(arguments) };
-    let mut options = words.filter_map(|word| word.to_bytes().strip_prefix(b"-"));
-    !options.any(|letters| letters.contains(&watching))
 }

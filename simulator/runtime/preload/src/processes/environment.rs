@@ -141,6 +141,15 @@ pub(super) fn is_cluster_requested() -> bool {
     any_run_dir().is_none() && (SCENARIO.get().is_some() || OPTIONS.get().is_some())
 }
 
+/// Makes the variables that request a cluster stay unset once the program has unset them.
+pub(super) fn forget_request() {
+    for variable in OF_REQUEST {
+        variable
+            .first
+            .store(std::ptr::null_mut(), Ordering::Release);
+    }
+}
+
 /// Whether this process belongs to a check or a property, and not to a program under test.
 pub(crate) fn is_check() -> bool {
     variable(c"QUORATE_CHECK").is_some()

@@ -8,6 +8,7 @@ use quorate_clock::waits::Kind;
 use crate::processes::argument_list::with_list;
 use crate::processes::environment::{self, Strings, current};
 use crate::processes::not_preloaded::{examine, examine_in_path};
+use crate::processes::own_cluster;
 use crate::randomness::random_stream;
 use crate::scheduling::turns;
 use crate::support::errno::fail;
@@ -53,6 +54,7 @@ interpose! {
         // SAFETY: the caller's own arguments.
         unsafe {
             examine(libc::AT_FDCWD, path);
+            own_cluster::yield_to_command(path, argv);
             during_exec(|| start!(execve(path, argv; envp), fail))
         }
     }
@@ -61,6 +63,7 @@ interpose! {
         // SAFETY: the caller's own arguments.
         unsafe {
             examine_in_path(file);
+            own_cluster::yield_to_command(file, argv);
             during_exec(|| start!(execvpe(file, argv; envp), fail))
         }
     }

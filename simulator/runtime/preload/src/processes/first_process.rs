@@ -2,7 +2,7 @@
 
 use std::ffi::CStr;
 
-use quorate_clock::programs::{self, UNATTENDED_PROCESS, UNKNOWN_PROCESS};
+use quorate_clock::programs::{self, UNKNOWN_PROCESS};
 
 use super::environment::{FIRST_PROCESS, variable};
 use crate::sockets::node_socket;
@@ -10,27 +10,20 @@ use crate::sockets::node_socket;
 /// A number in hexadecimal. The variable has two: the process id, and the standard output.
 type Digits = [u8; UNKNOWN_PROCESS.len() / 2];
 
-const NO_OUTPUT: Digits = [b'-'; size_of::<Digits>()];
-
 /// Fills in the variable if this is the first process.
 pub(crate) fn identify() {
-    let is_pipe =
-        || node_socket::status(libc::STDOUT_FILENO).st_mode & libc::S_IFMT == libc::S_IFIFO;
-    let output = match variable(programs::FIRST_PROCESS).map(CStr::to_str) {
-        // A reader such as `grep -q` may leave after one line, and the next would raise SIGPIPE.
-        Some(Ok(UNATTENDED_PROCESS)) if is_pipe() => NO_OUTPUT,
-        Some(Ok(UNATTENDED_PROCESS | UNKNOWN_PROCESS)) => own_output(),
-        _ => return,
-    };
+    if variable(programs::FIRST_PROCESS).map(CStr::to_str) != Some(Ok(UNKNOWN_PROCESS)) {
+        return;
+    }
     // SAFETY: the initial environment is writable, and the value keeps its length. `setenv` would
     // not do, because bash defines its own.
     unsafe {
         let value = libc::getenv(programs::FIRST_PROCESS.as_ptr());
-        value.cast::<[Digits; 2]>().write([own_id(), output]);
+        value.cast::<[Digits; 2]>().write([own_id(), own_output()]);
     }
 }
 
-/// Whether this process has the standard output of the first one, and that is to be line-buffered.
+/// Whether this process has the standard output of the first one.
 pub(crate) fn has_same_output() -> bool {
     FIRST_PROCESS
         .get()

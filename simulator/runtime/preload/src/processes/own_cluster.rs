@@ -7,15 +7,18 @@
 //!
 //! Unlike the rest of the library, the start allocates. It runs only in the library's constructor.
 
-use std::ffi::{CStr, CString, OsStr, c_int};
+use std::ffi::{CStr, CString, OsStr, c_char, c_int};
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-use quorate_clock::programs::{CLIENT_LIBRARIES, COMMAND_PLACES, LIBRARY, PRELOADED};
+use quorate_clock::programs::{
+    CLIENT_LIBRARIES, COMMAND_PLACES, LIBRARY, PRELOADED, STARTING_SUBCOMMANDS,
+};
 
 use super::environment::{
-    self, COMMAND, SCENARIO, Strings, any_run_dir, is_cluster_requested, object_of, variable,
+    self, COMMAND, SCENARIO, Strings, any_run_dir, is_cluster_requested, object_of, strings,
+    variable,
 };
 use super::linkage::requires_any;
 use crate::support::errno::{errno, keeping_errno};
@@ -73,6 +76,32 @@ unsafe extern "C" fn start(count: c_int, arguments: Strings) {
         reason.to_bytes(),
         b"; set QUORATE_COMMAND to the path of quorate",
     ]);
+}
+
+/// Lets the command execute itself without the variables that request a cluster. Before 0.1.3 it
+/// does not set `QUORATE_SCENARIO_CONSUMED`, and would repeat that for ever if they came back.
+///
+/// # Safety
+///
+/// The arguments are those of execve(2).
+pub(super) unsafe fn yield_to_command(path: *const c_char, arguments: Strings) {
+    let file_at = |path: *const c_char| {
+        // SAFETY: the structure is plain data and writable, and the kernel checks the path.
+        unsafe {
+            let mut status: libc::stat = std::mem::zeroed();
+            (libc::stat(path, &mut status) == 0).then_some((status.st_dev, status.st_ino))
+        }
+    };
+    // SAFETY: `arguments` is null or a list of strings.
+    let subcommand = unsafe { strings(arguments) }.nth(1).unwrap_or_default();
+    if is_cluster_requested()
+        && STARTING_SUBCOMMANDS
+            .iter()
+            .any(|it| it.as_bytes() == subcommand.to_bytes())
+        && file_at(path).is_some_and(|file| Some(file) == file_at(c"/proc/self/exe".as_ptr()))
+    {
+        environment::forget_request();
+    }
 }
 
 /// Ends a process that is about to connect to the machine's corosync, if it is meant to be a test.

@@ -7,8 +7,9 @@
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use quorate_scenario::{Check, FailedProgram, Verdict};
+use quorate_scenario::{Check, FailedProgram, Failure, Verdict};
 
+use crate::signals::is_crash;
 use crate::supervisor::{Ended, Program};
 
 /// The circumstances in which a run has ended, by which the exits of its programs are judged.
@@ -96,6 +97,19 @@ impl RunEnd {
         }
     }
 
+    /// Corrects the scenario's check of `exit_code`, which knows only a status, if that status comes
+    /// from a process that the main program has left behind.
+    pub(super) fn correct_subject(&self, checks: &mut [Check]) {
+        let Some(subject) = self.main_exit.and_then(|ended| ended.subject()) else {
+            return;
+        };
+        for check in checks.iter_mut().filter(|check| check.failure.is_some()) {
+            if let Some(Failure::ExitStatus { found, .. }) = check.cause {
+                check.failure = Some(format!("{subject} ended with {found}"));
+            }
+        }
+    }
+
     /// Returns a failed expectation if the main program has exited with 0 before the scenario was
     /// over, so that the remaining steps have tested nothing.
     pub(super) fn early_exit(&self, programs: &[Program]) -> Option<Check> {
@@ -162,9 +176,11 @@ impl RunEnd {
         let Some(ended) = exit.failure else {
             return;
         };
+        let subject = ended.subject().map(|it| format!("{it} "));
         let mut message = format!(
-            "{}: {} at {:?}",
+            "{}: {}{} at {:?}",
             program.title(),
+            subject.unwrap_or_default(),
             program.describe(ended),
             ended.at
         );
@@ -174,6 +190,10 @@ impl RunEnd {
         );
         message.extend(program.core_file.as_ref().map(|core| format!("; {core}")));
         message.extend(program.stop_advice());
+        if ended.is_of_orphan && ended.signal().is_none_or(|signal| !is_crash(signal)) {
+            message +=
+                "; a script that leaves such a process behind can `kill` it and `wait` for it";
+        }
         if verdict.failed_program.is_none() {
             let evidence = evidence(program, ended);
             message += format!("\n{}", evidence.backtrace).trim_end();

@@ -117,8 +117,8 @@ pub(super) struct Facts {
     pub(super) is_abandoned: bool,
     /// Whether the real time of `--timeout` is over.
     pub(super) has_timed_out: bool,
-    /// Whether `quorate run` has received a signal to terminate, and has passed it on to the
-    /// programs.
+    /// Whether `quorate run` has received a signal to terminate, and no longer waits for the
+    /// programs to react.
     pub(super) is_interrupted: bool,
 }
 
@@ -128,7 +128,9 @@ impl Phase {
     pub(super) fn next(self, moment: Moment, facts: &Facts) -> Option<Self> {
         match (self, moment) {
             (Self::Running(part), Moment::Pass) => {
-                let is_cut_short = facts.has_timed_out || facts.is_abandoned;
+                // A terminating run has been examined, and its programs have a time limit anyway.
+                let is_interrupted = facts.is_interrupted && part != Part::Terminating;
+                let is_cut_short = facts.has_timed_out || facts.is_abandoned || is_interrupted;
                 (is_cut_short || part.are_programs_done(facts)).then_some(Self::Remainder(part))
             }
             (Self::Remainder(part), Moment::Pass) => {
@@ -166,9 +168,8 @@ impl Part {
             // while it stops.
             (Self::Terminating, _, programs) => programs != AllPrograms::Active,
             (_, MainProgram::Ended, _) | (_, _, AllPrograms::None) => true,
-            // The run continues although all programs have ended, because a later step may start
+            // The run continues even if all programs have ended, because a later step may start
             // them again.
-            (_, MainProgram::Absent, AllPrograms::Ended) => facts.is_interrupted,
             _ => false,
         }
     }
@@ -221,7 +222,7 @@ mod tests {
             (gone,                                          [STAYS, ENDS,  STAYS, STAYS, ENDS]),
             (Facts { programs: AllPrograms::None, ..gone }, [ENDS,  ENDS,  STAYS, STAYS, ENDS]),
             (Facts { is_interrupted: true, ..gone },        [ENDS,  ENDS,  ENDS,  ENDS,  ENDS]),
-            (Facts { is_interrupted: true, ..plain },       [STAYS, STAYS, ENDS,  ENDS,  STAYS]),
+            (Facts { is_interrupted: true, ..plain },       [ENDS,  STAYS, ENDS,  ENDS,  STAYS]),
             (Facts { is_abandoned: true, ..plain },         [ENDS,  ENDS,  ENDS,  ENDS,  STAYS]),
             (late,                                          [ENDS,  ENDS,  STAYS, STAYS, STAYS]),
             (Facts { steps: Steps::InRealTime, ..late },    [ENDS,  ENDS,  ENDS,  ENDS,  STAYS]),

@@ -7,6 +7,7 @@
 mod command;
 mod deadline;
 mod exits;
+mod interrupt;
 mod life;
 mod lull;
 mod moments;
@@ -68,7 +69,8 @@ pub fn run<'a>(
     // In the second phase, the steps and properties that are left run without waiting for programs.
     run.enter(remainder, &mut events.testbed)?;
     let cleanup = run.finish_phase(events)?;
-    let unexamined = unexamined(&run, &events.testbed);
+    let unexamined = run.left_unexamined(&events.testbed);
+    let interrupted = run.interrupt.as_ref().map(|it| it.signal);
     let hangs = options.times_out_only_at_standstill && run.timed_out.is_some();
     if run.is_abandoned() || hangs {
         // Kill the programs at once, so that their files stay as they were at the failure.
@@ -81,9 +83,9 @@ pub fn run<'a>(
         at: events.testbed.now(),
         main_exit,
         is_cut_short,
-        interrupted: run.interrupted,
+        interrupted,
         unexamined,
-        is_main_to_last: options.stops_at_end && run.interrupted.is_none(),
+        is_main_to_last: options.stops_at_end && interrupted.is_none(),
         expected_code: scenario.exit_code,
     };
     let mut verdict = Verdict::new(scenario);
@@ -105,6 +107,7 @@ pub fn run<'a>(
     }
 
     findings::add_to(&mut verdict, testbed, exit_code);
+    end.correct_subject(&mut verdict.checks);
     complete(&mut verdict, run, testbed, early_exit, end.at);
     blame_machine(&verdict, testbed, full_disk)?;
     Ok(verdict)
@@ -205,21 +208,4 @@ fn blame_machine(
         ))),
         None => Ok(()),
     }
-}
-
-/// Describes what the run would leave unexamined if a signal ended it now.
-fn unexamined(run: &Run<'_, '_>, testbed: &Testbed<'_>) -> Option<String> {
-    let steps = testbed.player().unfinished();
-    let ends_by_itself = run.options.stops_at_end || run.programs.main().is_none();
-    if let Some(goal) = run.properties.awaited() {
-        return steps.or(Some(format!("{} had not held", goal.key())));
-    }
-    let rest = if run.options.has_second_run {
-        "the second run had not ended"
-    } else if run.properties.is_busy() || (ends_by_itself && !run.is_terminating()) {
-        "the end of the scenario was not examined"
-    } else {
-        return steps;
-    };
-    steps.or(Some(rest.to_owned()))
 }

@@ -12,6 +12,7 @@ use quorate_schedule::{Influence, POLL, Pace};
 
 use super::command::RunningCommand;
 use super::deadline::{Deadline, Position};
+use super::interrupt::Interrupt;
 use super::life::{AllPrograms, Facts, Goals, MainProgram, Moment, Part, Phase, Steps};
 use super::lull::Lull;
 use super::options::RunOptions;
@@ -59,7 +60,7 @@ pub(super) struct Run<'a, 'b> {
     /// If `--timeout` has expired, the explanation of what the run was waiting for.
     pub(super) timed_out: Option<String>,
     pub(super) timeliness: Timeliness,
-    pub(super) interrupted: Option<Signal>,
+    pub(super) interrupt: Option<Interrupt>,
     pub(super) debugger: Option<Debugger<'b>>,
 }
 
@@ -124,7 +125,7 @@ impl Programs for Run<'_, '_> {
             timeouts.push(COMMAND_TIME);
         }
         if let Some(termination) = &mut self.termination {
-            let is_cut_short = self.timed_out.is_some() || self.interrupted.is_some();
+            let is_cut_short = self.timed_out.is_some() || self.interrupt.is_some();
             let is_overdue = self.deadline.as_ref().is_some_and(Deadline::has_passed);
             if is_cut_short || !self.scenario.schedule.is_seeded() {
                 termination.hasten(self.programs, testbed);
@@ -134,6 +135,9 @@ impl Programs for Run<'_, '_> {
             } else {
                 termination.kill_late_programs(self.programs, testbed.now());
             }
+            timeouts.push(POLL);
+        }
+        if self.interrupt.as_ref().is_some_and(Interrupt::has_deadline) {
             timeouts.push(POLL);
         }
         if let (Some(deadline), None) = (&self.deadline, &self.timed_out) {
@@ -149,8 +153,7 @@ impl Programs for Run<'_, '_> {
     }
 
     fn next_action(&self, testbed: &Testbed<'_>) -> Option<Duration> {
-        let is_over =
-            self.is_terminating() || self.interrupted.is_some() || self.timed_out.is_some();
+        let is_over = self.is_terminating() || self.interrupt.is_some() || self.timed_out.is_some();
         let properties = if is_over {
             None
         } else {
@@ -223,7 +226,7 @@ impl<'a, 'b> Run<'a, 'b> {
                 .map(|limit| Deadline::new(limit, scenario.settle)),
             timed_out: None,
             timeliness: Timeliness::InTime,
-            interrupted: None,
+            interrupt: None,
             debugger,
         }
     }
@@ -269,7 +272,10 @@ impl<'a, 'b> Run<'a, 'b> {
             awaits_restart: self.programs.iter().any(Program::awaits_restart_after_step),
             is_abandoned: self.is_abandoned(),
             has_timed_out: self.timed_out.is_some(),
-            is_interrupted: self.interrupted.is_some(),
+            is_interrupted: self
+                .interrupt
+                .as_ref()
+                .is_some_and(|it| it.ends_run(self.programs)),
         }
     }
 
@@ -370,7 +376,7 @@ impl<'a, 'b> Run<'a, 'b> {
     /// Runs the remaining steps without waiting for programs, until the phase is over or a command
     /// has to be awaited. `--timeout` is only checked while the run waits.
     fn force_steps(&mut self, testbed: &mut Testbed<'_>) -> Result<()> {
-        while self.interrupted.is_none() && !self.is_abandoned() {
+        while self.interrupt.is_none() && !self.is_abandoned() {
             self.collect_command(testbed)?;
             if self.next_phase(Moment::Pass, testbed).is_some() {
                 break;
@@ -436,8 +442,8 @@ impl<'a, 'b> Run<'a, 'b> {
     fn read(&mut self, testbed: &mut Testbed<'_>) -> std::io::Result<()> {
         self.properties.collect();
         while let Some(info) = self.signals.read_signal()? {
-            let signal = Signal::try_from(info.ssi_signo as i32).ok();
-            let Some(signal) = signal.filter(|signal| *signal != Signal::SIGCHLD) else {
+            let Some(signal) = signals::note(&info).filter(|signal| *signal != Signal::SIGCHLD)
+            else {
                 continue;
             };
             let is_from_terminal = info.ssi_code == signals::FROM_TERMINAL;
@@ -445,8 +451,14 @@ impl<'a, 'b> Run<'a, 'b> {
                 continue;
             }
             self.debugger.iter_mut().for_each(Debugger::end);
-            signals::set_terminating();
-            self.interrupted = Some(signal);
+            let is_ctrl_c = signal == Signal::SIGINT && is_from_terminal;
+            let is_left_to_main = is_ctrl_c && self.lasts_as_long_as_main();
+            let new = Interrupt::new(signal, self.unexamined(testbed));
+            let interrupt = self.interrupt.get_or_insert(new);
+            interrupt.signal = signal;
+            if !is_left_to_main {
+                interrupt.set_deadline();
+            }
             self.programs.begin_end(signal);
             if !is_from_terminal || self.debugger.is_some() {
                 self.programs.signal(signal);
@@ -455,6 +467,41 @@ impl<'a, 'b> Run<'a, 'b> {
             testbed.note(Influence::Disturbed);
         }
         self.programs.collect(testbed)
+    }
+
+    fn lasts_as_long_as_main(&self) -> bool {
+        !self.options.stops_at_end && self.programs.main().is_some()
+    }
+
+    /// Describes what the run would leave unexamined if it ended now.
+    fn unexamined(&self, testbed: &Testbed<'_>) -> Option<String> {
+        let steps = testbed.player().unfinished();
+        if let Some(goal) = self.properties.awaited() {
+            return steps.or(Some(format!("{} had not held", goal.key())));
+        }
+        let examines_end = !self.lasts_as_long_as_main() || !self.scenario.properties.is_empty();
+        let rest = if self.options.has_second_run {
+            "the second run had not ended"
+        } else if self.properties.is_busy() || (examines_end && !self.is_terminating()) {
+            "the end of the scenario was not examined"
+        } else {
+            return steps;
+        };
+        steps.or(Some(rest.to_owned()))
+    }
+
+    /// Describes what an interrupt has kept the run from examining. Only a lone main program that
+    /// outlives the signal lets the run catch up, because the signal ends the other programs and the
+    /// properties.
+    pub(super) fn left_unexamined(&self, testbed: &Testbed<'_>) -> Option<String> {
+        let at_signal = self.interrupt.as_ref()?.unexamined.clone();
+        let can_catch_up = self.lasts_as_long_as_main()
+            && self.programs.all.len() == 1
+            && self.scenario.properties.is_empty();
+        if can_catch_up {
+            return self.unexamined(testbed);
+        }
+        at_signal
     }
 
     /// Returns whether a step has ended the main program in a run that may start it again, or that
@@ -527,9 +574,9 @@ impl<'a, 'b> Run<'a, 'b> {
     }
 
     /// Checks once, at the end of the scenario, whether the programs have connected to corosync and
-    /// read their events.
+    /// read their events. A run that an interrupt has left incomplete fails without that check.
     pub(super) fn judge_usage(&mut self, testbed: &mut Testbed<'_>, have_settled: bool) {
-        if self.misuse.is_some() || self.interrupted.is_some() || self.is_abandoned() {
+        if self.misuse.is_some() || self.left_unexamined(testbed).is_some() || self.is_abandoned() {
             return;
         }
         let failures = usage::failures(testbed, &self.programs.all, self.scenario, have_settled);

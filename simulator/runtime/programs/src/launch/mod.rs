@@ -25,12 +25,12 @@ use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
 use nix::sys::personality::{self, Persona};
-use nix::sys::prctl::{set_child_subreaper, set_pdeathsig};
+use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::sys::signalfd::SignalFd;
 use nix::unistd::{Pid, alarm, dup2_stdin, getpgrp, getppid};
 use quorate_real::Child;
-use quorate_schedule::process::{children, with_descendants};
+use quorate_schedule::process::{adopt_orphans, children, with_descendants};
 use quorate_spawn::environment::Variable;
 use quorate_spawn::privileges;
 use rustix::io::Errno;
@@ -251,7 +251,9 @@ fn run(
     console: &dyn Console,
 ) -> io::Result<Option<u8>> {
     let follow = options.leftovers == Leftovers::Follow;
-    set_child_subreaper(options.leftovers != Leftovers::Leave)?;
+    if options.leftovers != Leftovers::Leave {
+        adopt_orphans()?;
+    }
     let orphaned = || parent.is_some_and(|parent| getppid().as_raw() as u32 != parent);
     if orphaned() {
         return Ok(None);
@@ -299,6 +301,10 @@ fn run(
                         });
                     }
                 }
+                // `quorate exec` does not wait for the children that it has inherited.
+                Ok(None) if parent.is_none() && children(std::process::id()).is_empty() => {
+                    return Ok(code);
+                }
                 Ok(None) => break,
                 Err(Errno::INTR) => {}
                 // Any other error of wait(2) means that all processes of the program have ended.
@@ -325,15 +331,15 @@ fn run(
         let Some(info) = signals.read_signal()? else {
             continue;
         };
-        match Signal::try_from(info.ssi_signo as i32) {
-            Ok(Signal::SIGCHLD) | Err(_) => {}
-            Ok(END) => ending |= Some(info.ssi_pid) == parent,
-            Ok(KILL) if remaining.killed => {
+        match signals::note(&info) {
+            Some(Signal::SIGCHLD) | None => {}
+            Some(END) => ending |= Some(info.ssi_pid) == parent,
+            Some(KILL) if remaining.killed => {
                 console.report("some processes of the program cannot be killed");
                 return Ok(code);
             }
-            Ok(KILL) => remaining.kill(),
-            Ok(signal) if !ending && !orphaned() && info.ssi_code != signals::FROM_TERMINAL => {
+            Some(KILL) => remaining.kill(),
+            Some(signal) if !ending && !orphaned() && info.ssi_code != signals::FROM_TERMINAL => {
                 // A receiver may have ended meanwhile. That is safe, because its process id is not
                 // reused until it has been waited for.
                 let receivers = match code {
@@ -344,7 +350,7 @@ fn run(
                     let _ = kill(Pid::from_raw(process as i32), signal);
                 }
             }
-            Ok(_) => {}
+            Some(_) => {}
         }
     }
 }

@@ -52,6 +52,12 @@ impl Background {
 }
 
 impl Program {
+    /// Returns whether the program runs, and has not only left processes in the background.
+    pub(crate) fn is_in_foreground(&self) -> bool {
+        let is_followed = self.spec.leftovers == Leftovers::Follow;
+        self.child.is_some() && !(is_followed && self.life.background.first == Some(0))
+    }
+
     /// Takes a successful exit for the program's end, until a process shows that it uses corosync.
     fn presume_end(&mut self, ended: Ended) {
         let background = &mut self.life.background;

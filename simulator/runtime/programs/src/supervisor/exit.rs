@@ -46,7 +46,10 @@ impl Supervisor<'_> {
         let background = &program.life.background;
         let ended = match (background.status, background.last_exit) {
             (None, Some(exit)) => exit,
-            _ => Ended::now(code, testbed),
+            (status, _) => Ended {
+                is_of_orphan: status.is_some(),
+                ..Ended::now(code, testbed)
+            },
         };
         program.life.ended = Some(ended);
         let steps = &self.scenario.steps[program.life.steps_before..ended.steps];

@@ -435,9 +435,6 @@ impl<'a> Supervisor<'a> {
             .output
             .borrow_mut()
             .add(at, (node, &program.spec.name), testbed)?;
-        if output.is_none() && ends_by_itself(&program.spec, self.scenario) {
-            quorate_spawn::environment::leave_pipe_buffered(&mut variables);
-        }
         let start = Start {
             repeat: None,
             options: launch::Options {
@@ -663,15 +660,6 @@ impl<'a> Supervisor<'a> {
         }
         self.collect(testbed)
     }
-}
-
-/// Returns whether neither a step, a timeout nor the scenario's end can end a program.
-fn ends_by_itself(spec: &Spec, scenario: &Scenario) -> bool {
-    let ends_programs =
-        |it: &Operation| matches!(it, Operation::Signal(_) | Operation::PowerOff(_));
-    spec.leftovers == Leftovers::End
-        && scenario.timeout.is_none()
-        && !scenario.operations().any(ends_programs)
 }
 
 fn pipe_path(testbed: &Testbed<'_>) -> PathBuf {

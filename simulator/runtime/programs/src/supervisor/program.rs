@@ -113,6 +113,8 @@ pub(crate) struct Ended {
     pub(crate) steps: usize,
     /// The number of tables `[[step]]` that had yet to run.
     pub(crate) steps_left: usize,
+    /// Whether the status is that of a process in the background, and not of the started process.
+    pub(crate) is_of_orphan: bool,
 }
 
 impl Ended {
@@ -122,12 +124,18 @@ impl Ended {
             at: testbed.now(),
             steps: testbed.player().position(),
             steps_left: testbed.player().steps_left(),
+            is_of_orphan: false,
         }
     }
 
     /// Returns the signal that has killed the program, if the exit status stands for one.
     pub(crate) fn signal(self) -> Option<Signal> {
         Signal::try_from(self.code - 128).ok()
+    }
+
+    /// Names the process that has ended, unless it is the one that was started.
+    pub(crate) fn subject(self) -> Option<&'static str> {
+        self.is_of_orphan.then_some("a process in its background")
     }
 
     /// Describes the exit for a message, as in `ended with 139 (SIGSEGV)`.
@@ -213,7 +221,8 @@ impl Program {
     pub(crate) fn check(&self, failure: Option<Ended>, now: Duration) -> Check {
         let at = failure.or(self.ended()).map_or(now, |ended| ended.at);
         let end = failure.map(|ended| self.describe(ended));
-        let failure = end.as_ref().map(|end| format!("it {end}"));
+        let subject = failure.and_then(Ended::subject).unwrap_or("it");
+        let failure = end.as_ref().map(|end| format!("{subject} {end}"));
         let name = self.spec.name.clone();
         Check {
             cause: end.map(|end| Failure::Program { name, end }),

@@ -21,12 +21,11 @@ pub(super) fn lacks_corosync(testbed: &mut Testbed<'_>, program: &Program) -> bo
         return since.is_none_or(|since| testbed.now() < since + testbed.state.scenario.settle);
     };
     let own = own(&all, program);
+    let serves_since = testbed.backend.serves_since(program.spec.node);
     let has_lost = match own.iter().map(|process| process.connected).max() {
-        Some(connected) => own.iter().any(|process| process.lost >= Some(connected)),
-        None => {
-            let serves_since = testbed.backend.serves_since(program.spec.node);
-            program.life.began_without_corosync || serves_since > Some(program.life.began_at)
-        }
+        // A program that connects for each request has had no connection to lose.
+        Some(at) => serves_since > Some(at) || own.iter().any(|it| it.lost >= Some(at)),
+        None => program.life.began_without_corosync || serves_since > Some(program.life.began_at),
     };
     has_lost || !has_corosync(testbed, program.spec.node)
 }

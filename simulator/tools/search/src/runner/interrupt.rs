@@ -5,7 +5,6 @@ use std::os::fd::AsFd as _;
 use std::sync::Arc;
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
 
 use quorate_programs::signals;
@@ -21,14 +20,8 @@ impl Interrupt {
     /// Blocks the signals that end a search. Must be called before other threads start, which
     /// inherit the mask.
     pub fn catch() -> anyhow::Result<Arc<Self>> {
-        let mut caught = signals::termination();
-        if signals::is_ignored(Signal::SIGHUP) {
-            // Under nohup, SIGHUP must stay ignored, but a signalfd would receive even an ignored
-            // signal.
-            caught.remove(Signal::SIGHUP);
-        }
         Ok(Arc::new(Self {
-            signals: signals::block(&caught)?,
+            signals: signals::block(&signals::termination())?,
         }))
     }
 
