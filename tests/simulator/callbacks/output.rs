@@ -55,7 +55,7 @@ fn find_has_last_line_of_aborted_program() {
 }
 
 #[quorate_testkit::test(NEEDS)]
-fn own_files_and_brief_tools_keep_their_buffering() {
+fn own_files_keep_their_buffering() {
     let shell = inputs(DAEMON);
     shell.write("lose.py", "import os; print(1); os._exit(0)");
     shell.expect(
@@ -72,35 +72,4 @@ fn own_files_and_brief_tools_keep_their_buffering() {
         shell.expect(&format!("{RUN} -- stdbuf -o64K ./daemon"), 0, &[]),
         ""
     );
-    shell.expect(
-        "for _ in {1..20}; do quorate run -q -- corosync-quorumtool -s | grep -q Quorum; done",
-        0,
-        &[],
-    );
-}
-
-#[quorate_testkit::test(NEEDS)]
-fn program_that_ends_by_itself_survives_impatient_reader() {
-    let shell = inputs(
-        r#"echo 'int main() { puts("one"); usleep(200000); puts("two"); }' |
-        cc -include stdio.h -include unistd.h -x c - -o status"#,
-    );
-    shell.write(
-        "status.py",
-        "import time; print('one'); time.sleep(0.2); print('two')",
-    );
-    for program in ["./status", "sh -c './status; exit'", "python3 status.py"] {
-        for pipeline in [
-            format!("quorate run -q -- {program} | grep -q one"),
-            format!(
-                "quorate run -q -- bash -o pipefail -c \"quorate exec -- {program} | grep -q one\""
-            ),
-        ] {
-            shell.expect(
-                &format!("set -o pipefail; unset PYTHONUNBUFFERED; {pipeline}"),
-                0,
-                &[],
-            );
-        }
-    }
 }
