@@ -37,6 +37,10 @@ pub(crate) enum Exit {
 }
 
 impl Exit {
+    pub(crate) fn is_success(self) -> bool {
+        matches!(self, Self::Success | Self::Program(0))
+    }
+
     /// Returns the status of a `quorate run` or `quorate serve` that has reached a verdict. A run
     /// for which the machine has lacked memory, descriptors or disk space has none, and ends with
     /// 125.

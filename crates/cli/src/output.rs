@@ -7,9 +7,11 @@ use std::io::{self, ErrorKind, Write};
 use anstream::{AutoStream, ColorChoice};
 use anyhow::Context as _;
 use quorate_programs::signals::write_all;
-use quorate_programs::{Console, Stream};
+use quorate_programs::{Console, Relay, Stream};
 use quorate_scenario::log::Record;
 use quorate_timeline::text::Text;
+
+use crate::exit::{CommandError, Exit};
 
 /// Writes to standard output without escaping. A reader that has gone away is not an error.
 pub(crate) fn print_bytes(bytes: &[u8]) -> anyhow::Result<()> {
@@ -97,6 +99,24 @@ pub(crate) fn width() -> usize {
 /// Reports something that does not stop the command.
 pub(crate) fn warn(message: impl Display) {
     report(format_args!("warning: {message}"));
+}
+
+/// Runs a subcommand whose programs print through a [`Relay`]. It does not succeed if the relay has
+/// lost their output.
+pub(crate) fn relayed(
+    run: impl FnOnce() -> Result<Exit, CommandError>,
+) -> Result<Exit, CommandError> {
+    let relay = Relay::start().map_err(CommandError::internal)?;
+    let exit = run()?;
+    let Some(Err(error)) = relay.map(|mut relay| relay.finish()) else {
+        return Ok(exit);
+    };
+    failure(error);
+    Ok(if exit.is_success() {
+        Exit::Internal
+    } else {
+        exit
+    })
 }
 
 /// The standard streams of the command, as a cluster's programs see them.

@@ -17,7 +17,7 @@ use determinism::Trace;
 pub(crate) use event_log::EventLog;
 use nix::sys::signalfd::SignalFd;
 use quorate_programs::sweep::Sweeper;
-use quorate_programs::{NotPreloaded, OutputMode, Relay, Setup, signals};
+use quorate_programs::{NotPreloaded, OutputMode, Setup, signals};
 use quorate_run::findings;
 use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::{Check, Scenario, Verdict};
@@ -43,11 +43,10 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
         } = &mut arguments;
         files::enter(directory, [log, tap, junit, keep]).map_err(CommandError::usage)?;
     }
-    run_plan(&arguments, &plan).map_err(CommandError::internal)
+    output::relayed(|| run_plan(&arguments, &plan).map_err(CommandError::internal))
 }
 
 fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
-    let _relay = Relay::start()?;
     let reports = Reports::open(arguments)?;
     let log = EventLog::open(arguments.quiet, arguments.log.as_deref())?;
     // Real nodes have networks of their own.
@@ -106,8 +105,11 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
         .checks
         .sort_by_key(|check| !(check.is_of_exit && check.failure.is_some()));
     reports.write(&verdict)?;
+    if verdict.has_timed_out() {
+        signals::begin_termination();
+    }
     let exit = Exit::of_run(&verdict);
-    if !matches!(exit, Exit::Success | Exit::Program(0)) {
+    if !exit.is_success() {
         crate::real::keep_logs(&daemon_logs);
     } else if !arguments.in_search {
         warn_of_old_find(&plan.scenario);

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, anyhow};
 use quorate_programs::exec::{NodeEntry, entrance, is_private};
-use quorate_programs::{NotPreloaded, Relay, real};
+use quorate_programs::{NotPreloaded, real};
 use quorate_scenario::{Libraries, NodeNames, OriginalUses};
 use quorate_spawn::{environment, libraries, preload};
 
@@ -105,15 +105,16 @@ pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
         Libraries::Quorate => OriginalUses::record_from_now(cluster).ok(),
         Libraries::Installed => None,
     };
-    let _relay = Relay::start().map_err(CommandError::internal)?;
-    let code = visit.run(&arguments.words, &Terminal);
-    originals
-        .iter()
-        .flat_map(OriginalUses::warnings)
-        .for_each(output::warn);
-    not_preloaded.iter().for_each(|file| file.report(&Terminal));
-    code.map(Exit::Program)
-        .map_err(|error| CommandError::new(error, Exit::NotRunnable))
+    output::relayed(|| {
+        let code = visit.run(&arguments.words, &Terminal);
+        originals
+            .iter()
+            .flat_map(OriginalUses::warnings)
+            .for_each(output::warn);
+        not_preloaded.iter().for_each(|file| file.report(&Terminal));
+        code.map(Exit::Program)
+            .map_err(|error| CommandError::new(error, Exit::NotRunnable))
+    })
 }
 
 pub(crate) fn env(arguments: &Env) -> Result<Exit, CommandError> {

@@ -22,7 +22,7 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::{SigSet, SigmaskHow};
 use nix::unistd::{dup2_stderr, dup2_stdout, pipe2};
 use rustix::io::ioctl_fionread;
-use rustix::time::{ClockId, clock_gettime};
+use rustix::time::{ClockId, Timespec, clock_gettime};
 
 use crate::signals::{self, PIPE_BUF};
 
@@ -33,8 +33,13 @@ const MAX_DISCARDED: usize = 4096;
 /// SIGPIPE also comes when bytes have found no reader for so long.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// The pipe in front of standard output. Dropping this value passes the remaining bytes on, and
-/// restores the standard streams.
+/// After a signal or a timeout, the command gives up a reader that has taken nothing for so long.
+const STALL: Timespec = Timespec {
+    tv_sec: 2,
+    tv_nsec: 0,
+};
+
+/// The pipe in front of standard output.
 #[derive(Debug)]
 pub struct Relay {
     original: File,
@@ -77,8 +82,13 @@ impl Relay {
         Ok(dup2_stdout(file)?)
     }
 
-    /// Does not wait for the end of the pipe, which a process that cannot be killed may keep open.
-    fn finish(&mut self) -> io::Result<()> {
+    /// Passes the remaining bytes on, and restores the standard streams. Does not wait for the end
+    /// of the pipe, which a process that cannot be killed may keep open.
+    ///
+    /// # Errors
+    ///
+    /// If a reader that is still there has lost bytes, because the command had to end.
+    pub fn finish(&mut self) -> io::Result<()> {
         let source = self.thread.take().and_then(|(thread, stopper)| {
             drop(stopper);
             thread.join().ok()?
@@ -90,13 +100,37 @@ impl Relay {
         let mut rest = Vec::new();
         let len = ioctl_fionread(&source)?;
         source.take(len).read_to_end(&mut rest)?;
-        signals::write_all(&self.original, &rest)
+        let mut rest = &rest[..];
+        while !rest.is_empty() {
+            if signals::wait_writable(self.original.as_fd()).is_err() && self.has_stalled() {
+                return Err(io::Error::other(format!(
+                    "the last {} bytes of standard output are lost, because its reader does not read",
+                    rest.len()
+                )));
+            }
+            match self.original.write(&rest[..rest.len().min(PIPE_BUF)]) {
+                Ok(written) => rest = &rest[written..],
+                Err(error) if error.kind() == ErrorKind::WouldBlock => {}
+                // As with any pipe, the last bytes are lost if their reader has gone.
+                Err(_) => break,
+            }
+        }
+        Ok(())
+    }
+
+    /// Bypasses the C library, as [`real_time`] does.
+    fn has_stalled(&self) -> bool {
+        use rustix::event::{PollFd, PollFlags, poll};
+        poll(
+            &mut [PollFd::new(&self.original, PollFlags::OUT)],
+            Some(&STALL),
+        ) == Ok(0)
     }
 }
 
 impl Drop for Relay {
     fn drop(&mut self) {
-        // As with any pipe, the last bytes are lost if their reader has gone.
+        // The command is reporting another error.
         let _ = self.finish();
     }
 }

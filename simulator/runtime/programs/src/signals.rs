@@ -59,12 +59,17 @@ static TERMINATING: AtomicBool = AtomicBool::new(false);
 pub(crate) fn note(info: &siginfo) -> Option<Signal> {
     let signal = Signal::try_from(info.ssi_signo as i32).ok()?;
     if signal != Signal::SIGCHLD && termination().contains(signal) {
-        TERMINATING.store(true, Ordering::Relaxed);
+        begin_termination();
     }
     Some(signal)
 }
 
-/// Whether the command has read a signal to terminate.
+/// Makes the command end without waiting for a reader that does not read, as after a signal.
+pub fn begin_termination() {
+    TERMINATING.store(true, Ordering::Relaxed);
+}
+
+/// Whether the command has read a signal to terminate, or has [begun](begin_termination) to.
 pub fn is_terminating() -> bool {
     TERMINATING.load(Ordering::Relaxed)
 }
