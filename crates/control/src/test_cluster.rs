@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use quorate_remote::{Client, ClientError, ClusterName};
 use quorate_run::{
-    Backend as _, DriverError, EventLoop, Programs, Simulated, Stop, Testbed, findings,
+    Backend as _, DriverError, EventLoop, Programs, Simulated, Stop, Testbed, findings, judge,
 };
 use quorate_scenario::log::Record;
 use quorate_scenario::{Scenario, Verdict};
@@ -72,15 +72,11 @@ impl TestCluster {
             match serve(own_name, &scenario, pace, log) {
                 Ok(mut server) => {
                     server.set_test_thread(test_thread);
+                    server.set_owner(Some(std::process::id()));
                     // The receiver waits for it.
                     let _ = started.send(Ok(()));
                     drop(started);
-                    let error = server.run(&mut NoPrograms).err();
-                    let error = error.map(|error| error.to_string());
-                    error
-                        .into_iter()
-                        .chain(conclude(&mut server.testbed))
-                        .collect()
+                    run(server)
                 }
                 Err(error) => {
                     drop(started.send(Err(error)));
@@ -111,7 +107,8 @@ impl TestCluster {
         Client::find(&self.name, None)
     }
 
-    /// Stops the cluster. Returns the expectations that did not hold, and what the machine has lacked.
+    /// Stops the cluster. Returns the crashes of programs, the expectations that did not hold, and what
+    /// the machine has lacked.
     pub fn stop(&mut self) -> Vec<String> {
         let Some(thread) = self.thread.take() else {
             return Vec::new();
@@ -132,6 +129,7 @@ impl Programs for NoPrograms {
 
     fn follow(&mut self, testbed: &mut Testbed<'_>) -> Result<Option<Duration>, DriverError> {
         testbed.take_program_actions();
+        findings::take_new_processes(testbed);
         findings::take_notices(testbed).into_iter().for_each(print);
         Ok(None)
     }
@@ -144,18 +142,19 @@ impl Programs for NoPrograms {
     }
 }
 
-/// Warns of what was not examined, and returns the failures.
-fn conclude(testbed: &mut Testbed<'_>) -> Vec<String> {
-    let mut verdict = Verdict::new(testbed.state.scenario);
-    findings::add_to(&mut verdict, testbed, None);
-    for warning in verdict.warnings() {
+/// Serves the cluster until it is stopped. Prints its warnings, and returns its failures.
+fn run(mut server: EventLoop<'_>) -> Vec<String> {
+    let error = server.run(&mut NoPrograms).err();
+    let mut verdict = Verdict::new(server.testbed.state.scenario);
+    judge::conclude(&mut verdict, &mut server.testbed, None);
+    let summary = server.announce(&verdict);
+    for warning in summary.warnings {
         print(format!("warning: {warning}"));
     }
-    let shortage = findings::shortage(testbed).map(ToString::to_string);
-    shortage
-        .into_iter()
-        .chain(verdict.failures().map(ToString::to_string))
-        .collect()
+    // The test's harness shows this with the failures.
+    eprint!("{}", summary.evidence);
+    let error = error.map(|error| error.to_string());
+    error.into_iter().chain(summary.failures).collect()
 }
 
 /// Unlike `eprintln`, this is not captured by `cargo test`, and so is seen if the test passes.
@@ -174,7 +173,8 @@ fn serve(
         let reason = "[[program]]: only 'quorate run', 'search' and 'serve' start programs";
         return Err(io::Error::other(format!("{}: {reason}", scenario.file)).into());
     }
-    let nodes = Simulated::new(scenario, Some(&name))?;
+    let mut nodes = Simulated::new(scenario, Some(&name))?;
+    nodes.0.record_client_processes(|process| vec![process]);
     let scheduler = nodes.scheduler(scenario, pace)?;
     let log = Box::new(move |records: &[Record]| {
         records.iter().for_each(&mut log);

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use libc::c_short;
 use quorate_ffi::Step;
-use quorate_remote::{CONNECT_INTERVAL, Client, ClientError};
+use quorate_remote::{CONNECT_INTERVAL, Client, ClientError, Summary};
 use quorate_scenario::message::{Reply, Request};
 
 use crate::error::Error;
@@ -69,11 +69,6 @@ impl ServedCluster {
         self.connect(|_| Ok(()), |client| Ok(Some(client.run_dir(node))))
     }
 
-    /// See [`Client::warnings`].
-    pub(crate) fn warnings(&self) -> Result<Vec<String>, Error> {
-        self.connect(|_| Ok(()), |client| Ok(Some(client.warnings())))
-    }
-
     /// Carries out a request.
     pub(crate) fn ask(&self, request: &Request) -> Result<Reply, Error> {
         self.connect(|client| client.start(request), Client::advance)
@@ -86,9 +81,12 @@ impl ServedCluster {
         Ok(())
     }
 
-    /// Stops the cluster, and returns when all its files are removed.
-    pub(crate) fn stop(&self) -> Result<(), Error> {
-        self.connect(|client| client.start(&Request::Stop), Client::advance_stop)
+    /// Stops the cluster, and returns its verdict when all its files are removed.
+    pub(crate) fn stop(&self) -> Result<Summary, Error> {
+        self.connect(
+            |client| client.start(&Request::Stop),
+            Client::advance_judged_stop,
+        )
     }
 
     /// Connects for one call, begins it with `start`, and repeats `advance` until it is done. None of this

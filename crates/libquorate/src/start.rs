@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use libc::c_char;
 use quorate_ffi::Step;
-use quorate_remote::ClusterName;
+use quorate_remote::{ClusterName, Summary};
 
 use crate::command::StartingServer;
 use crate::error::{self, Error, attempt, status};
@@ -122,14 +122,14 @@ fn start(mut words: Vec<OsString>) -> Result<*mut quorate_t, Error> {
 }
 
 /// Stops a cluster, closes all connections to its nodes and removes its files. The pointer is invalid
-/// afterwards, except after QUORATE_ERR_TIMEOUT and QUORATE_ERR_INVALID. Warns on standard error of
-/// the steps of a scenario that were not reached, and of its expectations that did not hold.
+/// afterwards, except after QUORATE_ERR_TIMEOUT and QUORATE_ERR_INVALID. Prints the cluster's verdict
+/// on standard error, such as a crash of a child or an expectation that did not hold. The verdict does
+/// not change the result.
 ///
 /// @return QUORATE_OK; QUORATE_ERR_HANDLE; QUORATE_ERR_SYSTEM: it has ended;
 /// QUORATE_ERR_TIMEOUT: it does not reply; QUORATE_ERR_INVALID: QUORATE_TIMEOUT_MS is not a number
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_stop(cluster: *mut quorate_t) -> quorate_error_t {
-    status("quorate_stop", || warn_about_scenario(cluster));
     status("quorate_stop", || {
         let cluster = registry::find(cluster)?;
         let stopped = cluster.stop();
@@ -144,28 +144,15 @@ pub extern "C-unwind" fn quorate_stop(cluster: *mut quorate_t) -> quorate_error_
         if !exists {
             cluster.retire()?;
         }
-        stopped
+        stopped.map(print)
     })
 }
 
-fn warn_about_scenario(cluster: *const quorate_t) -> Result<(), Error> {
-    let status = crate::query::all(cluster)?;
-    let mut text = String::new();
-    for failure in status.failures {
-        text += &format!("quorate: warning: expectation failed: {failure}\n");
-    }
-    if status.steps_left > 0 {
-        text += &format!(
-            "quorate: warning: not examined: the test has not reached {} of the scenario's steps; advance time further before quorate_stop()\n",
-            status.steps_left
-        );
-    }
-    for warning in registry::find(cluster)?.warnings()? {
-        text += &format!("quorate: warning: {warning}\n");
-    }
-    if !text.is_empty() {
-        // The test may have closed its standard error.
-        let _ = std::io::stderr().write_all(text.as_bytes());
-    }
-    Ok(())
+fn print(summary: Summary) {
+    let warn = |line| format!("quorate: warning: {line}\n");
+    let failures = summary.failures.into_iter().map(warn);
+    let warnings = summary.warnings.into_iter().map(warn);
+    let text = String::from_iter(failures.chain([summary.evidence]).chain(warnings));
+    // The test may have closed its standard error.
+    let _ = std::io::stderr().write_all(text.as_bytes());
 }

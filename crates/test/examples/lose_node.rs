@@ -1,4 +1,5 @@
 //! `lose_node PROGRAM...` takes a program through the loss of a node, and panics if it crashes.
+//! With the variable `RESTARTS`, the program's corosync then restarts.
 
 use std::process::Command;
 
@@ -10,5 +11,9 @@ fn main() -> Result {
     let cluster = Cluster::start(3)?;
     cluster.node(1).spawn(Command::new(program).args(words))?;
     cluster.kill(&[3])?;
+    cluster.wait_idle()?;
+    if std::env::var_os("RESTARTS").is_some() {
+        cluster.restart(&[1])?;
+    }
     cluster.wait_idle()
 }

@@ -93,7 +93,7 @@ impl Builder {
 
     fn read(&self) -> Result<Scenario> {
         let parse = |text: &str, read: &dyn Fn(&str) -> Result<Vec<u8>, String>| {
-            let allow = Allowed::without_scenario();
+            let allow = Allowed::served_without_scenario();
             Scenario::parse("cluster", text, read).map(|scenario| Scenario { allow, ..scenario })
         };
         let scenario = match &self.source {

@@ -5,7 +5,6 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use quorate_control::{Client, Reply, Request, Status, TestCluster};
-use tempfile::TempDir;
 
 use crate::error::{Error, Result};
 use crate::spawned::Spawned;
@@ -17,8 +16,6 @@ pub(crate) struct Connection {
     follower: Mutex<Option<Client>>,
     spawned: Mutex<Vec<Spawned>>,
     server: TestCluster,
-    /// This directory outlasts the cluster, because a sanitizer can report while a program stops.
-    pub(crate) sanitizer_logs: TempDir,
 }
 
 impl Connection {
@@ -28,7 +25,6 @@ impl Connection {
             follower: None.into(),
             spawned: Mutex::default(),
             server,
-            sanitizer_logs: TempDir::with_prefix("quorate-test-")?,
         })
     }
 
@@ -57,16 +53,15 @@ impl Connection {
         run_dir.ok_or(Error::UnknownNode(node))
     }
 
-    /// The programs that the test has not seen fail.
+    /// The programs whose status the test has not collected.
     pub(crate) fn spawned(&self) -> MutexGuard<'_, Vec<Spawned>> {
         lock(&self.spawned)
     }
 
     /// Stops the cluster, and returns what fails the test.
     pub(crate) fn stop(&mut self) -> Vec<String> {
-        let of_cluster = self.server.stop();
-        let mut failures = Vec::from_iter(self.spawned().iter().filter_map(Spawned::failure));
-        failures.extend(of_cluster);
+        let failures = self.server.stop();
+        self.spawned().drain(..).for_each(Spawned::reap);
         failures
     }
 

@@ -1,17 +1,13 @@
 //! A node: its state, sessions of the test, and programs.
 
-use std::ffi::OsStr;
 use std::fs::File;
 use std::io::Write as _;
 use std::io::{self, Read as _, Seek as _};
-use std::os::unix::ffi::OsStrExt as _;
 use std::path::PathBuf;
 use std::process::{Child, Command, Output};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 
 use quorate_client::{Endpoint, Options};
-use quorate_clock::programs::SANITIZER_LOG;
 use quorate_control::NodeStatus;
 use quorate_spawn::confinement::{self, Sockets};
 use quorate_spawn::{environment, libraries, privileges};
@@ -101,25 +97,13 @@ impl<'a> Node<'a> {
         if let Some(warning) = libraries::optimization_warning(command, cluster) {
             warn_once(warning);
         }
-        static NUMBER: AtomicU64 = AtomicU64::new(0);
-        let sanitizer_log = self.connection.sanitizer_logs.path().join(format!(
-            "sanitizers-{}",
-            NUMBER.fetch_add(1, Ordering::Relaxed)
-        ));
-        command.env(OsStr::from_bytes(SANITIZER_LOG.to_bytes()), &sanitizer_log);
         let child = spawn_confined(command).map_err(|error| {
             let program = command.get_program().to_string_lossy();
             io::Error::new(error.kind(), format!("{program}: {error}"))
         })?;
         let spawned = Spawned {
-            process: Some(Pid::from_child(&child)),
+            process: Pid::from_child(&child),
             node: self.id,
-            title: format!(
-                "node {}: {}",
-                self.id,
-                command.get_program().to_string_lossy()
-            ),
-            sanitizer_log,
         };
         let program = Program::attach(self.connection, self.id, child)?;
         self.connection.spawned().push(spawned);

@@ -56,7 +56,7 @@ impl<'a> Program<'a> {
         // `try_wait` would collect its status.
         let process = Pid::from_child(&self.child);
         let spawned = self.connection.spawned();
-        if let Some(program) = spawned.iter().find(|it| it.process == Some(process)) {
+        if let Some(program) = spawned.iter().find(|it| it.process == process) {
             program.signal(signal)?;
         }
         Ok(())
@@ -64,10 +64,7 @@ impl<'a> Program<'a> {
 
     /// Its exit status, if it has exited.
     pub fn try_wait(&mut self) -> Result<Option<ExitStatus>> {
-        Ok(self
-            .child
-            .try_wait()?
-            .inspect(|status| self.collect(*status)))
+        Ok(self.child.try_wait()?.inspect(|_| self.forget()))
     }
 
     /// Closes its standard input, and advances virtual time until it exits.
@@ -84,18 +81,12 @@ impl<'a> Program<'a> {
     pub fn wait_timeout(&mut self, timeout: Duration) -> Result<Option<ExitStatus>> {
         let has_exited = self.connection.advance(timeout, Some(self.id()))?;
         let status = has_exited.then(|| self.child.wait()).transpose()?;
-        Ok(status.inspect(|status| self.collect(*status)))
+        Ok(status.inspect(|_| self.forget()))
     }
 
-    /// Leaves it to the test to judge a program that has failed. After a success, a sanitizer's
-    /// report still fails the test.
-    fn collect(&self, status: ExitStatus) {
-        let process = Some(Pid::from_child(&self.child));
-        let mut spawned = self.connection.spawned();
-        match spawned.iter().position(|it| it.process == process) {
-            Some(index) if status.success() => spawned[index].process = None,
-            Some(index) => drop(spawned.remove(index)),
-            None => {}
-        }
+    /// Forgets the process, whose id may now be reused.
+    fn forget(&self) {
+        let process = Pid::from_child(&self.child);
+        self.connection.spawned().retain(|it| it.process != process);
     }
 }

@@ -18,22 +18,14 @@ use crate::{files, output};
 /// fail without them.
 pub(crate) fn print_verdict(verdict: &Verdict) {
     verdict.messages.iter().for_each(output::failure);
+    output::eprint(&verdict.evidence);
     if verdict.is_success() {
         verdict.warnings().for_each(output::warn);
     } else {
         // A worker's crash, or a daemon that was not followed, may explain the failed checks.
         verdict.limits().for_each(output::warn);
     }
-    for check in verdict
-        .failures_by_cause()
-        .into_iter()
-        .filter(|check| !check.is_of_exit)
-    {
-        output::failure(format_args!(
-            "expectation failed at {:?}: {check}",
-            check.at
-        ));
-    }
+    verdict.expectation_messages().for_each(output::failure);
     if verdict.failed_expectations().next().is_some() {
         output::report(format_args!("seed {}", verdict.seed));
     }

@@ -7,17 +7,16 @@ use std::os::fd::{AsFd as _, OwnedFd};
 use std::path::PathBuf;
 
 use anyhow::{Context as _, anyhow, bail};
-use nix::sys::signal::Signal;
 use nix::unistd::getppid;
 use quorate_clock::programs::LIBRARY;
 use quorate_ipc::server::remove_tree;
 use quorate_programs::sweep::Sweeper;
-use quorate_programs::{Relay, Setup, Spec, signals, specs};
+use quorate_programs::{Relay, ServeOptions, Setup, Spec, signals, specs};
 use quorate_real::Corosync;
 use quorate_remote::ClusterName;
 use quorate_run::{DriverError, findings, start_connector};
-use quorate_scenario::Scenario;
 use quorate_scenario::log::Record;
+use quorate_scenario::{Allowed, Scenario};
 use quorate_schedule::process::exit_descriptor;
 use quorate_spawn::libraries::{self, NCSSDK};
 use quorate_spawn::preload;
@@ -79,7 +78,7 @@ Pace:
 Exit status:
     0  the cluster was stopped
    64  invalid arguments
-  123  an expectation of the scenario did not hold, or a quorum invariant was violated
+  123  an expectation of the scenario did not hold, a quorum invariant was violated, or a program has failed
   125  quorate itself failed, the name is in use, the machine lacks memory or descriptors, or the event log is incomplete
 
 Examples:
@@ -111,10 +110,13 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
         background::start(arguments.owner)
     } else {
         let Loaded {
-            scenario,
+            mut scenario,
             mut inputs,
             ..
         } = arguments.cluster.scenario().map_err(CommandError::usage)?;
+        if !arguments.cluster.has_scenario() {
+            scenario.allow = Allowed::served_without_scenario();
+        }
         inputs.extend(named_by(&scenario, []));
         validate_outputs(&[("--log", &arguments.log)], &inputs).map_err(CommandError::usage)?;
         if scenario.has_commands() {
@@ -155,8 +157,7 @@ fn serve(
     let _relay = prints_for_programs.then(Relay::start).transpose()?;
     let quiet = arguments.quiet || arguments.detached;
     let mut log = EventLog::open(quiet, arguments.log.as_deref())?;
-    let signals = signals::block(&signals::termination())?;
-    let children = signals::block(&Signal::SIGCHLD.into())?;
+    let signals = signals::block(&signals::termination_and_children())?;
     let owner = arguments.owner;
     let owner = owner.map(|owner| watch_owner(owner, arguments.detached));
     let owner = owner.transpose()?;
@@ -190,16 +191,20 @@ fn serve(
     if arguments.detached {
         background::close_standard_streams()?;
     }
-    // The server stops when one of them is readable.
-    let mut ends = vec![signals.as_fd()];
-    ends.extend(owner.as_ref().map(OwnedFd::as_fd));
-    let verdict = quorate_programs::serve(&mut events, &mut programs, &children, &ends)?;
+    events.set_owner(arguments.owner.map(i32::unsigned_abs));
+    let options = ServeOptions {
+        signals: &signals,
+        owner: owner.as_ref().map(OwnedFd::as_fd),
+        captures_syslog: arguments.owners_files.is_some(),
+    };
+    let verdict = quorate_programs::serve(&mut events, &mut programs, options)?;
     print_verdict(&verdict);
     if let Some(shortage) = findings::shortage(&events.testbed) {
         bail!("{shortage}");
     }
     if !verdict.is_success() {
         real::keep_logs(&events.testbed.backend.daemon_logs());
+        return Ok(Exit::Expectation);
     }
     Ok(Exit::of_run(&verdict))
 }

@@ -1,5 +1,7 @@
 //! `quorate ctl`: controls a served cluster.
 
+use std::time::Duration;
+
 use anyhow::{Context as _, anyhow};
 use quorate_engine::NodeId;
 use quorate_remote::{Client, ClusterName};
@@ -25,12 +27,16 @@ pub(crate) struct Ctl {
     command: Command,
 }
 
+/// The default time for the reply to `stop`, which waits for the programs to end.
+const STOP_TIMEOUT: Duration = Duration::from_secs(60);
+
 const HELP: &str = "\
 Exit status:
     0  success
     1  failure: the cluster's state does not permit it, votequorum refused it, or a timeout expired
    64  invalid arguments, an unknown node for example
    69  there is no cluster of this name
+  123  stop: an expectation of the scenario did not hold, or a program has crashed
 
 Examples:
   quorate ctl partition 1,2 3
@@ -48,11 +54,30 @@ pub(crate) fn ctl(arguments: &Ctl) -> Result<Exit, CommandError> {
         return Ok(Exit::Success);
     }
     let client = arguments.cluster.connect()?;
-    let done = run(&arguments.command, client).map_err(|mut error| {
+    let result = match &arguments.command {
+        Command::Stop => stop(client),
+        command => run(command, client).map(|()| Exit::Success),
+    };
+    result.map_err(|mut error| {
         error.cause = error.cause.context(command_line());
         error
-    });
-    done.map(|()| Exit::Success)
+    })
+}
+
+/// Stops the cluster and prints its verdict, which a server in the background cannot do itself.
+fn stop(client: Client) -> Result<Exit, CommandError> {
+    let summary = client.judged_stop(super::timeout_or(STOP_TIMEOUT))?;
+    if summary.is_decisive {
+        summary.failures.iter().for_each(output::failure);
+    } else {
+        summary.failures.iter().for_each(output::warn);
+    }
+    output::eprint(&summary.evidence);
+    summary.warnings.iter().for_each(output::warn);
+    Ok(match summary.is_decisive {
+        true => Exit::Expectation,
+        false => Exit::Success,
+    })
 }
 
 /// The command line, for error messages.
@@ -75,7 +100,7 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
     let mut nodes = Nodes(&mut client);
     let change = |operation| Request::from(&operation);
     let request = match command {
-        Command::List => unreachable!("it requires no cluster"),
+        Command::List | Command::Stop => unreachable!("they have their own functions"),
         Command::Status { json } => {
             let status = client.status(0)?;
             let printed = match json {
@@ -83,16 +108,6 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
                 false => crate::output::print_text(&crate::watch::served::page(&status).text()),
             };
             return printed.map_err(Into::into);
-        }
-        Command::Stop => {
-            // A server in the background cannot say so itself.
-            if let steps @ 1.. = client.status(u64::MAX)?.steps_left {
-                crate::output::warn(format_args!(
-                    "not examined: steps of the scenario that were not reached: {steps}"
-                ));
-            }
-            client.warnings().iter().for_each(crate::output::warn);
-            return Ok(client.stop()?);
         }
         Command::Step => Request::Step,
         Command::Advance { time } => Request::Advance { us: *time },
@@ -181,7 +196,7 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
         Command::FlowControl { nodes: list, time } => {
             change(Operation::FlowControl(scenario::FlowControl {
                 node: nodes.lists(std::slice::from_ref(list))?.concat(),
-                time: std::time::Duration::from_micros(*time),
+                time: Duration::from_micros(*time),
             }))
         }
         Command::LoseWrites { state } => change(Operation::LoseWrites(scenario::Losses::All(
@@ -191,7 +206,7 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
             change(Operation::DiskError(scenario::DiskError {
                 node: nodes.one(node)?,
                 error: *error,
-                time: std::time::Duration::from_micros(*time),
+                time: Duration::from_micros(*time),
             }))
         }
         Command::ClockStep { node, by } => change(Operation::ClockStep(scenario::ClockStep {

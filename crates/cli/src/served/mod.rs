@@ -55,10 +55,14 @@ fn is_run(directory: &Path) -> bool {
 
 /// The timeout for replies of a server or of corosync.
 pub(crate) fn timeout() -> Option<Duration> {
+    timeout_or(TIMEOUT)
+}
+
+fn timeout_or(default: Duration) -> Option<Duration> {
     let options = Options::from_environment().ok();
     options
         .and_then(|options| options.timeout)
-        .or(Some(TIMEOUT))
+        .or(Some(default))
 }
 
 impl From<ClientError> for CommandError {

@@ -145,10 +145,9 @@ impl fmt::Display for Misuse {
             Self::IgnoresEvents(service) => write!(f, "read none of the events from {service}"),
             Self::StoppedReading => f.write_str("has stopped reading its events"),
         }?;
-        write!(
-            f,
-            "; if that is intended, add `allow = [\"{}\"]` to `[expect]`",
-            self.allowed_by().name()
-        )
+        if self.allowed_by() == Allowed::LostConnection {
+            f.write_str("; if it only retries slowly, raise `settle`")?;
+        }
+        write!(f, "; if that is intended, {}", self.allowed_by().advice())
     }
 }

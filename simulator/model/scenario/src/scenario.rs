@@ -76,6 +76,8 @@ pub struct Scenario {
     pub exit_code: Option<i32>,
     /// The expected number of violated invariants; `None` for any.
     pub violations: Option<usize>,
+    /// Whether the scenario has the key `violations`.
+    pub names_violations: bool,
     /// Whether a split that the programs end by fencing is no violation. That holds with
     /// `two_node`, unless the scenario has the key `violations`.
     pub relies_on_fencing: bool,
@@ -122,6 +124,19 @@ impl Allowed {
             .into_iter()
             .filter(|it| !matches!(it, Self::WorkerCrash | Self::BriefSplit))
             .collect()
+    }
+
+    /// What a served cluster without a scenario allows. It only warns of a misuse of corosync, and
+    /// a user who has allowed nothing is to see those warnings.
+    #[must_use]
+    pub fn served_without_scenario() -> Vec<Self> {
+        vec![Self::DeviceOverlap]
+    }
+
+    /// Tells the user how to allow it.
+    #[must_use]
+    pub fn advice(self) -> String {
+        format!("add `allow = [\"{}\"]` to `[expect]`", self.name())
     }
 
     /// All of them.

@@ -38,6 +38,11 @@ pub struct Verdict {
     pub seed: u64,
     /// All checks, whether they have held, have failed or were skipped.
     pub checks: Vec<Check>,
+    /// The failed checks that only cause a warning. A served cluster tolerates what the test that
+    /// controls it may have intended.
+    pub tolerated: Vec<Check>,
+    /// The backtraces and core files of the programs that have crashed in a served cluster.
+    pub evidence: String,
     /// The exit status of the program that has failed. It is 128 + N if signal N has killed the
     /// program, or has left the run incomplete.
     pub failed_status: Option<i32>,
@@ -160,15 +165,31 @@ impl Verdict {
             .filter_map(|check| Some(format!("{}: {}", check.name, check.skipped.as_ref()?)))
     }
 
-    /// Returns a warning for the user about each skipped check.
-    pub fn warnings(&self) -> impl Iterator<Item = String> {
-        self.skipped().map(Check::warning)
+    /// Returns a message about each failed expectation, with the likely root cause first.
+    pub fn expectation_messages(&self) -> impl Iterator<Item = String> {
+        let failures = self.failures_by_cause().into_iter();
+        failures
+            .filter(|check| !check.is_of_exit)
+            .map(|check| format!("expectation failed at {:?}: {check}", check.at))
     }
 
-    /// Returns the warnings about limits of the simulation, which may also explain a failure.
+    /// Returns a message about each failed program, and then about each failed expectation.
+    pub fn failure_messages(&self) -> impl Iterator<Item = String> {
+        let of_programs = self.messages.iter().cloned();
+        of_programs.chain(self.expectation_messages())
+    }
+
+    /// Returns a warning for the user about each tolerated failure and each skipped check.
+    pub fn warnings(&self) -> impl Iterator<Item = String> {
+        let tolerated = self.tolerated.iter().map(Check::to_string);
+        tolerated.chain(self.skipped().map(Check::warning))
+    }
+
+    /// Returns the warnings that may explain a failure: the tolerated failures, and the limits of
+    /// the simulation.
     pub fn limits(&self) -> impl Iterator<Item = String> {
-        self.skipped()
-            .filter(|check| check.occasion.is_some())
-            .map(Check::warning)
+        let tolerated = self.tolerated.iter().map(Check::to_string);
+        let limits = self.skipped().filter(|check| check.occasion.is_some());
+        tolerated.chain(limits.map(Check::warning))
     }
 }

@@ -79,6 +79,41 @@ pub const FIRST_PROCESS: &core::ffi::CStr = c"QUORATE_FIRST_PROCESS";
 /// The initial value of [`FIRST_PROCESS`]. The library overwrites it in the first process.
 pub const UNKNOWN_PROCESS: &str = "--------------------------------";
 
+/// The variable with the id of the process that a test has attached, in decimal. It is set on a
+/// private node, where that process is only a wrapper outside the node's PID namespace.
+pub const ATTACHED: &core::ffi::CStr = c"QUORATE_ATTACHED";
+
+/// Returns the id by which the cluster knows a program, given the values of [`ATTACHED`] and
+/// [`FIRST_PROCESS`]. It is 0 without them.
+#[must_use]
+pub fn program_id(attached: Option<&[u8]>, first: Option<&[u8]>) -> u32 {
+    let of_attached = || core::str::from_utf8(attached?).ok()?.parse().ok();
+    // The value begins with the id in hexadecimal, with the lowest digit first.
+    let of_first = || {
+        let mut digits = first?.get(..8)?.iter().rev();
+        digits.try_fold(0, |id, digit| {
+            Some(id << 4 | char::from(*digit).to_digit(16)?)
+        })
+    };
+    of_attached().or_else(of_first).unwrap_or(0)
+}
+
+/// The name of the file in the cluster's directory that stands for [`BACKTRACE`] in a process
+/// without that variable.
+#[derive(Clone, Copy, Debug)]
+pub struct BacktraceFile {
+    /// The node of the crashing process.
+    pub node: u32,
+    /// The id of that process on its node.
+    pub process: u32,
+}
+
+impl core::fmt::Display for BacktraceFile {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        write!(f, "backtrace-{}-{}", self.node, self.process)
+    }
+}
+
 /// Two spellings of 0 and 1 for `PYTHONUNBUFFERED`, by which the library tells the command's value
 /// from the user's. The library switches between them as a process's standard output changes.
 pub const PYTHON_UNBUFFERED: [&str; 2] = ["000", "001"];

@@ -37,7 +37,7 @@ pub struct Report<'a> {
     pub fact: Fact<'a>,
 }
 
-/// What a process has done. No text contains a space.
+/// What a process has done. Only a sanitizer's line may contain spaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fact<'a> {
     /// It receives at the socket's address.
@@ -74,6 +74,94 @@ pub enum Fact<'a> {
         /// The number of the signal.
         signal: i32,
     },
+    /// It is failing, and has no launcher that would learn that.
+    Ends(Ending<'a>),
+}
+
+/// The failure of a process that a test or a shell has started. The ids are those on its node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Ending<'a> {
+    /// The failing process.
+    pub process: u32,
+    /// Its parent at this moment.
+    pub parent: u32,
+    /// The [id of its program](crate::programs::program_id).
+    pub program: u32,
+    /// Its place in that program.
+    pub kinship: Kinship,
+    /// Whether it was linked with a client library of corosync.
+    pub is_linked: bool,
+    /// The name by which it was started.
+    pub name: &'a str,
+    /// What has gone wrong.
+    pub cause: Cause<'a>,
+}
+
+/// The place of a process in its program.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kinship {
+    /// It is the process that Quorate has started.
+    First,
+    /// It has forked and left its session, as a daemon does.
+    Detached,
+    /// It is any other process.
+    Child,
+}
+
+/// The way in which a process fails.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cause<'a> {
+    /// It exits with this status, which is not 0.
+    Exit(i32),
+    /// It dies of this signal.
+    Crash(i32),
+    /// A sanitizer says this, after which the process may continue.
+    Sanitizer(&'a str),
+}
+
+impl<'a> Ending<'a> {
+    fn parse(text: &'a str) -> Option<Self> {
+        let mut words = text.splitn(8, ' ');
+        let [
+            process,
+            parent,
+            program,
+            kinship,
+            is_linked,
+            name,
+            kind,
+            detail,
+        ] = core::array::from_fn(|_| words.next().unwrap_or(""));
+        Some(Self {
+            process: process.parse().ok()?,
+            parent: parent.parse().ok()?,
+            program: program.parse().ok()?,
+            kinship: match kinship {
+                "First" => Kinship::First,
+                "Detached" => Kinship::Detached,
+                _ => Kinship::Child,
+            },
+            is_linked: is_linked.parse().ok()?,
+            name,
+            cause: match kind {
+                "exit" => Cause::Exit(detail.parse().ok()?),
+                "crash" => Cause::Crash(detail.parse().ok()?),
+                _ => Cause::Sanitizer(detail),
+            },
+        })
+    }
+}
+
+impl fmt::Display for Ending<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {} {} ", self.process, self.parent, self.program)?;
+        write!(f, "{:?} {} {} ", self.kinship, self.is_linked, self.name)?;
+        match self.cause {
+            Cause::Exit(status) => write!(f, "exit {status}"),
+            Cause::Crash(signal) => write!(f, "crash {signal}"),
+            Cause::Sanitizer(line) => write!(f, "sanitizer {line}"),
+        }
+    }
 }
 
 /// A socket of TCP or UDP, and an address.
@@ -143,6 +231,7 @@ impl<'a> Report<'a> {
                 process: first.parse().ok()?,
                 signal: second.parse().ok()?,
             },
+            "ends" => Fact::Ends(Ending::parse(line.splitn(3, ' ').nth(2)?)?),
             _ => return None,
         };
         Some(Self {
@@ -171,6 +260,7 @@ impl fmt::Display for Report<'_> {
                 parent,
             } => write!(f, "crash {process} {signal} {name} {parent}"),
             Fact::Sent { process, signal } => write!(f, "sent {process} {signal}"),
+            Fact::Ends(ending) => write!(f, "ends {ending}"),
         }
     }
 }

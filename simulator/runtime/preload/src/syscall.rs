@@ -129,9 +129,9 @@ unsafe fn of_process(
             | libc::SYS_setreuid
             | libc::SYS_setresuid
             | libc::SYS_setfsuid => broker::prepare()?.into(),
-            libc::SYS_seccomp => cluster_file::keep_all()?.into(),
+            libc::SYS_seccomp => cluster_file::before_filter()?.into(),
             libc::SYS_prctl if a as c_int == libc::PR_SET_SECCOMP => {
-                cluster_file::keep_all()?.into()
+                cluster_file::before_filter()?.into()
             }
             libc::SYS_uname => call!(hostname::uname(a)),
             libc::SYS_getrandom => call!(random::after_getrandom(a, kernel(arguments))),

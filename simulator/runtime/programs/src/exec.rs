@@ -10,6 +10,7 @@ use anyhow::{Context as _, anyhow};
 use nix::sys::signal::{Signal, kill};
 use nix::sys::signalfd::SignalFd;
 use nix::unistd::Pid;
+use quorate_clock::programs::ATTACHED;
 use quorate_real::Entrance;
 use quorate_scenario::Libraries;
 use quorate_spawn::environment::{Variable, of_program};
@@ -46,7 +47,10 @@ impl NodeEntry {
     /// can enter a private node, so there this returns the status of the program's first process.
     pub fn run_in_place(&self, name: &OsStr, words: &[OsString]) -> io::Result<u8> {
         if let Some(entrance) = &self.entrance {
-            return run_inside(entrance, Leftovers::Leave, &self.variables, words);
+            let mut variables = self.variables.clone();
+            let name = ATTACHED.to_str().unwrap_or_default();
+            variables.push((name, std::process::id().to_string().into()));
+            return run_inside(entrance, Leftovers::Leave, &variables, words);
         }
         let mut command = Command::new(&words[0]);
         command

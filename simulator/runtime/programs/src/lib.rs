@@ -36,7 +36,7 @@ pub use node_environments::validate_keep;
 pub use not_preloaded::NotPreloaded;
 pub use output::{Console, Mode as OutputMode, Stream};
 pub use relay::Relay;
-pub use serve::serve;
+pub use serve::{ServeOptions, serve};
 pub use setup::Setup;
 pub use supervisor::{Spec, Supervisor, specs};
 pub use tail::Tail;

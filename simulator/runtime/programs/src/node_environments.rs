@@ -298,13 +298,8 @@ impl NodeEnvironments {
             .map_err(on(node))
     }
 
-    fn variables(&mut self, testbed: &Testbed<'_>, node: NodeId) -> io::Result<&Vec<Variable>> {
-        let directory = self.node_dir(node);
-        let new = match self.variables.entry(node) {
-            Entry::Occupied(known) => return Ok(known.into_mut()),
-            Entry::Vacant(new) => new,
-        };
-        std::fs::create_dir_all(&directory)?;
+    /// Makes the programs of a node send their syslog messages to the cluster.
+    pub(crate) fn capture_syslog(&mut self, testbed: &Testbed<'_>, node: NodeId) -> io::Result<()> {
         if let Entry::Vacant(entry) = self.syslogs.entry(node) {
             let run_dir = testbed.run_dir(node);
             // A node that a reload adds may have no directory yet.
@@ -317,6 +312,17 @@ impl NodeEnvironments {
                 .watch_fd(syslog.socket.as_fd())
                 .map_err(io::Error::other)?;
         }
+        Ok(())
+    }
+
+    fn variables(&mut self, testbed: &Testbed<'_>, node: NodeId) -> io::Result<&Vec<Variable>> {
+        self.capture_syslog(testbed, node)?;
+        let directory = self.node_dir(node);
+        let new = match self.variables.entry(node) {
+            Entry::Occupied(known) => return Ok(known.into_mut()),
+            Entry::Vacant(new) => new,
+        };
+        std::fs::create_dir_all(&directory)?;
         let mut variables =
             environment::of_program(&testbed.run_dir(node), None).map_err(io::Error::other)?;
         real::adapt(&mut variables, &testbed.run_dir(node));

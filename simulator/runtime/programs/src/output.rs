@@ -182,25 +182,10 @@ impl ProgramOutput {
         lines
     }
 
-    /// Prints the messages of a node's syslog, and returns them for the log.
-    pub(crate) fn label_syslog(
-        &self,
-        at: Duration,
-        node: NodeId,
-        messages: Vec<String>,
-    ) -> Vec<Record> {
-        let (program, node) = ("syslog".to_owned(), Some(node));
-        let event = |text| LogEvent::Output {
-            program: program.clone(),
-            text,
-        };
-        let lines = Vec::from_iter(messages.into_iter().map(|text| Record {
-            at,
-            node,
-            event: event(text),
-        }));
+    /// Prints the lines that programs have sent to syslog.
+    pub(crate) fn print_syslog(&self, lines: &[Record]) {
         if self.mode == Mode::Labelled {
-            self.console.print(&lines);
+            self.console.print(lines);
         } else {
             // Syslog messages go to standard error here, because standard output belongs to the
             // program.
@@ -208,7 +193,6 @@ impl ProgramOutput {
                 .iter()
                 .for_each(|line| self.console.report(line.to_string().trim_start()));
         }
-        lines
     }
 
     /// Returns the end of a program's output. It is empty if the program writes directly to

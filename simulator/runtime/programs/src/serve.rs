@@ -1,59 +1,124 @@
-//! Keeps the `[[program]]`s of a served cluster running.
+//! Keeps the `[[program]]`s of a served cluster running, and ends them when the cluster stops.
 
 use std::collections::BTreeSet;
 use std::io;
 use std::os::fd::{AsFd as _, BorrowedFd};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
-use quorate_run::{DriverError, EventLoop, Programs, Stop, Testbed, findings};
+use quorate_run::{DriverError, EventLoop, Programs, Stop, Testbed, findings, judge};
 use quorate_scenario::{Check, Verdict};
+use quorate_schedule::{POLL, Pace};
 
 use crate::output::Console;
-use crate::supervisor::Supervisor;
+use crate::signals;
+use crate::supervisor::{Program, Supervisor};
 
 type Result<T> = std::result::Result<T, DriverError>;
+
+/// The settings of a served cluster that its [`Setup`](crate::Setup) lacks.
+#[derive(Clone, Copy, Debug)]
+pub struct ServeOptions<'a> {
+    /// Receives SIGCHLD, and the signals that terminate the command.
+    pub signals: &'a SignalFd,
+    /// Becomes readable when the cluster's owner has exited.
+    pub owner: Option<BorrowedFd<'a>>,
+    /// Whether the log gets the syslog messages of the programs that a test starts.
+    pub captures_syslog: bool,
+}
 
 /// Manages the `[[program]]`s from within the event loop of `quorate serve`. The programs of
 /// `quorate exec` and `quorate env` are left to their users, even on a node that has lost power.
 struct Service<'a, 'b> {
     programs: &'b mut Supervisor<'a>,
-    children: &'b SignalFd,
-    ends: &'b [BorrowedFd<'b>],
+    options: ServeOptions<'b>,
     console: &'b dyn Console,
     /// The indices of the programs whose failure has already been recorded.
     failed: BTreeSet<usize>,
+    /// The number of signals that have asked the command to terminate.
+    interrupts: usize,
+    cleanup: Option<Cleanup>,
+}
+
+/// The time in which the `[[program]]`s have to end after SIGTERM.
+struct Cleanup {
+    virtual_end: Duration,
+    real_end: Instant,
+    is_over: bool,
+}
+
+impl Service<'_, '_> {
+    /// Whether nobody waits for the programs to end in order: the owner has gone, or the user has
+    /// sent a second signal.
+    fn is_abandoned(&self) -> bool {
+        let has_exited = |owner| {
+            let mut fds = [PollFd::new(owner, PollFlags::POLLIN)];
+            poll(&mut fds, PollTimeout::ZERO) == Ok(1)
+        };
+        self.interrupts > 1 || self.options.owner.is_some_and(has_exited)
+    }
+
+    fn record_failures(&mut self, testbed: &mut Testbed<'_>) {
+        for (at, program) in self.programs.iter().enumerate() {
+            if program.failure.is_some() && self.failed.insert(at) {
+                testbed.add_check(failure_of(program));
+            }
+        }
+    }
+
+    /// Sends the programs SIGTERM one after another, and runs the cluster until they have ended or
+    /// have had their time.
+    fn terminate(&mut self, events: &mut EventLoop<'_>) -> Result<()> {
+        let testbed = &events.testbed;
+        let Some(longest) = self.programs.iter().map(Program::time_to_stop).max() else {
+            return Ok(());
+        };
+        // At the manual pace, time must not run a step that the test has not reached.
+        let has_time =
+            testbed.scheduler().pace() != Pace::Manual || testbed.player().steps_left() == 0;
+        self.programs.begin_end(Signal::SIGTERM);
+        self.cleanup = Some(Cleanup {
+            virtual_end: testbed.now() + longest * u32::from(has_time),
+            real_end: Instant::now() + longest.max(crate::launch::TERMINATION_TIMEOUT) * 2,
+            is_over: false,
+        });
+        events.run(self).map(drop)
+    }
+}
+
+fn failure_of(program: &Program) -> Check {
+    Check {
+        name: format!("{}: expected to succeed", program.title()),
+        ..program.check(program.failure, Duration::ZERO)
+    }
 }
 
 impl Programs for Service<'_, '_> {
     fn collect(&mut self, testbed: &mut Testbed<'_>, is_readable: bool) -> Result<Option<Stop>> {
-        if !is_readable {
-            return Ok(None);
-        }
-        while self
-            .children
-            .read_signal()
-            .map_err(io::Error::from)?
-            .is_some()
-        {}
-        self.programs.collect(testbed)?;
-        for (at, program) in self.programs.iter().enumerate() {
-            if program.failure.is_some() && self.failed.insert(at) {
-                let check = program.check(program.failure, Duration::ZERO);
-                testbed.add_check(Check {
-                    name: format!("{}: expected to succeed", program.title()),
-                    ..check
-                });
+        let interrupts_before = self.interrupts;
+        if is_readable {
+            while let Some(info) = self
+                .options
+                .signals
+                .read_signal()
+                .map_err(io::Error::from)?
+            {
+                self.interrupts += usize::from(signals::note(&info) != Some(Signal::SIGCHLD));
             }
+            self.programs.collect(testbed)?;
         }
-        let mut ends = Vec::from_iter(
-            self.ends
-                .iter()
-                .map(|end| PollFd::new(*end, PollFlags::POLLIN)),
-        );
-        let ready = poll(&mut ends, PollTimeout::ZERO).map_err(io::Error::from)?;
-        Ok((ready > 0).then_some(Stop::Requested))
+        let has_ended = match &self.cleanup {
+            Some(cleanup) => {
+                cleanup.is_over || Instant::now() > cleanup.real_end || !self.programs.has_running()
+            }
+            None => {
+                self.record_failures(testbed);
+                self.interrupts > interrupts_before
+            }
+        };
+        Ok((has_ended || (is_readable && self.is_abandoned())).then_some(Stop::Ended))
     }
 
     fn follow(&mut self, testbed: &mut Testbed<'_>) -> Result<Option<Duration>> {
@@ -61,47 +126,87 @@ impl Programs for Service<'_, '_> {
             .iter()
             .for_each(|notice| self.console.report(notice));
         self.programs.follow(testbed)?;
-        Ok(None)
+        Ok(self.cleanup.as_ref().map(|_| POLL))
     }
 
     fn next_action(&self, testbed: &Testbed<'_>) -> Option<Duration> {
-        self.programs.due(testbed)
+        let due = self.programs.due(testbed);
+        due.into_iter().chain(self.needed_time()).min()
+    }
+
+    fn needed_time(&self) -> Option<Duration> {
+        self.cleanup.as_ref().map(|cleanup| cleanup.virtual_end)
     }
 
     fn act(&mut self, testbed: &mut Testbed<'_>, _: bool) -> Result<Option<Duration>> {
         self.programs.show_syslog(testbed);
-        Ok(self.programs.wake_next(testbed)?.then_some(Duration::ZERO))
+        let mut has_acted = self.programs.wake_next(testbed)?;
+        if let (Some(cleanup), false) = (&mut self.cleanup, has_acted) {
+            has_acted = self.programs.terminate_next(testbed);
+            cleanup.is_over = !has_acted && testbed.now() >= cleanup.virtual_end;
+            has_acted |= cleanup.is_over;
+        }
+        Ok(has_acted.then_some(Duration::ZERO))
     }
 }
 
-/// Runs the programs and serves the cluster until a control client stops it or one of `ends` is
-/// readable. `children` must receive SIGCHLD.
+/// Runs the programs and serves the cluster until a control client or a signal stops it, or its
+/// owner exits.
 pub fn serve(
     events: &mut EventLoop<'_>,
     programs: &mut Supervisor<'_>,
-    children: &SignalFd,
-    ends: &[BorrowedFd<'_>],
+    options: ServeOptions<'_>,
 ) -> Result<Verdict> {
-    for fd in ends.iter().chain([&children.as_fd()]) {
-        events.testbed.watch_fd(*fd)?;
+    let testbed = &mut events.testbed;
+    for fd in options.owner.into_iter().chain([options.signals.as_fd()]) {
+        testbed.watch_fd(fd)?;
     }
     // Confine each program separately. The server has to reach the sockets of all programs, and so
     // cannot be confined with them.
-    programs.environments.confines = events.testbed.backend.shares_network();
-    programs.begin(&mut events.testbed)?;
+    programs.environments.confines = testbed.backend.shares_network();
+    programs.begin(testbed)?;
+    if options.captures_syslog {
+        for node in testbed.nodes().ids() {
+            programs.environments.capture_syslog(testbed, node)?;
+        }
+    }
     let console = programs.output.borrow().console;
-    events.run(&mut Service {
+    let mut service = Service {
         programs,
-        children,
-        ends,
+        options,
         console,
         failed: BTreeSet::new(),
-    })?;
+        interrupts: 0,
+        cleanup: None,
+    };
+    if events.run(&mut service)? == Stop::Ended && !service.is_abandoned() {
+        events.begin_stop();
+        events.run(&mut service)?;
+    }
 
+    // Judge the scenario before the cleanup, whose events it does not expect.
     let testbed = &mut events.testbed;
-    programs.abort(testbed)?;
     let mut verdict = Verdict::new(testbed.state.scenario);
-    findings::add_to(&mut verdict, testbed, None);
-    verdict.checks.extend(programs.untested(testbed.now()));
+    judge::conclude(&mut verdict, testbed, None);
+    verdict
+        .checks
+        .extend(service.programs.untested(testbed.now()));
+    if !service.is_abandoned() {
+        service.terminate(events)?;
+    }
+    let now = events.testbed.now();
+    verdict
+        .tolerated
+        .extend(service.programs.iter().filter_map(|it| it.late_stop(now)));
+    service.programs.abort(&mut events.testbed)?;
+    for (at, program) in service.programs.iter().enumerate() {
+        if program.has_crashed() {
+            verdict
+                .checks
+                .extend((!service.failed.contains(&at)).then(|| failure_of(program)));
+            verdict.evidence += &program.backtrace.clone().with_names().to_string();
+        }
+    }
+    events.announce(&verdict);
     Ok(verdict)
 }

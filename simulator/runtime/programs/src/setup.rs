@@ -116,9 +116,7 @@ fn nodes(setup: &Setup<'_>) -> Result<(Box<dyn Backend>, NodeEnvironments), Driv
         daemons.allow_other_users()?;
     }
     daemons.ignore_checks(is_check);
-    if name.is_none() || !setup.programs.is_empty() {
-        daemons.record_client_processes(quorate_schedule::process::ancestors_in_run);
-    }
+    daemons.record_client_processes(quorate_schedule::process::ancestors_in_run);
     let environments = NodeEnvironments::new(scenario, daemons.server().runtime_dir(), None, keep)?;
     Ok((Box::new(Simulated(daemons)), environments))
 }

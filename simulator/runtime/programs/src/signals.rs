@@ -116,9 +116,3 @@ pub fn unblocked<T>(code: impl FnOnce() -> T) -> anyhow::Result<T> {
     signals.thread_block().context("signals")?;
     Ok(result)
 }
-
-/// Returns whether a signal indicates a bug of the process that it ends, as SIGSEGV and SIGABRT do.
-pub(crate) fn is_crash(signal: Signal) -> bool {
-    use Signal::{SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS, SIGTRAP};
-    [SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS, SIGTRAP].contains(&signal)
-}

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use quorate_scenario::NodeId;
+use quorate_scenario::log::{LogEvent, Record};
 
 /// The most messages that are kept while a program logs without ever blocking.
 const MAX_UNREAD: usize = 100_000;
@@ -89,6 +90,18 @@ impl Syslog {
             }
         }
     }
+}
+
+/// Turns a node's syslog messages into records of the log.
+pub(crate) fn label_syslog(at: Duration, node: NodeId, messages: Vec<String>) -> Vec<Record> {
+    Vec::from_iter(messages.into_iter().map(|text| Record {
+        at,
+        node: Some(node),
+        event: LogEvent::Output {
+            program: "syslog".to_owned(),
+            text,
+        },
+    }))
 }
 
 /// Removes the priority and the machine's date from a syslog message:

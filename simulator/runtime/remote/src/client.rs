@@ -18,6 +18,7 @@ use thiserror::Error;
 
 use crate::cluster_name::{ClusterName, SOCKET};
 use crate::protocol::{self, Version};
+use crate::summary::Summary;
 use quorate_scenario::message::{Refusal, Reply, Request, Status};
 
 /// Bytes of the longest reply that is accepted.
@@ -71,6 +72,8 @@ pub struct Client {
     /// The beginning of its reply.
     received: Vec<u8>,
     is_answered: bool,
+    /// The verdict in the reply to [`Request::Stop`].
+    summary: Summary,
 }
 
 impl Client {
@@ -148,6 +151,7 @@ impl Client {
             unsent: Vec::new(),
             received: Vec::new(),
             is_answered: false,
+            summary: Summary::default(),
         }))
     }
 
@@ -204,7 +208,11 @@ impl Client {
         if !advanced.inspect_err(|_| self.close())? {
             return Ok(None);
         }
-        let reply = protocol::parse_reply(&std::mem::take(&mut self.received), self.version);
+        let line = std::mem::take(&mut self.received);
+        if self.request == Some(Request::Stop) {
+            self.summary = protocol::parse_summary(&line);
+        }
+        let reply = protocol::parse_reply(&line, self.version);
         let reply = reply.inspect_err(|_| self.close())?;
         let is_too_new = self.version == Version::Current && protocol::requires_version_0(&reply);
         if let Some(request) = self.request.take().filter(|_| is_too_new) {
@@ -237,6 +245,12 @@ impl Client {
             Err(ClientError::Timeout(limit)) => Err(ClientError::Timeout(limit)),
             Err(_) => Ok(Some(())),
         }
+    }
+
+    /// As [`Self::advance_stop`], but returns the cluster's verdict. It is internal, since that type is.
+    #[doc(hidden)]
+    pub fn advance_judged_stop(&mut self) -> Result<Option<Summary>, ClientError> {
+        Ok(self.advance_stop()?.map(|()| self.summary.clone()))
     }
 
     /// The event that the request waits for.
@@ -356,9 +370,18 @@ impl Client {
     /// # Errors
     ///
     /// As for [`Self::ask`].
-    pub fn stop(mut self) -> Result<(), ClientError> {
+    pub fn stop(self) -> Result<(), ClientError> {
+        let timeout = self.timeout;
+        self.judged_stop(timeout).map(drop)
+    }
+
+    /// As [`Self::stop`], but has its own timeout and returns the cluster's verdict. It is internal,
+    /// since that type is.
+    #[doc(hidden)]
+    pub fn judged_stop(mut self, timeout: Option<Duration>) -> Result<Summary, ClientError> {
+        self.timeout = timeout;
         self.start(&Request::Stop)?;
-        self.complete(Self::advance_stop)
+        self.complete(Self::advance_judged_stop)
     }
 }
 

@@ -15,6 +15,8 @@ use serde_json::{Map, Value};
 
 use quorate_scenario::message::{Connection, ErrorKind, Reply, Request, Status};
 
+use crate::summary::{Note, Summary};
+
 /// The newest version.
 const VERSION: u64 = 1;
 
@@ -119,6 +121,19 @@ pub(crate) fn parse_reply(line: &[u8], version: Version) -> io::Result<Reply> {
     Ok(reply)
 }
 
+/// Returns the summary in a reply to `stop`.
+pub(crate) fn parse_summary(line: &[u8]) -> Summary {
+    serde_json::from_slice(line).unwrap_or_else(|_| Summary::of_old_server())
+}
+
+/// Anything that a client can ask of a server.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Message {
+    Request(Request),
+    /// Asks for the failures of programs that are new since the last such message.
+    Judge(Vec<Note>),
+}
+
 /// The reason for which a server cannot read a request.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RequestError {
@@ -131,7 +146,7 @@ pub(crate) enum RequestError {
 }
 
 /// Parses a request of any known version; the error is the text of the refusal.
-pub(crate) fn parse_request(line: &[u8]) -> Result<Request, RequestError> {
+pub(crate) fn parse_request(line: &[u8]) -> Result<Message, RequestError> {
     let mut object: Object = serde_json::from_slice(line)?;
     if let Some(version) = object.remove("version") {
         let client: u64 = serde_json::from_value(version)?;
@@ -148,19 +163,29 @@ pub(crate) fn parse_request(line: &[u8]) -> Result<Request, RequestError> {
             }
         }
     }
-    Ok(serde_json::from_value(object.into())?)
+    if object.get("request").is_some_and(|tag| tag == "judge") {
+        let notes = object.remove("programs").map(serde_json::from_value);
+        return Ok(Message::Judge(notes.transpose()?.unwrap_or_default()));
+    }
+    Ok(Message::Request(serde_json::from_value(object.into())?))
 }
 
 /// A reply that clients of all versions understand: they ignore unknown fields.
-pub(crate) fn reply_line(reply: &Reply) -> Vec<u8> {
+pub(crate) fn reply_line(reply: &Reply, summary: Option<&Summary>) -> Vec<u8> {
     #[derive(Serialize)]
     struct Versioned<'a> {
         #[serde(flatten)]
         reply: &'a Reply,
         version: u64,
+        #[serde(flatten)]
+        summary: Option<&'a Summary>,
     }
     let version = VERSION;
-    let versioned = Versioned { reply, version };
+    let versioned = Versioned {
+        reply,
+        version,
+        summary,
+    };
     match reply {
         Reply::Status(status) => line(&old_keys_after(status, &versioned)),
         _ => line(&versioned),
@@ -183,10 +208,27 @@ mod tests {
         let request = reload("totem { ä }".as_bytes());
         for version in [Version::Zero, Version::Current] {
             let line = request_line(&request, version).unwrap();
-            assert_eq!(parse_request(&line).unwrap(), request);
+            assert_eq!(
+                parse_request(&line).unwrap(),
+                Message::Request(request.clone())
+            );
         }
         let named = parse_request(br#"{"request":"advance","us":1,"version":1}"#);
-        assert_eq!(named.unwrap(), Request::Advance { us: 1 });
+        assert_eq!(named.unwrap(), Message::Request(Request::Advance { us: 1 }));
+    }
+
+    #[test]
+    fn reply_without_summary_warns_of_old_command() {
+        let (time_us, happened) = (1, true);
+        let done = Reply::Done { time_us, happened };
+        let summary = Summary {
+            failures: vec!["it has crashed".to_owned()],
+            ..Summary::default()
+        };
+        let line = reply_line(&done, Some(&summary));
+        assert_eq!(parse_reply(&line, Version::Current).unwrap(), done);
+        assert_eq!(parse_summary(&line), summary);
+        assert!(parse_summary(&reply_line(&done, None)).warnings[0].contains("too old to judge"));
     }
 
     #[test]

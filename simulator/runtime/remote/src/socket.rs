@@ -18,8 +18,9 @@ use rustix::io::Errno;
 use rustix::process::geteuid;
 
 use crate::cluster_name::SOCKET;
-use crate::protocol;
-use quorate_scenario::message::{ErrorKind, Reply, Request};
+use crate::protocol::{self, Message};
+use crate::summary::Summary;
+use quorate_scenario::message::{ErrorKind, Reply};
 
 /// Bytes of the longest request: enough for the corosync.conf of 2,000 nodes.
 const MAX_REQUEST: usize = 1 << 20;
@@ -91,7 +92,7 @@ impl ControlSocket {
     }
 
     /// Accepts connections and returns at most one request of each. `may_be_readable` concerns [`Self::fd`].
-    pub fn requests(&mut self, may_be_readable: bool) -> Vec<(ConnectionId, u32, Request)> {
+    pub fn requests(&mut self, may_be_readable: bool) -> Vec<(ConnectionId, u32, Message)> {
         if !may_be_readable && self.retry_at.is_none() && self.connections.is_empty() {
             return Vec::new();
         }
@@ -105,7 +106,7 @@ impl ControlSocket {
             match connection.flush().and_then(|()| connection.next_request()) {
                 Ok(Some(Ok(request))) => requests.push((id, connection.process, request)),
                 Ok(Some(Err(error))) => {
-                    connection.queue(&Reply::refused(ErrorKind::Invalid, error.to_string()));
+                    connection.queue(&Reply::refused(ErrorKind::Invalid, error.to_string()), None);
                     self.retry_at = Some(Instant::now());
                 }
                 Ok(None) => {}
@@ -118,8 +119,13 @@ impl ControlSocket {
 
     /// Sends the reply to a request.
     pub fn reply(&mut self, id: ConnectionId, reply: &Reply) {
+        self.reply_with(id, reply, None);
+    }
+
+    /// Sends a reply, with the keys of a summary if there is one.
+    pub fn reply_with(&mut self, id: ConnectionId, reply: &Reply, summary: Option<&Summary>) {
         if let Some(connection) = self.connections.get_mut(&id) {
-            connection.queue(reply);
+            connection.queue(reply, summary);
             // A closed connection is removed by the next call of `requests`.
             let _ = connection.flush();
             self.retry_at = Some(Instant::now());
@@ -191,7 +197,7 @@ impl Connection {
     }
 
     /// The next request, if it is complete and no reply is pending; or why it is invalid.
-    fn next_request(&mut self) -> io::Result<Option<Result<Request, protocol::RequestError>>> {
+    fn next_request(&mut self) -> io::Result<Option<Result<Message, protocol::RequestError>>> {
         if self.busy {
             return self.check_hangup().map(|()| None);
         }
@@ -238,9 +244,9 @@ impl Connection {
         }
     }
 
-    fn queue(&mut self, reply: &Reply) {
+    fn queue(&mut self, reply: &Reply, summary: Option<&Summary>) {
         self.busy = false;
-        self.output.extend(protocol::reply_line(reply));
+        self.output.extend(protocol::reply_line(reply, summary));
     }
 
     fn flush(&mut self) -> io::Result<()> {

@@ -3,31 +3,23 @@
 //!
 //! Such a program has no launcher, because the test must be the parent of its first process. So the
 //! cluster does the launcher's work for both languages: it follows the program into the background,
-//! stops it from the top down, and fails the test if its daemon crashes. The status of the first
-//! process is left to the test.
+//! and stops it from the top down. The [judge](crate::judge) decides what its end means.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::Write as _;
+use std::io;
 use std::os::fd::OwnedFd;
-use std::path::{Path, PathBuf};
-use std::time::Duration;
-use std::{fs, io};
+use std::path::PathBuf;
 
-use quorate_scenario::{Check, NodeId};
+use quorate_remote::Note;
+use quorate_scenario::NodeId;
 use quorate_schedule::process::{
-    ancestors, children, exit_descriptor, freeze_all, run_dir_after_exec, run_dir_of, send,
-    with_descendants,
+    self, ancestors, children, exit_descriptor, freeze_all, run_dir_after_exec, run_dir_of, send,
+    with_descendants, zombie_status,
 };
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::Signal;
 
-use crate::error::Result;
 use crate::node_processes::NodeProcesses;
-use crate::testbed::Testbed;
-
-/// The file in the cluster's directory with a line for each crash of a daemon. The Python package
-/// removes the file when it has failed a test with those lines.
-const CRASHES: &str = "crashes";
 
 /// The id of the process that adopts orphans, unless one of their ancestors does.
 const INIT: u32 = 1;
@@ -43,7 +35,20 @@ pub(crate) struct Attached {
     clients: BTreeSet<u32>,
     /// The processes that the last search for daemons has examined.
     examined: BTreeSet<u32>,
-    is_stopping: bool,
+    pub(crate) is_stopping: bool,
+    /// Every attached program, by the id of its first process.
+    pub(crate) spawned: BTreeMap<u32, Spawned>,
+}
+
+/// A program that a test has attached.
+#[derive(Debug)]
+pub(crate) struct Spawned {
+    pub(crate) node: NodeId,
+    /// The test's process.
+    pub(crate) parent: u32,
+    /// The status of the first process, if the cluster has seen it before the test collected it.
+    pub(crate) status: Option<i32>,
+    pub(crate) note: Note,
 }
 
 impl Attached {
@@ -59,6 +64,13 @@ impl Attached {
             return Err(io::Error::other("not a child of the requesting process"));
         }
         self.running.insert(process, (node, exit));
+        let spawned = Spawned {
+            node,
+            parent: client,
+            status: None,
+            note: Note::default(),
+        };
+        self.spawned.insert(process, spawned);
         self.run_dirs.insert(node, run_dir);
         self.clients.extend(ancestors(client));
         Ok(())
@@ -68,13 +80,31 @@ impl Attached {
         self.running.keys().copied()
     }
 
+    /// Returns each first process and daemon that still runs, with its node.
+    pub(crate) fn survivors(&self) -> impl Iterator<Item = (NodeId, u32)> {
+        self.running.iter().map(|(&id, &(node, _))| (node, id))
+    }
+
+    /// Keeps what a test says about its programs.
+    pub(crate) fn annotate(&mut self, notes: Vec<Note>) {
+        for note in notes {
+            if let Some(spawned) = self.spawned.get_mut(&note.process) {
+                spawned.note = note;
+            }
+        }
+    }
+
     /// Replaces the processes that have exited by the daemons that they have left, and returns
     /// whether any has exited.
     pub(crate) fn remove_exited(&mut self) -> bool {
         let before = self.running.len();
-        self.running.retain(|_, (_, exit)| {
+        self.running.retain(|&id, (_, exit)| {
             let mut fds = [PollFd::new(exit, PollFlags::IN)];
-            poll(&mut fds, Some(&Timespec::default())) != Ok(1)
+            let has_exited = poll(&mut fds, Some(&Timespec::default())) == Ok(1);
+            if let (true, Some(spawned)) = (has_exited, self.spawned.get_mut(&id)) {
+                spawned.status = zombie_status(id);
+            }
+            !has_exited
         });
         let has_exited = self.running.len() < before;
         if has_exited {
@@ -147,11 +177,16 @@ impl Attached {
 
     /// Returns whether a process with this parent is a daemon of a test. A daemon can crash just
     /// before its parent exits, so a parent that has exited since counts too.
-    fn is_orphaned(&self, node: NodeId, parent: u32) -> bool {
+    pub(crate) fn is_orphaned(&self, node: NodeId, parent: u32) -> bool {
+        let has_exited = |run_dir: &PathBuf| !NodeProcesses::of(run_dir).is_alive(parent);
+        self.is_adopter(node, parent) || self.run_dirs.get(&node).is_some_and(has_exited)
+    }
+
+    /// Returns whether a process adopts the orphans of the attached programs on a node.
+    pub(crate) fn is_adopter(&self, node: NodeId, process: u32) -> bool {
         self.run_dirs.get(&node).is_some_and(|run_dir| {
-            let processes = NodeProcesses::of(run_dir);
-            let is_subreaper = processes.init.is_none() && self.clients.contains(&parent);
-            parent == INIT || is_subreaper || !processes.is_alive(parent)
+            let is_shared = NodeProcesses::of(run_dir).init.is_none();
+            process == INIT || (is_shared && self.clients.contains(&process))
         })
     }
 
@@ -169,9 +204,7 @@ impl Attached {
         }
         // Leave out the programs that this server has started, because its supervisor ends them.
         let own = with_descendants([std::process::id()]);
-        let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-        let forked = entries
-            .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+        let forked = process::all()
             .filter(|process| !own.contains(process) && !self.clients.contains(process))
             .filter(|&process| {
                 self.node_of(run_dir_of(process))
@@ -186,36 +219,6 @@ impl Attached {
 fn terminate(process: u32) {
     send(&[process], Signal::TERM);
     send(&[process], Signal::CONT);
-}
-
-/// Records the new crashes of the tests' daemons. Call it while the programs are blocked, so that
-/// each parent has had the time to wait for its child, or to exit.
-pub(crate) fn judge_daemons(testbed: &mut Testbed<'_>) -> Result<()> {
-    if testbed.attached.run_dirs.is_empty() {
-        return Ok(());
-    }
-    testbed.read_reports()?;
-    let counts = |node, parent, signal| {
-        // A process dies of its breakpoint when the final SIGTERM has ended its debugger.
-        let has_lost_debugger = testbed.attached.is_stopping && signal == Signal::TRAP.as_raw();
-        !has_lost_debugger && testbed.attached.is_orphaned(node, parent)
-    };
-    for crash in testbed.state.limits.crashes.take_of_daemons(counts) {
-        let path = testbed.directory().join(CRASHES);
-        let mut file = fs::File::options().create(true).append(true).open(path)?;
-        file.write_all(format!("{crash}\n").as_bytes())?;
-    }
-    Ok(())
-}
-
-/// Returns a failed check for each crash of a daemon that no test has reported yet.
-pub(crate) fn crashes(cluster: &Path, now: Duration) -> Vec<Check> {
-    let lines = fs::read_to_string(cluster.join(CRASHES)).unwrap_or_default();
-    Vec::from_iter(
-        lines
-            .lines()
-            .map(|crash| Check::new("no daemon crashes", now, Some(crash.to_owned()))),
-    )
 }
 
 impl Drop for Attached {

@@ -16,14 +16,15 @@
 
 use std::time::Duration;
 
-use quorate_remote::ClusterName;
+use quorate_remote::{ClusterName, Summary};
+use quorate_scenario::Verdict;
 use quorate_schedule::{Agenda, FIRST_POLL, Influence, Next, Output, Pace, State, TimeRequest};
 
 use crate::control_server::Control;
 use crate::error::Result;
 use crate::test_process::Watchdog;
 use crate::testbed::Testbed;
-use crate::{advance, attached, examine, lockstep};
+use crate::{advance, examine, judge, lockstep};
 
 /// The most cluster events that run in a row before programs and control clients are served again.
 const BATCH: usize = 1000;
@@ -67,6 +68,12 @@ pub trait Programs {
         None
     }
 
+    /// Returns the virtual time that the caller needs the cluster to reach, even at the manual
+    /// pace.
+    fn needed_time(&self) -> Option<Duration> {
+        None
+    }
+
     /// Returns whether the caller has something to do as soon as the programs have settled.
     fn awaits_settling(&self, _driver: &Testbed<'_>) -> bool {
         false
@@ -104,7 +111,8 @@ impl<'a> EventLoop<'a> {
     /// # Errors
     ///
     /// If the socket cannot be created.
-    pub fn new(testbed: Testbed<'a>, name: Option<ClusterName>) -> Result<Self> {
+    pub fn new(mut testbed: Testbed<'a>, name: Option<ClusterName>) -> Result<Self> {
+        testbed.observed.is_served = name.is_some();
         let control = Control::open(&testbed, name)?;
         Ok(Self {
             testbed,
@@ -117,6 +125,24 @@ impl<'a> EventLoop<'a> {
     /// process.
     pub fn set_test_thread(&mut self, thread: Option<u32>) {
         self.testbed.tests.test_thread = thread;
+    }
+
+    /// Names the process that has started a served cluster, and with which the cluster ends.
+    pub fn set_owner(&mut self, owner: Option<u32>) {
+        self.testbed.observed.owner = owner;
+    }
+
+    /// Makes a served cluster stop as if a control client had asked for that.
+    pub fn begin_stop(&mut self) {
+        self.control.begin_stop(&mut self.testbed, 0);
+    }
+
+    /// Sends a verdict to the control clients that have asked the cluster to stop, and returns what
+    /// they have got.
+    pub fn announce(&mut self, verdict: &Verdict) -> Summary {
+        let summary = judge::summary(verdict, &self.testbed);
+        self.control.reply_to_stop(&self.testbed, &summary);
+        summary
     }
 
     /// Runs the scenario, and serves programs and control clients, until there is a reason to stop.
@@ -138,8 +164,8 @@ impl<'a> EventLoop<'a> {
                 programs.follow(&mut self.testbed)?,
                 self.explain_hangs(),
             ];
-            if self.control.is_stopping() {
-                attached::judge_daemons(&mut self.testbed)?;
+            if self.control.continue_stop(&mut self.testbed) {
+                judge::observe(&mut self.testbed)?;
                 self.testbed.validate_hardware(true)?;
                 return Ok(Stop::Requested);
             }
@@ -201,6 +227,7 @@ impl<'a> EventLoop<'a> {
             if let Some(daemons) = self.testbed.backend.daemons() {
                 self.testbed.tests.update(daemons);
             }
+            self.testbed.observe_clients();
         }
 
         let agenda = self.agenda(programs);
@@ -226,7 +253,7 @@ impl<'a> EventLoop<'a> {
             State::WallClock if is_in_lockstep => lockstep::release_all(&mut self.testbed)?,
             State::Blocked | State::WallClock | State::Busy => {}
         }
-        attached::judge_daemons(&mut self.testbed)?;
+        judge::observe(&mut self.testbed)?;
         self.advance(programs, state)
     }
 
@@ -297,6 +324,11 @@ impl<'a> EventLoop<'a> {
             ..Agenda::default()
         };
         self.control.add_wishes(&self.testbed, &mut wishes);
+        if let (Some(time), Pace::Manual) =
+            (programs.needed_time(), self.testbed.scheduler().pace())
+        {
+            wishes.time_request = TimeRequest::Time(time);
+        }
         let mut agenda = advance::agenda(&self.testbed, wishes);
         let scheduler = self.testbed.scheduler();
         if scheduler.pace() == Pace::Manual && !self.control.has_waits_that_end() {

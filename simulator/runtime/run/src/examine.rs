@@ -52,6 +52,7 @@ fn threads(
         backend,
         state,
         tests,
+        ..
     } = testbed;
     let scheduler = &mut state.scheduler;
     scheduler.accept_waits()?;

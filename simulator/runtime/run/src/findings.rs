@@ -1,5 +1,5 @@
-//! Reads from a testbed what it has found out about the programs: its part of the verdict, messages
-//! for the user, and how the programs have used corosync.
+//! Reads from a testbed what it has found out about the programs: the limits of the simulation that
+//! they have met, messages for the user, and how the programs have used corosync.
 
 use std::time::Duration;
 
@@ -7,44 +7,12 @@ use quorate_cluster::daemon::{ClientProcess, NewProcess, Overflow, SimDaemons};
 use quorate_ipc::server::Shortage;
 use quorate_remote::WARNINGS;
 use quorate_scenario::fault::{Call, Fault};
-use quorate_scenario::{Allowed, Check, Libraries, OriginalUses, Verdict};
+use quorate_scenario::{Allowed, Check};
 use quorate_schedule::{Activity, Deed, Findings as _, process};
 
 use crate::error::Result;
 use crate::node_processes::NodeProcesses;
 use crate::testbed::Testbed;
-
-/// Adds to a verdict what the testbed knows at the end of a run: the scenario's expectations, what
-/// the simulation could not examine, and the statistics for a search. `exit_code` is compared with
-/// the scenario's key of that name.
-pub fn add_to(verdict: &mut Verdict, testbed: &mut Testbed<'_>, exit_code: Option<i32>) {
-    let now = testbed.now();
-    let trace = testbed.backend.daemons().map(SimDaemons::client_trace);
-    let player = testbed.player().clone();
-    let checks = &mut verdict.checks;
-    checks.extend(crate::attached::crashes(testbed.directory(), now));
-    checks.extend(player.finish(testbed.nodes(), &trace.unwrap_or_default(), exit_code));
-    let state = &mut testbed.state;
-    checks.extend(state.hardware_faults.unexamined(now, &mut state.scheduler));
-    checks.extend(unsimulated(testbed));
-    if testbed.state.scenario.libraries == Libraries::Quorate {
-        for warning in OriginalUses::of(testbed.directory()).warnings() {
-            checks.push(Check::skipped("Quorate's libraries", now, warning));
-        }
-    }
-
-    let Testbed { backend, state, .. } = testbed;
-    let daemons = backend.daemons();
-    verdict.is_log_incomplete = state.log.error().is_some();
-    verdict.observations = state
-        .player
-        .observations(daemons.iter().flat_map(|daemons| daemons.behaviours()));
-    verdict.coverage = state.hardware_faults.coverage.clone();
-    if let Some(daemons) = daemons {
-        verdict.coverage.merge(daemons.coverage());
-    }
-    verdict.coverage.triggers = state.player.triggers().clone();
-}
 
 /// Warns of each process that has not followed Novell's rule to register again after
 /// `Members == 0`, although its node has quorum. Call it before the programs are stopped.
@@ -65,11 +33,11 @@ pub fn warn_of_evicted(testbed: &mut Testbed<'_>) {
     let evicted =
         Vec::from_iter(all.filter_map(|(key, process)| Some((*key, process.evicted_at?))));
     for ((node, id), at) in evicted {
-        if !testbed
+        let is_quorate = testbed
             .nodes()
             .votequorum(node)
-            .is_some_and(|it| it.quorate)
-        {
+            .is_some_and(|it| it.quorate);
+        if !is_quorate || testbed.observed.is_test(id) {
             continue;
         }
         let Some(name) = NodeProcesses::of(&testbed.run_dir(node)).name_if_active(id) else {
@@ -170,8 +138,8 @@ pub fn begin_observations(testbed: &mut Testbed<'_>) {
     }
 }
 
-/// Writes the warnings about limits of the simulation to a file for control clients, because a
-/// server in the background has no standard error.
+/// Writes the warnings about limits of the simulation to a file, for the clients of releases whose
+/// reply to `stop` had no verdict.
 pub(crate) fn publish_warnings(testbed: &mut Testbed<'_>) -> Result<()> {
     let lines = String::from_iter(
         unsimulated(testbed)
@@ -186,7 +154,7 @@ pub(crate) fn publish_warnings(testbed: &mut Testbed<'_>) -> Result<()> {
 }
 
 /// Returns a skipped check for each limit of the simulation that the programs have met so far.
-fn unsimulated(testbed: &mut Testbed<'_>) -> Vec<Check> {
+pub(crate) fn unsimulated(testbed: &mut Testbed<'_>) -> Vec<Check> {
     let now = testbed.now();
     let error = testbed.read_reports().err();
     let mut checks = testbed.state.limits.checks(testbed.state.scenario);

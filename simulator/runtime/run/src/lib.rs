@@ -5,7 +5,7 @@
 //!
 //! A [`Testbed`] owns the nodes and the state of the scenario. The [`EventLoop`] asks the scheduler
 //! what happens next, and applies that to the testbed. The loop's caller manages the processes
-//! through the trait [`Programs`], and finally gets the results from [`findings`].
+//! through the trait [`Programs`], and finally gets the verdict from the [`judge`].
 #![forbid(unsafe_code)]
 
 mod advance;
@@ -15,9 +15,11 @@ mod connector;
 mod control_server;
 mod error;
 mod event_loop;
+pub mod evidence;
 mod examine;
 pub mod findings;
 mod hardware_faults;
+pub mod judge;
 mod limits;
 mod lockstep;
 mod log;

@@ -8,6 +8,7 @@ use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use quorate_clock::reports::{Fact, Report};
 use quorate_cluster::daemon::DaemonError;
 use quorate_player::{Due, Reaction, ScenarioPlayer};
 use quorate_proto::CsError;
@@ -22,7 +23,8 @@ use crate::attached::Attached;
 use crate::backend::{Backend, Change};
 use crate::error::Result;
 use crate::hardware_faults;
-use crate::limits::Limits;
+use crate::judge::Observations;
+use crate::limits::{Limits, refusal};
 use crate::log::LogSink;
 use crate::run_state::RunState;
 use crate::test_process::TestProcesses;
@@ -34,6 +36,7 @@ pub struct Testbed<'a> {
     pub backend: Box<dyn Backend>,
     pub state: RunState<'a>,
     pub(crate) tests: TestProcesses,
+    pub(crate) observed: Observations,
 }
 
 impl fmt::Debug for Testbed<'_> {
@@ -64,9 +67,9 @@ impl<'a> Testbed<'a> {
         state.player.begin(backend.nodes().now());
         Ok(Self {
             attached: Attached::default(),
+            observed: Observations::new(backend.nodes().now()),
             backend,
             state,
-
             tests: TestProcesses::default(),
         })
     }
@@ -168,9 +171,19 @@ impl<'a> Testbed<'a> {
     }
 
     /// Reads the preload library's new reports: logs the calls that client libraries have refused,
-    /// and records the limits that programs have met.
+    /// and records the limits that programs have met, and how they have ended.
     pub(crate) fn read_reports(&mut self) -> Result<()> {
-        let refusals = self.state.limits.read_reports(self.backend.nodes())?;
+        let lines = self.state.limits.read_reports()?;
+        let mut refusals = Vec::new();
+        for Report { node, fact } in lines.lines().filter_map(Report::parse) {
+            let (at, node) = (self.now(), NodeId(node));
+            self.state.limits.note(node, fact, self.backend.nodes());
+            if let (Fact::Ends(ending), true) = (fact, self.observed.is_served) {
+                self.observe_ending(node, ending);
+            }
+            let node = Some(node);
+            refusals.extend(refusal(fact).map(|event| Record { at, node, event }));
+        }
         if !refusals.is_empty() {
             self.state.log.write(&refusals);
         }

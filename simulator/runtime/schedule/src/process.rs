@@ -7,11 +7,14 @@ use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::os::unix::net::UnixStream;
+use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
+use std::process::ExitStatus;
 use std::sync::{LazyLock, OnceLock};
 use std::time::Duration;
 use std::{fs, io};
 
+use quorate_clock::programs::CLIENT_LIBRARIES;
 use quorate_ipc::process::{Signals, start_thread};
 use quorate_ipc::server::read_proc_file;
 use rustix::io::Errno;
@@ -313,6 +316,33 @@ pub fn is_zombie(process: u32) -> bool {
     field("State").starts_with('Z') && field("Threads") == "1"
 }
 
+/// Returns the exit status of a zombie as a shell shows it, without collecting it.
+pub fn zombie_status(process: u32) -> Option<i32> {
+    // The status is field 52 in proc_pid_stat(5). The first field after the name is field 3.
+    let stat = read(process, process, "stat").filter(|_| is_zombie(process))?;
+    let field = stat.rsplit_once(") ")?.1.split_whitespace().nth(52 - 3)?;
+    let status = ExitStatus::from_raw(field.parse().ok()?);
+    status.code().or(status.signal().map(|signal| 128 + signal))
+}
+
+/// Returns whether a signal or a debugger has stopped a process.
+pub fn is_stopped(process: u32) -> bool {
+    status(process, process, "State").is_some_and(|state| state.starts_with(['T', 't']))
+}
+
+/// Returns the ids of all processes of the machine.
+pub fn all() -> impl Iterator<Item = u32> {
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+}
+
+/// Returns whether a process has loaded a library through which programs use corosync.
+pub fn has_client_library(process: u32) -> bool {
+    let maps = fs::read(format!("/proc/{process}/maps")).unwrap_or_default();
+    let maps = String::from_utf8_lossy(&maps);
+    CLIENT_LIBRARIES.iter().any(|name| maps.contains(name))
+}
+
 /// Returns `QUORATE_RUN_DIR`, the node's directory, from a process's initial environment.
 pub fn run_dir_of(process: u32) -> Option<PathBuf> {
     variable(process, "QUORATE_RUN_DIR").map(PathBuf::from)
@@ -347,7 +377,8 @@ fn value_in(environment: &[u8], name: &str) -> Option<OsString> {
     Some(OsStr::from_bytes(value).into())
 }
 
-pub(crate) fn parent_of(process: u32) -> Option<u32> {
+/// Returns the parent of a process that runs or is a zombie.
+pub fn parent_of(process: u32) -> Option<u32> {
     // Take the parent's pid from `stat`, because reading `status` takes several times as long.
     let stat = read(process, process, "stat")?;
     stat.rsplit_once(") ")?

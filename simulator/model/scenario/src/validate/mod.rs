@@ -118,8 +118,8 @@ fn scenario(file: &str, text: &str, read: Read<'_>) -> Result<Scenario, Scenario
             _ => return source.fail(number, "expected a number or \"any\""),
         },
     };
-    let relies_on_fencing =
-        cluster.config.has_two_node() && last.is_none_or(|last| last.violations.is_none());
+    let names_violations = last.is_some_and(|last| last.violations.is_some());
+    let relies_on_fencing = cluster.config.has_two_node() && !names_violations;
     let allowed = |word: &Spanned<Word>| {
         let mut all = Allowed::ALL.into_iter();
         let found = all.find(|allowed| allowed.name() == &**word.get_ref());
@@ -144,6 +144,7 @@ fn scenario(file: &str, text: &str, read: Read<'_>) -> Result<Scenario, Scenario
         steps,
         exit_code: last.as_ref().and_then(|last| last.exit_code),
         violations,
+        names_violations,
         relies_on_fencing,
         received,
         allow,

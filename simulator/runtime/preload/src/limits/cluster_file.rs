@@ -114,6 +114,12 @@ pub(crate) fn keep_all() -> Option<c_int> {
     None
 }
 
+/// Prepares for a seccomp filter. Returns `None`, so that the original function is called.
+pub(crate) fn before_filter() -> Option<c_int> {
+    super::endings::omit_exit();
+    keep_all()
+}
+
 /// # Safety
 ///
 /// As for the C library's function, which is only the system call too.
@@ -126,7 +132,7 @@ pub(crate) unsafe extern "C" fn prctl(
     d: c_ulong,
 ) -> c_int {
     if option == libc::PR_SET_SECCOMP {
-        keep_all();
+        before_filter();
     }
     // SAFETY: the caller's own arguments.
     unsafe { direct!(SYS_prctl(option, a, b, c, d)) }

@@ -5,8 +5,9 @@
 //! was sent, so senders report as well.
 
 use libc::{c_int, pid_t, siginfo_t};
-use quorate_clock::reports::Fact;
+use quorate_clock::reports::{Cause, Fact};
 
+use super::endings;
 use super::report::report;
 use crate::processes::environment::{FIRST_PROCESS, is_check, program_name};
 use crate::processes::first_process;
@@ -23,18 +24,24 @@ pub(crate) fn of_self(info: &siginfo_t) {
     let is_sent = info.si_code <= libc::SI_USER && unsafe { info.si_pid() } != process;
     if is_sent {
         report(Fact::Sent { process, signal });
-    } else if first_process::is_descendant() && !is_check() {
-        let name = Text::new(format_args!("{}", program_name().escape_ascii()));
-        // A daemon may have changed its title, and a report has no room for spaces.
-        let name = name.as_str().split(' ').next().unwrap_or_default();
-        let name = name.get(..LONGEST_NAME).unwrap_or(name);
+    } else if !first_process::is_descendant() {
+        endings::of_self(Cause::Crash(signal));
+    } else if !is_check() {
         report(Fact::Crash {
             process,
             signal,
-            name,
+            name: own_name().as_str(),
             parent: std::os::unix::process::parent_id(),
         });
     }
+}
+
+/// The name of this process for a report.
+pub(super) fn own_name() -> Text {
+    let name = Text::new(format_args!("{}", program_name().escape_ascii()));
+    // A daemon may have changed its title, and a report has no room for spaces.
+    let name = name.as_str().split(' ').next().unwrap_or_default();
+    Text::new(format_args!("{name:.LONGEST_NAME$}"))
 }
 
 /// Reports a child whose status from `wait` shows a crash.

@@ -4,6 +4,7 @@
 mod addresses;
 pub(crate) mod cluster_file;
 pub(crate) mod crashes;
+pub(crate) mod endings;
 pub(crate) mod machine;
 pub(crate) mod network;
 pub(crate) mod polling;

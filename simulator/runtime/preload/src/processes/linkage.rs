@@ -14,7 +14,7 @@ const DT_STRTAB: u64 = 5;
 
 /// Whether the program or one of its libraries requires a library whose name begins in one of
 /// these ways.
-pub(super) fn requires_any(mut names: &[&str]) -> bool {
+pub(crate) fn requires_any(mut names: &[&str]) -> bool {
     unsafe extern "C" fn visit(object: *mut dl_phdr_info, _: usize, names: *mut c_void) -> c_int {
         // SAFETY: the dynamic linker describes a loaded object, and passes the pointer from below.
         unsafe { requires(&*object, *names.cast::<&[&str]>()) }.into()

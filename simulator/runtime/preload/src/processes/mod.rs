@@ -7,7 +7,7 @@ pub(crate) mod exec;
 pub(crate) mod first_process;
 pub(crate) mod handlers;
 pub(crate) mod hostname;
-mod linkage;
+pub(crate) mod linkage;
 pub(crate) mod not_preloaded;
 pub(crate) mod own_cluster;
 pub(crate) mod threads;

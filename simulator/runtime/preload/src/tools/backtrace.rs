@@ -1,4 +1,5 @@
-//! A process that crashes writes its backtrace to the file of [`BACKTRACE`], and then dies as it would have.
+//! A process that crashes writes its backtrace to the file of [`BACKTRACE`], or else to its
+//! [`BacktraceFile`], and then dies as it would have.
 //!
 //! The handler stands in for the default action only: a program that asks sees `SIG_DFL`, and its own handlers replace this
 //! one. Sanitizers and debuggers make better backtraces, so there is no handler under them.
@@ -10,12 +11,14 @@ use std::ptr::{null, null_mut};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use libc::{sighandler_t, siginfo_t};
-use quorate_clock::programs::{BACKTRACE, DEBUG_SOCKET};
+use quorate_clock::programs::{BACKTRACE, BacktraceFile, DEBUG_SOCKET};
 
-use crate::limits::crashes;
-use crate::processes::environment::{FIRST_PROCESS, is_check, variable};
+use crate::limits::{crashes, endings};
+use crate::processes::environment::{any_run_dir, node, variable};
 use crate::processes::handlers::{SYNCHRONOUS, sigaction};
 use crate::scheduling::turns;
+use crate::sockets::node_socket::open_in_cluster;
+use crate::support::text::Text;
 use crate::syscall::direct;
 
 const MAX_FRAMES: usize = 48;
@@ -42,7 +45,7 @@ unsafe extern "C" {
 static START: extern "C" fn() = start;
 
 extern "C" fn start() {
-    let is_wanted = variable(BACKTRACE).is_some() || (FIRST_PROCESS.get().is_some() && !is_check());
+    let is_wanted = variable(BACKTRACE).is_some() || endings::is_unsupervised();
     if !is_wanted || variable(DEBUG_SOCKET).is_some() {
         return;
     }
@@ -158,20 +161,31 @@ struct Walk {
 }
 
 fn write() {
-    let Some(path) = variable(BACKTRACE) else {
+    let Some(file) = open_file() else {
         return;
     };
+    let mut walk = Walk {
+        file,
+        frames: 0,
+        address: 0,
+    };
+    // SAFETY: `visit_frame` gets the type that it expects.
+    unsafe { _Unwind_Backtrace(visit_frame, (&raw mut walk).cast()) };
+}
+
+fn open_file() -> Option<c_int> {
     let flags = libc::O_WRONLY | libc::O_CREAT | libc::O_APPEND | libc::O_CLOEXEC;
-    // SAFETY: the path is terminated, and `visit_frame` gets the type that it expects.
-    unsafe {
-        let file = direct!(SYS_openat(libc::AT_FDCWD, path.as_ptr(), flags, 0o600));
-        let mut walk = Walk {
-            file,
-            frames: 0,
-            address: 0,
-        };
-        _Unwind_Backtrace(visit_frame, (&raw mut walk).cast());
+    if let Some(path) = variable(BACKTRACE) {
+        // SAFETY: the path is terminated.
+        return Some(unsafe { direct!(SYS_openat(libc::AT_FDCWD, path.as_ptr(), flags, 0o600)) });
     }
+    let file = BacktraceFile {
+        node: node(),
+        process: std::process::id(),
+    };
+    let name = Text::new(format_args!("{file}"));
+    let directory = any_run_dir().filter(|_| endings::are_reported())?;
+    Some(open_in_cluster(directory, name.as_str(), flags))
 }
 
 extern "C" fn visit_frame(context: *mut c_void, walk: *mut c_void) -> c_int {

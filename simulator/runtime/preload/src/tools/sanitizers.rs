@@ -1,15 +1,21 @@
 //! Lets programs with sanitizers start, and records their reports for the run or the test.
 //!
 //! A report need not end the program, and the test may have redirected its standard error. So the sanitizers' hooks append a
-//! line to the file of [`SANITIZER_LOG`]. A runtime that is linked statically, as by clang, keeps its own hooks, and only
+//! line to the file of [`SANITIZER_LOG`], or else report it to the cluster. A runtime that is linked statically, as by clang, keeps its own hooks, and only
 //! its fatal reports are recorded. With gcc's `-static-libasan` that requires `-rdynamic`.
 
 use std::ffi::{CStr, c_char, c_void};
 
 use quorate_clock::programs::SANITIZER_LOG;
+use quorate_clock::reports::Cause;
 
+use crate::limits::endings;
 use crate::processes::environment::variable;
+use crate::support::text::Text;
 use crate::syscall::direct;
+
+/// The most characters of a summary that fit into a report.
+const LONGEST_LINE: usize = 180;
 
 /// AddressSanitizer refuses to start unless it is the first library. It calls this function for its default options.
 #[unsafe(no_mangle)]
@@ -58,6 +64,8 @@ extern "C" fn __ubsan_on_report() {
 
 extern "C" fn on_death() {
     record(c"a sanitizer has ended the process");
+    // The sanitizer exits by a system call of its own, by default with this status.
+    endings::of_self(Cause::Exit(1));
 }
 
 #[used]
@@ -65,7 +73,7 @@ extern "C" fn on_death() {
 static WATCH_DEATH: extern "C" fn() = watch_death;
 
 extern "C" fn watch_death() {
-    if variable(SANITIZER_LOG).is_none() {
+    if variable(SANITIZER_LOG).is_none() && !endings::is_unsupervised() {
         return;
     }
     // SAFETY: the name is terminated, and the function has this type in <sanitizer/common_interface_defs.h>.
@@ -83,7 +91,9 @@ extern "C" fn watch_death() {
 /// Makes the system calls itself, because a sanitizer intercepts their functions and holds its locks during a report.
 fn record(line: &CStr) {
     let Some(path) = variable(SANITIZER_LOG) else {
-        return;
+        let line = line.to_str().unwrap_or_default().trim_end();
+        let line = Text::new(format_args!("{line:.LONGEST_LINE$}"));
+        return endings::of_self(Cause::Sanitizer(line.as_str()));
     };
     let parts = [line.to_bytes(), b"\n"].map(|part| libc::iovec {
         iov_base: part.as_ptr().cast_mut().cast(),

@@ -7,9 +7,10 @@
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
+use quorate_run::evidence::is_crash;
 use quorate_scenario::{Check, FailedProgram, Failure, Verdict};
 
-use crate::signals::is_crash;
+use crate::node_environments::Role;
 use crate::supervisor::{Ended, Program};
 
 /// The circumstances in which a run has ended, by which the exits of its programs are judged.
@@ -77,6 +78,30 @@ impl RunEnd {
         }
         if let Some(signal) = self.interrupted {
             self.judge_interrupt(signal, verdict);
+        }
+    }
+
+    /// Fails the run for each `[[program]]` that has crashed in the cleanup, or whose sanitizer's
+    /// report has come to light there. `had_passed` says which programs had not failed before.
+    pub(super) fn judge_cleanup(
+        &self,
+        programs: &[Program],
+        had_passed: &[bool],
+        verdict: &mut Verdict,
+    ) {
+        for (program, &had_passed) in programs.iter().zip(had_passed) {
+            if had_passed && program.spec.role == Role::Service && program.has_crashed() {
+                let passed = program.check(None, self.at).name;
+                verdict
+                    .checks
+                    .retain(|check| check.name != passed || check.failure.is_some());
+                let exit = JudgedExit {
+                    program,
+                    failure: program.failure,
+                    missed_steps: None,
+                };
+                self.record(verdict, exit);
+            }
         }
     }
 

@@ -23,7 +23,7 @@ use std::time::Duration;
 
 use nix::sys::signalfd::SignalFd;
 use quorate_ipc::server::Shortage;
-use quorate_run::{DriverError, EventLoop, Testbed, findings};
+use quorate_run::{DriverError, EventLoop, Testbed, findings, judge};
 use quorate_scenario::{Check, Failure, Schedule, Verdict};
 
 use crate::debugger::{Debugger, Debugging};
@@ -98,6 +98,7 @@ pub fn run<'a>(
     let full_disk = run.programs.environments.shortage();
 
     // In the third phase, the programs that still run are terminated.
+    let had_passed = Vec::from_iter(run.programs.iter().map(|it| it.failure.is_none()));
     run.enter(cleanup, &mut events.testbed)?;
     run.finish_phase(events)?;
     let testbed = &mut events.testbed;
@@ -106,7 +107,10 @@ pub fn run<'a>(
         run.wait_for_debugger(testbed)?;
     }
 
-    findings::add_to(&mut verdict, testbed, exit_code);
+    if !is_cut_short {
+        end.judge_cleanup(&run.programs.all, &had_passed, &mut verdict);
+    }
+    judge::conclude(&mut verdict, testbed, exit_code);
     end.correct_subject(&mut verdict.checks);
     complete(&mut verdict, run, testbed, early_exit, end.at);
     blame_machine(&verdict, testbed, full_disk)?;

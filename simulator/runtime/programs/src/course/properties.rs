@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use quorate_run::Testbed;
+use quorate_run::evidence::is_crash;
 use quorate_scenario::COMMAND_TIMEOUT;
 use quorate_scenario::{
     Check, CommandResult, DaemonState, Failure, NodeId, Property, PropertyNodes, Scenario,
@@ -18,7 +19,6 @@ use super::command::RunningCommand;
 use super::lull::Lull;
 use super::moments::Moments;
 use super::options::RunOptions;
-use crate::signals::is_crash;
 use crate::supervisor::Supervisor;
 
 /// The first interval between attempts of `progress` or `eventually`. Later intervals are longer.

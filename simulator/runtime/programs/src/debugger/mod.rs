@@ -95,7 +95,7 @@ fn is_subject(process: u32) -> bool {
         .iter()
         .any(|directory| file.starts_with(directory))
         || env::current_exe().is_ok_and(|own| own == file);
-    !is_tool || crate::launch::reports::has_client_library(process)
+    !is_tool || quorate_schedule::process::has_client_library(process)
 }
 
 fn is_alive(process: u32) -> bool {

@@ -30,7 +30,7 @@ use nix::sys::signal::{SigSet, Signal, kill};
 use nix::sys::signalfd::SignalFd;
 use nix::unistd::{Pid, alarm, dup2_stdin, getpgrp, getppid};
 use quorate_real::Child;
-use quorate_schedule::process::{adopt_orphans, children, with_descendants};
+use quorate_schedule::process::{adopt_orphans, children, has_client_library, with_descendants};
 use quorate_spawn::environment::Variable;
 use quorate_spawn::privileges;
 use rustix::io::Errno;
@@ -39,7 +39,7 @@ use rustix::process::{WaitOptions, wait};
 use crate::output::Console;
 use crate::{open_files, signals};
 pub(crate) use job::Job;
-use reports::{Pipe, Report, has_client_library};
+use reports::{Pipe, Report};
 
 /// The default time that a program gets to stop, between SIGTERM and SIGKILL.
 pub(crate) const TERMINATION_TIMEOUT: Duration = Duration::from_secs(10);

@@ -3,14 +3,13 @@
 //! Only a launcher gets the exit status of a daemon, and only the supervisor knows what that status
 //! means. The launchers of a run write lines to one named pipe, which private nodes can reach too.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use nix::fcntl::OFlag;
 use nix::sys::stat::Mode;
-use quorate_clock::programs::CLIENT_LIBRARIES;
 
 /// A fact about a child of a launcher. Process ids are those of the launcher's PID namespace.
 #[derive(Clone, Copy, Debug, serde::Serialize, serde::Deserialize)]
@@ -55,11 +54,4 @@ impl Pipe {
             .filter_map(|line| serde_json::from_str(&line).ok())
             .collect()
     }
-}
-
-/// Returns whether a process has loaded a library through which programs use corosync.
-pub(crate) fn has_client_library(process: u32) -> bool {
-    let maps = fs::read(format!("/proc/{process}/maps")).unwrap_or_default();
-    let maps = String::from_utf8_lossy(&maps);
-    CLIENT_LIBRARIES.iter().any(|name| maps.contains(name))
 }

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 use quorate_real::id_on_node;
 use quorate_run::Testbed;
+use quorate_run::evidence::is_crash;
 use quorate_scenario::{Allowed, Check};
 use quorate_schedule::process::{children, with_descendants};
 
@@ -16,7 +17,6 @@ use super::{Supervisor, Wake};
 use crate::launch::Leftovers;
 use crate::launch::reports::{Pipe, Report};
 use crate::node_environments::Role;
-use crate::signals::is_crash;
 
 /// What is known about the processes of one life. Their ids are those that the launcher sees.
 #[derive(Debug, Default)]

@@ -4,16 +4,14 @@
 use std::time::Duration;
 
 use quorate_run::Testbed;
+use quorate_run::evidence::{Backtrace, CoreFile, is_crash};
 use quorate_scenario::Allowed;
 use quorate_scenario::log::LogEvent;
 
-use super::backtrace::Backtrace;
-use super::core_file::CoreFile;
 use super::exit_kind::{Circumstances, ExitKind};
 use super::program::{Ended, Program};
 use super::sanitizers::SanitizerReport;
 use super::{Supervisor, backtrace_file, sanitizer_log, usage};
-use crate::signals;
 use crate::syslog::Syslog;
 
 /// After this many failures in a row, a program is no longer restarted. The run has failed anyway,
@@ -100,7 +98,7 @@ impl Supervisor<'_> {
             Some(syslog) => syslog.last_words(last_line, ended.at),
             None => last_line.to_owned(),
         };
-        if ended.signal().is_some_and(signals::is_crash) {
+        if ended.signal().is_some_and(is_crash) {
             program.backtrace = backtrace;
             program.core_file = program
                 .life

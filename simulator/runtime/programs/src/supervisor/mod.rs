@@ -5,8 +5,6 @@
 
 mod absence;
 mod background;
-mod backtrace;
-mod core_file;
 mod exit;
 mod exit_kind;
 mod processes;
@@ -31,6 +29,7 @@ pub use program::Spec;
 pub(crate) use program::{Ended, Program};
 use quorate_clock::programs::BACKTRACE;
 use quorate_random::Rng;
+use quorate_run::evidence::{crash_of, is_sanitizer_summary};
 use quorate_run::{NodeProgram, Testbed, findings};
 use quorate_scenario::NodeId;
 use quorate_scenario::log::LogEvent;
@@ -43,8 +42,7 @@ use crate::launch::reports::Pipe;
 use crate::launch::{self, Leftovers};
 use crate::node_environments::{NodeEnvironments, Role, Start};
 use crate::output::ProgramOutput;
-use crate::signals;
-use crate::syslog::Syslog;
+use crate::syslog::{Syslog, label_syslog};
 use exit_kind::NOT_EXECUTED;
 use program::Life;
 pub(crate) use stopping::Timestamp;
@@ -490,7 +488,7 @@ impl<'a> Supervisor<'a> {
         let status = child.wait()?;
         let code = self.exit_code(testbed, at, status);
         let is_exact = self.scenario.schedule.is_seeded() && testbed.scheduler().can_skip();
-        let has_crashed = Signal::try_from(code - 128).is_ok_and(signals::is_crash);
+        let has_crashed = crash_of(code).is_some();
         let has_exited = (1..=125).contains(&code) || NOT_EXECUTED.contains(&code);
         if has_crashed || (is_exact && has_exited) {
             self.record_exit(testbed, at, code);
@@ -516,7 +514,7 @@ impl<'a> Supervisor<'a> {
         let lines = self.output.borrow_mut().take_lines(testbed.now());
         for line in &lines {
             if let LogEvent::Output { program, text } = &line.event {
-                if sanitizers::is_summary(text) {
+                if is_sanitizer_summary(text) {
                     let own = self
                         .all
                         .iter_mut()
@@ -536,10 +534,13 @@ impl<'a> Supervisor<'a> {
             // The machine of corosync-qnetd has the id 0, and is no node of the log.
             if !messages.is_empty() && node != NodeId(0) {
                 syslog.taken_at = testbed.now();
-                let lines = self
-                    .output
-                    .borrow()
-                    .label_syslog(testbed.now(), node, messages);
+                let lines = label_syslog(testbed.now(), node, messages);
+                // The syslog of a test's own programs is for its report, which reads the log.
+                if self.all.iter().any(|program| program.spec.node == node)
+                    || self.environments.has_real_daemons
+                {
+                    self.output.borrow().print_syslog(&lines);
+                }
                 testbed.log(&lines);
             }
         }

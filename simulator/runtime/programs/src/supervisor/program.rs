@@ -7,12 +7,11 @@ use std::time::{Duration, SystemTime};
 use nix::sys::signal::Signal;
 use quorate_real::Child;
 use quorate_run::Testbed;
+use quorate_run::evidence::{Backtrace, CoreFile, crash_of};
 use quorate_scenario::NodeId;
 use quorate_scenario::{Check, Failure, ProgramEnd};
 
 use super::background::Background;
-use super::backtrace::Backtrace;
-use super::core_file::CoreFile;
 use super::processes::continue_descendants;
 use super::sanitizers::SanitizerReport;
 use super::stopping::Timestamp;
@@ -209,6 +208,13 @@ impl Program {
     /// Returns whether a step has ended the program, and its automatic restart is still to come.
     pub(crate) fn awaits_restart_after_step(&self) -> bool {
         self.restart_at.is_some() && self.was_ended_by_step()
+    }
+
+    /// Returns whether the program's failure is a crash or a sanitizer's report. Unlike an error
+    /// status, those count even if the cleanup has ended the program.
+    pub(crate) fn has_crashed(&self) -> bool {
+        self.failure
+            .is_some_and(|ended| self.report.is_some() || crash_of(ended.code).is_some())
     }
 
     /// Names the program for a message, as in `node 2: daemon`.

@@ -9,6 +9,7 @@ use std::path::Path;
 use std::{env, fs};
 
 use quorate_clock::programs::SANITIZER_LOG;
+use quorate_run::evidence::is_sanitizer_summary;
 use quorate_spawn::environment::Variable;
 
 const SUMMARY: &str = "SUMMARY: ";
@@ -41,11 +42,6 @@ pub(super) fn variables(log: &Path) -> Vec<Variable> {
     ]
 }
 
-/// Returns whether a line of output is the summary with which a sanitizer's report ends.
-pub(super) fn is_summary(line: &str) -> bool {
-    line.starts_with(SUMMARY) && line.contains("Sanitizer: ")
-}
-
 impl SanitizerReport {
     /// Finds a sanitizer's first report in the file `log`, or else in the last output of a program
     /// that has ended.
@@ -54,7 +50,7 @@ impl SanitizerReport {
         let line = recorded
             .lines()
             .chain(output.lines())
-            .find(|line| is_summary(line))
+            .find(|line| is_sanitizer_summary(line))
             .or(recorded.lines().next())?;
         let summary = if line.contains(" leaked in ") {
             "LeakSanitizer: memory leak"
@@ -66,7 +62,7 @@ impl SanitizerReport {
         let lines = output
             .lines()
             .skip_while(|line| !is_first(line))
-            .take_while(|line| !is_summary(line));
+            .take_while(|line| !is_sanitizer_summary(line));
         Some(Self {
             summary: summary.trim_end().to_owned(),
             text: lines.flat_map(|line| [line, "\n"]).collect(),

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use quorate_run::Testbed;
+use quorate_scenario::Check;
 use quorate_schedule::process::{ancestors_in_run, with_descendants};
 
 use super::processes::{self, send};
@@ -35,7 +36,7 @@ impl Timestamp {
 }
 
 impl Program {
-    fn time_to_stop(&self) -> Duration {
+    pub(crate) fn time_to_stop(&self) -> Duration {
         self.spec.stop_timeout.unwrap_or(TERMINATION_TIMEOUT)
     }
 
@@ -54,16 +55,28 @@ impl Program {
         }
     }
 
+    /// Returns a warning if the program uses corosync, and has not ended in its time to stop.
+    pub(crate) fn late_stop(&self, now: Duration) -> Option<Check> {
+        let is_late = self.child.is_some() || self.life.has_outlasted_stop;
+        let since = self.life.stopping_since?;
+        let has_had_time = now >= since.virtual_time + self.time_to_stop();
+        (is_late && has_had_time && !self.life.connected.is_empty())
+            .then(|| Check::new(self.title(), now, Some(self.late_stop_text())))
+    }
+
+    fn late_stop_text(&self) -> String {
+        format!(
+            "it had not stopped {:?} after SIGTERM; if it needs more time, raise stop_timeout in [[program]]",
+            self.time_to_stop()
+        )
+    }
+
     /// Returns advice about `stop_timeout` to append to the program's failure, if it was killed for
     /// stopping too slowly.
     pub(crate) fn stop_advice(&self) -> Option<String> {
         let is_killed = self.failure?.signal() == Some(Signal::SIGKILL);
-        (is_killed && self.life.has_outlasted_stop && self.life.stopping_since.is_some()).then(|| {
-            format!(
-                "; it had not stopped {:?} after SIGTERM; if it needs more time, raise stop_timeout in [[program]]",
-                self.time_to_stop()
-            )
-        })
+        (is_killed && self.life.has_outlasted_stop && self.life.stopping_since.is_some())
+            .then(|| format!("; {}", self.late_stop_text()))
     }
 }
 

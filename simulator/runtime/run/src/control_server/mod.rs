@@ -1,18 +1,21 @@
 //! Serves the clients of a cluster's control socket.
 
 mod requests;
+mod stop;
 mod waits;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorate_remote::{ClusterName, ConnectionId, ControlSocket};
+use quorate_remote::{ClusterName, ConnectionId, ControlSocket, Message};
 use quorate_scenario::message::Reply;
 use quorate_schedule::Agenda;
 
 use crate::error::Result;
+use crate::judge;
 use crate::log::micros;
 use crate::testbed::Testbed;
+use stop::{STOP, Stage};
 use waits::{Polled, Wait};
 
 /// Serves the control socket, and keeps the requests that wait for their reply.
@@ -22,8 +25,11 @@ pub(crate) struct Control {
     /// The name of a served cluster. The cluster of `quorate run` has no name.
     name: Option<ClusterName>,
     waits: BTreeMap<ConnectionId, Wait>,
-    /// The client that has requested the end of the cluster.
-    stopper: Option<ConnectionId>,
+    stage: Stage,
+    /// The process that has first asked the cluster to stop.
+    asker: u32,
+    /// The clients that have asked for that, and wait for the verdict.
+    stoppers: Vec<ConnectionId>,
 }
 
 impl Control {
@@ -34,14 +40,10 @@ impl Control {
             socket,
             name,
             waits: BTreeMap::new(),
-            stopper: None,
+            stage: Stage::Serving,
+            asker: 0,
+            stoppers: Vec::new(),
         })
-    }
-
-    /// Whether a client has requested the end of the cluster, and no longer waits for programs.
-    pub(crate) fn is_stopping(&self) -> bool {
-        self.stopper
-            .is_some_and(|client| !self.waits.contains_key(&client))
     }
 
     /// Returns whether the cluster belongs to `quorate run`, in which case no test controls it from
@@ -110,13 +112,29 @@ impl Control {
                 false
             }
         });
-        for (client, process, request) in self.socket.requests(is_readable) {
-            if let Some(reply) = self.handle(testbed, client, process, request)? {
-                self.socket.reply(client, &reply);
+        for (client, process, message) in self.socket.requests(is_readable) {
+            match message {
+                Message::Request(request) => {
+                    if let Some(reply) = self.handle(testbed, client, process, request)? {
+                        self.socket.reply(client, &reply);
+                    }
+                }
+                Message::Judge(notes) => {
+                    testbed.observed.note_asker(process);
+                    testbed.attached.annotate(notes);
+                    let summary = judge::take_new_failures(testbed);
+                    self.socket
+                        .reply_with(client, &done(testbed, true), Some(&summary));
+                }
             }
             timeouts.push(Duration::ZERO);
         }
-        self.waits.retain(|&client, _| self.socket.has(client));
+        self.waits
+            .retain(|&client, _| client == STOP || self.socket.has(client));
+        if self.stage == Stage::Examining && !self.waits.contains_key(&STOP) {
+            // The stop is about to begin its next wait.
+            timeouts.push(Duration::ZERO);
+        }
         Ok(timeouts.into_iter().chain(self.socket.next_timeout()).min())
     }
 }

@@ -9,7 +9,7 @@ use quorate_scenario::message::{ErrorKind, NodeStatus, Reply, Request, Status};
 use quorate_scenario::{DaemonState, NodeId, Nodes, Operation, ScenarioError, ScenarioErrorKind};
 use quorate_schedule::{Agenda, Pace, State, StepDue};
 
-use super::waits::{TIME_TO_STOP, Until, Wait};
+use super::waits::{Until, Wait};
 use super::{Control, done};
 use crate::error::Result;
 use crate::log::micros;
@@ -56,17 +56,9 @@ impl Control {
                 );
             }
             Request::Stop => {
-                self.stopper = Some(client);
-                findings::warn_of_evicted(testbed);
-                testbed.attached.stop();
-                if testbed.attached.processes().next().is_none() {
-                    return Ok(Some(done(testbed, true)));
-                }
-                // No time may pass if it would run a step that the test has not reached, or bring
-                // an event that the scenario does not expect.
-                let is_over = testbed.player().steps_left() == 0
-                    && testbed.state.scenario.received.is_empty();
-                Until::Stopped(if is_over { now + TIME_TO_STOP } else { now })
+                self.stoppers.push(client);
+                self.begin_stop(testbed, process);
+                return Ok(None);
             }
             Request::Advance { us } | Request::AdvanceUntil { us, .. }
                 if Duration::from_micros(us) > DAY =>

@@ -18,7 +18,8 @@ use crate::testbed::Testbed;
 const BLOCKING_LIMIT: Duration = Duration::from_secs(5);
 
 /// The virtual time, and the real time, that the programs of a test get from SIGTERM to SIGKILL.
-pub(super) const TIME_TO_STOP: Duration = Duration::from_secs(5);
+/// It equals the default of a run.
+pub(super) const TIME_TO_STOP: Duration = Duration::from_secs(10);
 
 /// The most real time that one pass of the event loop counts against a wait. Any more is due to a
 /// busy machine.

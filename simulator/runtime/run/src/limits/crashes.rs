@@ -1,5 +1,5 @@
 //! Collects the crashes of processes whose exit status Quorate does not get. A worker's crash causes
-//! a warning, and that of a test's daemon [fails the test](crate::attached).
+//! a warning, and that of a test's daemon [fails the test](crate::judge).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,11 +9,11 @@ use quorate_scenario::{Check, NodeId};
 
 /// A process that has received a signal which indicates a crash, such as SIGSEGV.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Death {
-    pub(super) node: NodeId,
+pub(crate) struct Death {
+    pub(crate) node: NodeId,
     /// The process id, where 0 stands for every process of the node.
-    pub(super) process: i32,
-    pub(super) signal: i32,
+    pub(crate) process: i32,
+    pub(crate) signal: i32,
 }
 
 #[derive(Debug, Default)]
@@ -51,20 +51,21 @@ impl Crashes {
             .retain(|death, _| death.node != node || death.signal != signal);
     }
 
-    /// Takes and describes the new crashes of daemons. `counts` gets a process's node, parent and
-    /// signal.
+    /// Takes and describes the new crashes of daemons. `counts` gets a crash and the parent of its
+    /// process.
     pub(crate) fn take_of_daemons(
         &mut self,
-        counts: impl Fn(NodeId, u32, i32) -> bool,
-    ) -> Vec<String> {
+        counts: impl Fn(Death, u32) -> bool,
+    ) -> Vec<(Death, String)> {
         let unawaited = std::mem::take(&mut self.unawaited).into_iter();
-        let daemons = unawaited.filter(|(death, parent)| counts(death.node, *parent, death.signal));
+        let daemons = unawaited.filter(|(death, parent)| counts(*death, *parent));
         Vec::from_iter(daemons.filter_map(|(death, _)| {
             let (at, name) = self.deaths.remove(&death)?;
             let signal = Signal::try_from(death.signal).ok()?;
-            Some(format!(
-                "node {}: {name} was killed by {signal} at {at:?}",
-                death.node
+            let node = death.node;
+            Some((
+                death,
+                format!("node {node}: {name} was killed by {signal} at {at:?}"),
             ))
         }))
     }

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use quorate_clock::programs::DEBTS;
-use quorate_clock::reports::{Fact, PORTS, Report};
+use quorate_clock::reports::{Fact, PORTS};
 use quorate_proto::CsError;
 use quorate_scenario::fault::{Function, service_named};
 use quorate_scenario::log::{LogEvent, Record};
@@ -25,7 +25,8 @@ use quorate_scenario::{Allowed, Check, NodeId, Nodes, Scenario};
 use quorate_schedule::Pace;
 
 use addresses::Addresses;
-use crashes::{Crashes, Death};
+use crashes::Crashes;
+pub(crate) use crashes::Death;
 use network::ProgramNetwork;
 use report_file::{ReportFile, create_shared};
 
@@ -106,25 +107,14 @@ impl Limits {
         })
     }
 
-    /// Reads the preload library's new reports, and returns a log event for each call that a client
-    /// library has refused.
-    pub(crate) fn read_reports(&mut self, nodes: &dyn Nodes) -> io::Result<Vec<Record>> {
+    /// Returns the lines of the preload library's new reports.
+    pub(crate) fn read_reports(&mut self) -> io::Result<String> {
         self.addresses.flush()?;
-        let lines = self.reports.read()?;
-        let mut records = Vec::new();
-        for report in lines.lines().filter_map(Report::parse) {
-            let node = NodeId(report.node);
-            self.note(node, report.fact, nodes);
-            records.extend(refusal(report.fact).map(|event| Record {
-                at: nodes.now(),
-                node: Some(node),
-                event,
-            }));
-        }
-        Ok(records)
+        self.reports.read()
     }
 
-    fn note(&mut self, node: NodeId, fact: Fact<'_>, nodes: &dyn Nodes) {
+    /// Records the limit of the simulation that a process has met, if a fact shows one.
+    pub(crate) fn note(&mut self, node: NodeId, fact: Fact<'_>, nodes: &dyn Nodes) {
         let now = nodes.now();
         match fact {
             Fact::Listens(socket) => self.network.add_listener(node, socket),
@@ -185,7 +175,7 @@ impl Limits {
                 process,
                 signal,
             }),
-            Fact::PortInUse(_) | Fact::NoDaemon(_) | Fact::MulticastRefused => {}
+            Fact::PortInUse(_) | Fact::NoDaemon(_) | Fact::MulticastRefused | Fact::Ends(_) => {}
         }
     }
 
@@ -244,7 +234,7 @@ impl Limits {
 
 /// Returns the log event for a report of the preload library, if the report is about a refused
 /// call.
-fn refusal(fact: Fact<'_>) -> Option<LogEvent> {
+pub(crate) fn refusal(fact: Fact<'_>) -> Option<LogEvent> {
     match fact {
         Fact::NoDaemon(service) => {
             let function = Function::connecting(service_named(service)?);

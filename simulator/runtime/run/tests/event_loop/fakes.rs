@@ -187,7 +187,7 @@ pub(crate) fn run(pace: Pace, steps: &str, world: World) -> Outcome {
     let mut event_loop = EventLoop::new(testbed, None).unwrap();
     let stop = event_loop.run(&mut fake).unwrap();
     let mut verdict = Verdict::new(&scenario);
-    findings::add_to(&mut verdict, &mut event_loop.testbed, None);
+    quorate_run::judge::conclude(&mut verdict, &mut event_loop.testbed, None);
     assert!(verdict.is_success());
     Outcome {
         stop,

@@ -17,7 +17,7 @@ const TICK: Duration = Duration::from_millis(10);
 const TAIL: u64 = 4 << 20;
 
 #[derive(Debug)]
-pub(crate) enum CoreFile {
+pub enum CoreFile {
     /// The path of the core file, and the time at which the file was written.
     Found(PathBuf, SystemTime),
     /// No core file was found. The value is the kernel's `core_pattern`, from which advice is
@@ -29,7 +29,8 @@ impl CoreFile {
     /// Finds the newest core file that a program has left since its start. Other programs and runs
     /// write to the same directory, and private nodes share process ids. So the file must contain
     /// `mark`, the value of a variable that only this program has.
-    pub(super) fn since(start: SystemTime, mark: &Path) -> Self {
+    #[must_use]
+    pub fn since(start: SystemTime, mark: &Path) -> Self {
         let pattern = fs::read_to_string("/proc/sys/kernel/core_pattern").unwrap_or_default();
         let pattern = pattern.trim_end();
         let newest = || {

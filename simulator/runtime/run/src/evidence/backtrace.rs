@@ -14,7 +14,7 @@ const GIVING_UP: [&str; 6] = ["abort", "assert", "bug", "die", "fatal", "panic"]
 
 /// The frames of a crash, the innermost first.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Backtrace(Vec<Frame>);
+pub struct Backtrace(Vec<Frame>);
 
 #[derive(Clone, Debug)]
 struct Frame {
@@ -28,7 +28,8 @@ struct Frame {
 impl Backtrace {
     /// Reads and removes the file with a program's backtrace. The backtrace is empty if the file
     /// does not exist.
-    pub(super) fn take(file: &Path) -> Self {
+    #[must_use]
+    pub fn take(file: &Path) -> Self {
         let bytes = fs::read(file).unwrap_or_default();
         // The file only exists after a crash, so an error is normal.
         let _ = fs::remove_file(file);
@@ -51,7 +52,8 @@ impl Backtrace {
 
     /// Looks up the function and the source line of each frame. The system's libraries are left
     /// out, because their debug files take seconds to read.
-    pub(crate) fn with_names(mut self) -> Self {
+    #[must_use]
+    pub fn with_names(mut self) -> Self {
         let own = self.0.iter().filter(|frame| !frame.is_of_system());
         for object in BTreeSet::from_iter(own.map(|frame| frame.object.clone())) {
             let frames = Vec::from_iter(self.0.iter_mut().filter(|frame| frame.object == object));
@@ -80,7 +82,7 @@ impl Backtrace {
     /// Where the program has crashed: its innermost frame outside the system's libraries, as
     /// `renew at lease.c:12`. If that function only ends the program, its caller is the place.
     #[must_use]
-    pub(crate) fn place(&self) -> Option<String> {
+    pub fn place(&self) -> Option<String> {
         let own = self
             .0
             .iter()

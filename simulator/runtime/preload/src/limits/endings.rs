@@ -1,0 +1,124 @@
+//! Reports how a process ends if a test or a shell has started it.
+//!
+//! The programs of a run have a launcher, which gets their exit statuses. Any other process leaves
+//! its status to a parent that may never ask, and a daemon leaves it to nobody. So such a process
+//! tells the cluster itself when it exits with an error, crashes, or has a sanitizer's report.
+
+use std::ffi::{c_int, c_void};
+use std::os::unix::process::parent_id;
+use std::sync::atomic::{AtomicBool, AtomicI32, Ordering::Relaxed};
+
+use quorate_clock::programs::{ATTACHED, BACKTRACE, CLIENT_LIBRARIES, program_id};
+use quorate_clock::reports::{Cause, Ending, Fact, Kinship};
+
+use super::crashes::own_name;
+use super::report::report;
+use crate::processes::environment::{FIRST_PROCESS, any_run_dir, is_check, variable};
+use crate::processes::first_process;
+use crate::processes::linkage::requires_any;
+use crate::support::original::interpose;
+
+static ARE_REPORTED: AtomicBool = AtomicBool::new(false);
+static IS_EXIT_OMITTED: AtomicBool = AtomicBool::new(false);
+static IS_LINKED: AtomicBool = AtomicBool::new(false);
+/// The process that has loaded this library, and its session at that time.
+static LOADER: AtomicI32 = AtomicI32::new(0);
+static SESSION: AtomicI32 = AtomicI32::new(0);
+
+unsafe extern "C" {
+    fn on_exit(handler: extern "C" fn(c_int, *mut c_void), argument: *mut c_void) -> c_int;
+}
+
+#[used]
+#[unsafe(link_section = ".init_array")]
+static START: extern "C" fn() = start;
+
+extern "C" fn start() {
+    extern "C" fn at_exit(status: c_int, _: *mut c_void) {
+        of_exit(status);
+    }
+    if !is_unsupervised() {
+        return;
+    }
+    IS_LINKED.store(requires_any(&CLIENT_LIBRARIES), Relaxed);
+    // SAFETY: the handler ignores its argument, and a preloaded library is never unloaded.
+    unsafe {
+        LOADER.store(libc::getpid(), Relaxed);
+        SESSION.store(libc::getsid(0), Relaxed);
+        on_exit(at_exit, std::ptr::null_mut());
+    }
+    ARE_REPORTED.store(true, Relaxed);
+}
+
+/// Whether this process was started on a node, but not by a run. Only constructors may ask.
+pub(crate) fn is_unsupervised() -> bool {
+    if any_run_dir().is_none() || variable(BACKTRACE).is_some() || is_check() {
+        return false;
+    }
+    // A test opens this library privately, which keeps its symbols out of the program's scope.
+    // SAFETY: the name is terminated, and `dlopen` of null loads nothing.
+    unsafe {
+        let program = libc::dlopen(std::ptr::null(), libc::RTLD_LAZY);
+        !libc::dlsym(program, c"quorate_is_preloaded".as_ptr()).is_null()
+    }
+}
+
+pub(crate) fn are_reported() -> bool {
+    ARE_REPORTED.load(Relaxed)
+}
+
+/// Reports how this process ends, unless a launcher will learn that.
+pub(crate) fn of_self(cause: Cause<'_>) {
+    if !are_reported() {
+        return;
+    }
+    let [attached, first] =
+        [variable(ATTACHED), FIRST_PROCESS.get()].map(|it| Some(it?.to_bytes()));
+    report(Fact::Ends(Ending {
+        process: std::process::id(),
+        parent: parent_id(),
+        program: program_id(attached, first),
+        kinship: kinship(),
+        is_linked: IS_LINKED.load(Relaxed),
+        name: own_name().as_str(),
+        cause,
+    }));
+}
+
+fn kinship() -> Kinship {
+    // SAFETY: neither function takes a pointer.
+    let (process, session) = unsafe { (libc::getpid(), libc::getsid(0)) };
+    if process != LOADER.load(Relaxed) && session != SESSION.load(Relaxed) {
+        Kinship::Detached
+    } else if FIRST_PROCESS.get().is_some() && !first_process::is_descendant() {
+        Kinship::First
+    } else {
+        Kinship::Child
+    }
+}
+
+/// Leaves an exit unreported, because a seccomp filter could turn the report into a crash.
+pub(super) fn omit_exit() {
+    IS_EXIT_OMITTED.store(true, Relaxed);
+}
+
+fn of_exit(status: c_int) {
+    let status = status & 0xff;
+    if status != 0 && !IS_EXIT_OMITTED.load(Relaxed) {
+        of_self(Cause::Exit(status));
+    }
+}
+
+interpose! {
+    missing ();
+
+    fn _exit(status: c_int) -> () {
+        of_exit(status);
+        None
+    }
+
+    fn _Exit(status: c_int) -> () {
+        of_exit(status);
+        None
+    }
+}

@@ -1,0 +1,217 @@
+//! Detects clients that do not reconnect to corosync, or do not read their events.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use quorate_cluster::daemon::ClientProcess;
+use quorate_scenario::{Allowed, Check, DaemonState, Misuse};
+use quorate_schedule::process::{self, is_running};
+use quorate_schedule::{Agenda, Pace};
+
+use super::observations::Family;
+use crate::testbed::Testbed;
+use crate::{advance, findings};
+
+const REAL_TIME: &str = ". This program waits in real time, so it may only have been too late; to give \
+    it virtual time, start the test with libquorate_preload.so in LD_PRELOAD";
+
+/// Returns whether the programs have had their time to react to the last change of the cluster.
+fn have_settled(testbed: &Testbed<'_>) -> bool {
+    // At the real pace, the cluster does not know when a sleeping program will wake up.
+    let may_sleep = matches!(testbed.scheduler().pace(), Pace::Real(_))
+        && testbed.now() < testbed.state.settling.end();
+    !may_sleep && advance::agenda(testbed, Agenda::default()).is_settled
+}
+
+/// Returns a failed check for each living client of a served cluster that misuses corosync, unless
+/// the scenario allows that. Before the programs have settled, there is none.
+pub(crate) fn misuses(testbed: &mut Testbed<'_>) -> Vec<Check> {
+    let Some(all) = findings::client_processes(testbed).filter(|_| have_settled(testbed)) else {
+        return Vec::new();
+    };
+    let clients = &testbed.observed.clients;
+    let mut families = BTreeMap::<_, Vec<_>>::new();
+    for process in &all {
+        if let Some(family) = clients.get(&process.id).and_then(|it| it.family.as_ref()) {
+            families.entry(family).or_default().push(process);
+        }
+    }
+    let mut active = None;
+    let mut checks = Vec::new();
+    for (family, processes) in families {
+        let Some((misuse, at)) = first_misuse(&processes, is_running) else {
+            continue;
+        };
+        let (client, allowed) = (&clients[&processes[0].id], misuse.allowed_by());
+        let is_up = testbed.nodes().daemon_state(client.node) == Some(DaemonState::Up);
+        if (!is_up && allowed != Allowed::UnreadEvents)
+            || testbed.state.scenario.allow.contains(&allowed)
+            || !active.get_or_insert_with(active_families).contains(family)
+        {
+            continue;
+        }
+        let is_virtual = !matches!(testbed.scheduler().pace(), Pace::Real(_));
+        let hint = (is_virtual && client.waits_in_real_time).then_some(REAL_TIME);
+        checks.push(Check::new(
+            format!("node {}: {}", client.node, client.name),
+            at.unwrap_or(testbed.now()),
+            Some(format!("{misuse}{}", hint.unwrap_or_default())),
+        ));
+    }
+    checks
+}
+
+/// Returns the families that have a process which has neither ended nor been stopped.
+fn active_families() -> BTreeSet<Family> {
+    let active = process::all().filter(|id| !process::is_stopped(*id));
+    active.filter_map(Family::of).collect()
+}
+
+/// See [`findings::warn_of_evicted`].
+pub(crate) fn warn_of_evicted_if_settled(testbed: &mut Testbed<'_>) {
+    if have_settled(testbed) {
+        findings::warn_of_evicted(testbed);
+    }
+}
+
+/// The sums of the counts of events in [`ClientProcess`], over a program's processes that use one
+/// service.
+#[derive(Default)]
+struct EventCounts {
+    sent: usize,
+    unread: usize,
+    pending: usize,
+}
+
+/// Returns the first misuse of corosync by a program with these processes, and its time if that is
+/// known. `runs` says whether a process is still alive.
+pub fn first_misuse(
+    processes: &[&ClientProcess],
+    runs: impl Fn(u32) -> bool,
+) -> Option<(Misuse, Option<Duration>)> {
+    let Some(connected) = processes.iter().map(|process| process.connected).max() else {
+        return Some((Misuse::NeverConnected, None));
+    };
+    let lost = processes.iter().filter_map(|process| process.lost).max();
+    if lost.is_some_and(|lost| lost >= connected) {
+        return Some((Misuse::NotReconnected, lost));
+    }
+    for process in processes {
+        let Some(lost) = process.subscription_lost else {
+            continue;
+        };
+        let service = process.service;
+        let is_renewed = processes.iter().any(|other| {
+            // Another process's subscription only counts if the process that lost its subscription
+            // has ended.
+            let replaces = other.id == process.id || !runs(process.id);
+            other.service == service && other.subscribed > Some(lost) && replaces
+        });
+        if !is_renewed {
+            return Some((Misuse::NotResubscribed(service.to_owned()), Some(lost)));
+        }
+    }
+    let mut totals = BTreeMap::<_, EventCounts>::new();
+    for process in processes.iter().filter(|process| process.events > 0) {
+        let counts = totals.entry(process.service).or_default();
+        counts.sent += process.events;
+        counts.unread += process.unread;
+        counts.pending += process.pending;
+    }
+    let mut services = totals.iter();
+    let ignored = services.find(|(_, counts)| counts.unread >= counts.sent);
+    // A program hangs only if events wait on all its services: `corosync-quorumtool -m` works
+    // although it leaves votequorum's events unread.
+    let hangs = !totals.is_empty() && totals.values().all(|counts| counts.pending > 0);
+    match ignored {
+        Some((service, _)) => Some((Misuse::IgnoresEvents((*service).to_owned()), None)),
+        None => hangs.then_some((Misuse::StoppedReading, None)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns a process that has connected in the first second, and has read all its events.
+    fn process(service: &'static str) -> ClientProcess {
+        ClientProcess {
+            id: 1,
+            service,
+            connected: Duration::from_secs(1),
+            lost: None,
+            subscribed: None,
+            subscription_lost: None,
+            events: 2,
+            unread: 0,
+            pending: 0,
+        }
+    }
+
+    #[test]
+    fn program_is_judged_by_all_its_processes() {
+        let judge = |processes: &[ClientProcess]| {
+            let misuse = first_misuse(&processes.iter().collect::<Vec<_>>(), |id| id == 1);
+            misuse.map(|(misuse, _)| misuse)
+        };
+        let at = |seconds| Some(Duration::from_secs(seconds));
+        let is = |processes: &[ClientProcess], misuse: &Misuse| {
+            assert_eq!(judge(processes).as_ref(), Some(misuse));
+        };
+        let (good, cpg) = (process("votequorum"), process("cpg"));
+        assert_eq!(judge(&[good, cpg]), None);
+        is(&[], &Misuse::NeverConnected);
+
+        let why = &Misuse::NotReconnected;
+        let lost = ClientProcess {
+            lost: at(5),
+            ..good
+        };
+        is(&[lost], why);
+        let again = ClientProcess {
+            connected: Duration::from_secs(6),
+            ..cpg
+        };
+        assert_eq!(judge(&[lost, again]), None);
+
+        let why = &Misuse::NotResubscribed("votequorum".to_owned());
+        let unsubscribed = ClientProcess {
+            subscribed: at(1),
+            subscription_lost: at(5),
+            ..lost
+        };
+        is(&[unsubscribed, again], why);
+        let subscribed = ClientProcess {
+            connected: Duration::from_secs(6),
+            subscribed: at(6),
+            ..good
+        };
+        assert_eq!(judge(&[unsubscribed, again, subscribed]), None);
+        // A helper's subscription does not count for a process that is still running.
+        let helper = ClientProcess {
+            id: 2,
+            ..subscribed
+        };
+        is(&[unsubscribed, helper], why);
+        let ended = ClientProcess {
+            id: 3,
+            ..unsubscribed
+        };
+        assert_eq!(judge(&[ended, helper]), None);
+
+        let unread = ClientProcess { unread: 2, ..good };
+        is(
+            &[unread, cpg],
+            &Misuse::IgnoresEvents("votequorum".to_owned()),
+        );
+        assert_eq!(judge(&[unread, good]), None);
+        let pending = ClientProcess {
+            unread: 1,
+            pending: 1,
+            ..good
+        };
+        let why = &Misuse::StoppedReading;
+        is(&[pending], why);
+        assert_eq!(judge(&[pending, cpg]), None);
+    }
+}
