@@ -18,6 +18,9 @@ T = TypeVar("T")
 #: The last lines of a program that a report shows.
 _REPORTED_LINES = 200
 
+#: What pytest's options say about all clusters: their `seed`, and whether they are `real` by default.
+session_options: dict[str, Any] = {}
+
 
 class Cluster(Operations):
     """A cluster that `quorate serve` runs. When the constructor returns, the nodes have formed a ring.
@@ -34,15 +37,17 @@ class Cluster(Operations):
         config: str | os.PathLike[str] | None = None,
         scenario: str | os.PathLike[str] | None = None,
         seed: int | None = None,
-        real: bool = False,
+        real: bool | None = None,
         options: Sequence[str] = (),
     ) -> None:
         __tracebackhide__ = True
+        if session_options.get("seed") is not None and not any(option.startswith("--seed") for option in options):
+            seed = session_options["seed"]
         values = {"nodes": nodes, "config": config, "scenario": scenario, "seed": seed}
         words = [f"--{name}={value}" for name, value in values.items() if value is not None]
         if config is not None and "--other-machine" not in options:
             words.append("--other-machine")
-        if real:
+        if session_options.get("real") if real is None else real:
             for option in options:
                 if option.startswith(("--pace", "--compat", "--allow-users")):
                     raise NeedsSimulationError(f"only the simulation has {option}")
@@ -68,7 +73,7 @@ class Cluster(Operations):
         """Ends the programs, first by SIGTERM, and removes all files.
 
         Raises if an expectation of the scenario did not hold, a quorum invariant was violated, or a program that
-        the test has not seen fail has crashed or has a sanitizer's report. Warns of steps that were not reached.
+        the test has not seen fail has crashed or has a sanitizer's report. Warns of the cluster's other findings.
         """
         __tracebackhide__ = True
         if self._is_stopped:
@@ -148,7 +153,7 @@ class Cluster(Operations):
         return output_of("timeline", "--color=never", "--width=100", str(self._server.log))
 
     def report(self) -> str:
-        """The seed, the timeline, and the output of the programs."""
+        """The seed, the timeline, and the output and syslog of the programs."""
         if self._is_stopped:
             return f"seed {self.seed}; the cluster was stopped"
         try:
@@ -157,9 +162,17 @@ class Cluster(Operations):
             timeline = f"no timeline: {error}"
         parts = [f"seed {self.seed}", timeline, self._server.printed("stderr")]
         for process in self._processes:
-            state = "runs" if (status := peek(process)) is None else f"ended with {status}"
-            lines = process.output.splitlines()
-            omitted = [f"({len(lines) - _REPORTED_LINES} lines omitted)"] * (len(lines) > _REPORTED_LINES)
-            title = f"node {process.node}: {process.args!r} {state}"
-            parts.append("\n    ".join([title, *omitted, *lines[-_REPORTED_LINES:]]))
+            status = peek(process)
+            # A daemon's first process succeeds at once, which says nothing about the daemon.
+            state = {None: "runs", 0: "has returned, or continues in the background"}.get(
+                status, f"ended with {status}"
+            )
+            parts.append(_section(f"node {process.node}: {process.args!r} {state}", process.output.splitlines()))
+        if messages := self._server.syslog():
+            parts.append(_section("syslog", messages))
         return "\n\n".join(part.rstrip() for part in parts if part)
+
+
+def _section(title: str, lines: list[str]) -> str:
+    omitted = [f"({len(lines) - _REPORTED_LINES} lines omitted)"] * (len(lines) > _REPORTED_LINES)
+    return "\n    ".join([title, *omitted, *lines[-_REPORTED_LINES:]])

@@ -22,4 +22,4 @@ class WaitTimeoutError(Error, TimeoutError):
 
 
 class NotExaminedWarning(UserWarning):
-    """A cluster has stopped without examining a part of its scenario."""
+    """A cluster has stopped without examining a part of its scenario, or with a doubt about a program."""

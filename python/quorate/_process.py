@@ -6,22 +6,15 @@ import contextlib
 import errno
 import fcntl
 import io
-import itertools
 import os
 import select
 import subprocess
 import tempfile
 from collections.abc import Callable
-from pathlib import Path
-from typing import IO, TYPE_CHECKING, Any
+from typing import IO, Any
 
 from ._server import Server, command, outside_environment, own_launch
-from ._spawned import Spawned
-
-if TYPE_CHECKING:
-    _Popen = subprocess.Popen[Any]
-else:
-    _Popen = subprocess.Popen
+from ._spawned import Spawned, as_spawned
 
 #: The virtual seconds of one request while the test waits for the end of a program, and while it waits for a pipe.
 _EXIT_SLICE = 10.0
@@ -32,8 +25,6 @@ _GROWTH = 0.25
 
 #: The most that Linux gives any user by default. A program that fills its pipe during a request waits until that ends.
 _PIPE_SIZE = 1 << 20
-
-_numbers = itertools.count()
 
 
 def _require_program(name: str, environment: dict[str, str], cwd: Any) -> None:
@@ -46,8 +37,8 @@ def _require_program(name: str, environment: dict[str, str], cwd: Any) -> None:
 
 
 def start_on_node(
-    init: Callable[..., None], process: _Popen, server: Server, node: int, options: dict[str, Any]
-) -> Spawned:
+    init: Callable[..., None], process: subprocess.Popen[Any], server: Server, node: int, options: dict[str, Any]
+) -> None:
     """Calls `Popen.__init__` so that the program runs on a node, kept from the machine's corosync."""
     args = options.pop("args")
     words = [os.fsdecode(word) for word in ([args] if isinstance(args, (str, bytes, os.PathLike)) else args)]
@@ -57,9 +48,6 @@ def start_on_node(
     program = os.fsdecode(executable or words[0])
     environment = outside_environment(os.environ if options.get("env") is None else options["env"])
     _require_program(program, environment, options.get("cwd"))
-    directory = os.path.abspath(os.fsdecode(options.get("cwd") or ""))
-    spawned = Spawned(process, f"node {node}: {args!r}", server.files / f"sanitizers-{next(_numbers)}", directory)
-    environment["QUORATE_SANITIZER_LOG"] = str(spawned.sanitizer_log)
     line = [command(), "exec", f"--name={server.name}", f"--node={node}", f"--in-place={words[0]}", "--", program]
     own_launch.active = True
     try:
@@ -73,8 +61,7 @@ def start_on_node(
         process.kill()
         subprocess.Popen.wait(process)
         raise
-    server.spawned = [*(other for other in server.spawned if not other.release()), spawned]
-    return spawned
+    server.spawned = [*filter(Spawned._needs_note, server.spawned), as_spawned(process)]
 
 
 class _Pipe(io.RawIOBase):
@@ -82,6 +69,8 @@ class _Pipe(io.RawIOBase):
 
     def __init__(self, stream: IO[Any], server: Server) -> None:
         self._stream, self._server = stream, server
+        #: All that `communicate` has read from the pipe, once the pipe has ended.
+        self.rest: io.BytesIO | None = None
 
     def fileno(self) -> int:
         return self._stream.fileno()
@@ -90,6 +79,8 @@ class _Pipe(io.RawIOBase):
         return True
 
     def readinto(self, buffer: Any) -> int:
+        if self.rest is not None:
+            return self.rest.readinto(buffer)
         while not _is_ready(self.fileno(), select.POLLIN):
             self._server.connection.advance(_PIPE_SLICE)
         return os.readv(self.fileno(), [buffer])
@@ -105,7 +96,7 @@ def _is_ready(fd: int, event: int) -> bool:
     return bool(poll.poll(0))
 
 
-class Process(_Popen):
+class Process(Spawned):
     """A program on a node. Virtual time passes in `wait`, in `communicate`, and while its pipes are read.
 
     Timeouts are virtual seconds. What is not redirected goes to `output`. A crash or a sanitizer's report fails the
@@ -117,11 +108,11 @@ class Process(_Popen):
         self._server = server
         self._unsent = memoryview(b"")
         self._received: dict[str, bytearray] = {}
+        self._results: dict[str, str | bytes] = {}
         with tempfile.NamedTemporaryFile("ab", dir=server.files, delete=False) as output:
             self._output_file = output.name
             options.update({name: output for name in ("stdout", "stderr") if options.get(name) is None})
-            spawned = start_on_node(subprocess.Popen.__init__, self, server, node, {"args": args, **options})
-            spawned.output = Path(output.name)
+            start_on_node(subprocess.Popen.__init__, self, server, node, {"args": args, **options})
         for name in ("stdout", "stderr"):
             if (stream := getattr(self, name)) is not None:
                 with contextlib.suppress(OSError):
@@ -135,10 +126,10 @@ class Process(_Popen):
     @property
     def output(self) -> str:
         """What it has printed without redirection, then what `communicate` has read. Valid until the cluster stops."""
-        with open(self._output_file, "rb") as file:
+        with open(str(self._output_file), "rb") as file:
             return b"".join([file.read(), *self._received.values()]).decode(errors="replace")
 
-    def send_signal(self, sig: int) -> None:
+    def _signal(self, sig: int) -> None:
         """Sends a signal, unless its status was collected. Unlike `Popen`, this does not collect it."""
         if self.returncode is None:
             with contextlib.suppress(ProcessLookupError):
@@ -192,14 +183,15 @@ class Process(_Popen):
                 if part := os.read(stream.fileno(), 1 << 20):
                     received.extend(part)
                 else:
-                    stream.close()
+                    # The result passes through the stream, whose buffers may hold the part before it.
+                    getattr(stream, "buffer", stream).raw.rest = io.BytesIO(received)
+                    with stream:
+                        self._results[name] = stream.read()
         return has_read
 
     def _result(self, name: str) -> Any:
         stream = getattr(self, name)
-        if isinstance(stream, io.TextIOWrapper):
-            return io.TextIOWrapper(io.BytesIO(self._received[name]), stream.encoding, stream.errors).read()
-        return None if stream is None else bytes(self._received[name])
+        return None if stream is None else self._results.get(name, "" if isinstance(stream, io.TextIOWrapper) else b"")
 
     def _advance_until(self, is_done: Callable[[], bool], timeout: float | None) -> None:
         __tracebackhide__ = True

@@ -24,6 +24,7 @@ from ._spawned import Spawned
 _USAGE = 64
 #: The real time after which a server that does not stop is given up.
 _STOP_SECONDS = 60
+_TOO_OLD = "not examined: the end of this cluster: the command quorate is too old to judge it; use 0.1.4 or later"
 _numbers = itertools.count()
 
 #: Its attribute `active` is true while a thread starts a process that no `with node` block may move to its node.
@@ -78,6 +79,11 @@ def output_of(*words: str) -> str:
     return output
 
 
+def _failures(reply: dict[str, Any]) -> list[str]:
+    """The failures in a verdict, followed by their backtraces."""
+    return list(filter(None, [*reply.get("failures", []), reply.get("evidence", "").rstrip()]))
+
+
 class Server:
     """A served cluster. It stops with this process at the latest."""
 
@@ -125,34 +131,40 @@ class Server:
         variables: dict[str, str] = json.loads(output_of("env", "--json", f"--name={self.name}", str(node)))
         return variables
 
-    def take_crashes(self) -> list[str]:
-        """Describes each program that has crashed or has a sanitizer's report, once."""
-        examined = [(spawned, spawned.failure()) for spawned in self.spawned if not spawned.release()]
-        self.spawned = [spawned for spawned, failure in examined if failure is None]
-        crashes = [failure for _, failure in examined if failure is not None]
-        # The server lists the crashes of daemons in the background.
-        with contextlib.suppress(FileNotFoundError):
-            listed = self.connection.directory / "crashes"
-            crashes += listed.rename(listed.with_suffix(".taken")).read_text().splitlines()
-        return crashes
+    def take_failures(self) -> list[str]:
+        """Asks the cluster for the programs that have failed since the last call."""
+        try:
+            reply = self.connection.ask("judge", programs=[spawned._note() for spawned in self.spawned])
+        except Error:
+            # The cluster has ended or is too old, which `stop` will say.
+            return []
+        return _failures(reply)
 
     def stop(self) -> list[str]:
         """Stops the programs and the server, and removes the files. Returns what fails the test."""
         try:
-            earlier = len(self.printed("stderr"))
             self.connection.limit = _STOP_SECONDS
+            failures = self.take_failures()
+            reply: dict[str, Any] = {"warnings": []}
             with contextlib.suppress(Error), contextlib.closing(self.connection):
-                self.connection.ask("stop")
+                reply = self.connection.ask("stop")
             status = self._end()
-            failures = self.take_crashes()
-            if status != 0:
+            if of_stop := _failures(reply):
+                failures += [*of_stop, *reply["warnings"]]
+            elif status != 0:
                 failures.append(self.printed("stderr").strip() or f"quorate serve ended with {status}")
-            elif warning := self.printed("stderr")[earlier:].strip():
-                warnings.warn(warning, NotExaminedWarning, stacklevel=3)
+            elif not failures and (found := reply.get("warnings", [_TOO_OLD])):
+                warnings.warn("\n".join(found), NotExaminedWarning, stacklevel=3)
             return failures
         finally:
             self.spawned = []
             shutil.rmtree(self.files)
+
+    def syslog(self) -> list[str]:
+        """The messages that programs have sent to syslog."""
+        lines = self.log.read_text(errors="replace").split("\n")[:-1]
+        records = (json.loads(line) for line in lines if '"program":"syslog"' in line)
+        return [f"{record['time_us'] / 1e6:.6f} node {record['node']}: {record['text']}" for record in records]
 
     def _end(self) -> int:
         """Ends the server's process, and returns its status."""

@@ -1,83 +1,88 @@
-"""A program that crashes or has a sanitizer's report fails its test, unless the test has seen it fail."""
+"""Notes what only the test knows about a program. The cluster learns the rest itself, and judges."""
 
 from __future__ import annotations
 
-import dataclasses
-import glob
+import contextlib
 import os
-import re
-import signal
 import subprocess
-from pathlib import Path
-from typing import Any
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any
 
-#: The signals that come from a fault of the process.
-_CRASHES = {signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGSEGV, signal.SIGSYS, signal.SIGTRAP}
+if TYPE_CHECKING:
+    _Popen = subprocess.Popen[Any]
+else:
+    _Popen = subprocess.Popen
 
-#: A runtime that is linked statically, as by clang, tells the preload library only of fatal reports.
-_REPORT = re.compile(rb"^SUMMARY: \w+Sanitizer: .*")
-
-
-@dataclasses.dataclass
-class Spawned:
-    """A program that a test has started on a node."""
-
-    #: Its first process, until the test has collected the status.
-    process: subprocess.Popen[Any] | None
-    #: Its node and its arguments.
-    title: str
-    #: The preload library creates it at a sanitizer's report.
-    sanitizer_log: Path
-    #: Its working directory at the start.
-    directory: str
-    #: The file with what it prints, unless that is redirected.
-    output: Path | None = None
-
-    def release(self) -> bool:
-        """Forgets a process whose status the test has collected. Returns whether the test has seen it fail."""
-        if self.process is None or self.process.returncode is None:
-            return False
-        has_failed = self.process.returncode != 0
-        self.process = None
-        return has_failed
-
-    def failure(self) -> str | None:
-        """What is wrong with the program, if anything is. A report can also come from its daemon."""
-        if (report := self._report()) is not None:
-            return f"{self.title} has a sanitizer's report: {report}"
-        if self.process is None:
-            return None
-        status = peek(self.process) or 0
-        # A shell exits with 128 + N if signal N has ended its command.
-        number = -status if status < 0 else status - 128
-        if number not in _CRASHES:
-            return None
-        return f"{self.title} was killed by {signal.Signals(number).name}{self._core_file(self.process.pid)}"
-
-    def _core_file(self, pid: int) -> str:
-        """Says where the kernel has put it, if there is one; see core(5)."""
-        ended = os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT)
-        if ended is None or ended.si_code != os.CLD_DUMPED:
-            return ""
-        pattern = Path("/proc/sys/kernel/core_pattern").read_text().strip()
-        if pattern.startswith(("|", "@")):
-            return f"; the kernel has passed its core file to {pattern[1:].split()[0]}"
-        name = re.sub("%.", "*", pattern.replace("%p", str(pid)))
-        name = os.path.join(glob.escape(self.directory), name)
-        files = glob.glob(f"{name}.{pid}") or glob.glob(name)
-        return f"; its core file is {max(files, key=os.path.getmtime, default=pattern)}"
-
-    def _report(self) -> str | None:
-        if self.sanitizer_log.exists():
-            recorded = self.sanitizer_log.read_text(errors="replace").split("\n")
-            return next((line for line in recorded if line.startswith("SUMMARY: ")), recorded[0])
-        if self.output is None or self.process is None:
-            return None
-        with self.output.open("rb") as lines:
-            return next((line.decode(errors="replace").rstrip() for line in lines if _REPORT.match(line)), None)
+#: The most characters of a program's arguments that a message repeats.
+_TITLE_LENGTH = 200
 
 
-def peek(process: subprocess.Popen[Any]) -> int | None:
+class Spawned(_Popen):
+    """A program on a node.
+
+    `Popen` also collects a status in `terminate` and at the end of a `with` block. A test that only tidies up in these
+    ways has not seen its program crash.
+    """
+
+    #: The file with what the program prints, unless that is redirected.
+    _output_file: str | None = None
+    _is_unseen = False
+    _is_signalled = False
+
+    def poll(self) -> int | None:
+        self._is_unseen = False
+        return super().poll()
+
+    def wait(self, timeout: float | None = None) -> int:
+        self._is_unseen = False
+        return super().wait(timeout)
+
+    def send_signal(self, sig: int) -> None:
+        self._is_signalled |= peek(self) is None
+        with self._tidying():
+            self._signal(sig)
+
+    def _signal(self, sig: int) -> None:
+        super().send_signal(sig)
+
+    def __exit__(self, *exception: Any) -> None:
+        __tracebackhide__ = True
+        with self._tidying():
+            super().__exit__(*exception)
+
+    @contextlib.contextmanager
+    def _tidying(self) -> Iterator[None]:
+        was_seen = self.returncode is not None and not self._is_unseen
+        try:
+            yield
+        finally:
+            self._is_unseen = self.returncode is not None and not was_seen
+
+    def _note(self) -> dict[str, object]:
+        """The program's entry in the request `judge`."""
+        status = self.returncode
+        return {
+            "process": self.pid,
+            "title": repr(self.args)[:_TITLE_LENGTH],
+            "output": self._output_file,
+            "status": status if status is None or status >= 0 else 128 - status,
+            "is_unseen": self._is_unseen,
+            "is_signalled": self._is_signalled,
+        }
+
+    def _needs_note(self) -> bool:
+        return self.returncode is None or (self._is_unseen and self.returncode != 0)
+
+
+def as_spawned(process: _Popen) -> Spawned:
+    """Adds the methods of `Spawned` to a `Popen` that the test has created in a `with node` block."""
+    if not isinstance(process, Spawned):
+        process.__class__ = type(type(process).__name__, (Spawned, type(process)), {})
+    assert isinstance(process, Spawned)
+    return process
+
+
+def peek(process: _Popen) -> int | None:
     """As `poll`, without collecting the status."""
     if process.returncode is not None:
         return int(process.returncode)

@@ -134,3 +134,107 @@ def test_connection_across_partition_causes_warning():
         cluster.wait_until(lambda: listener.output.endswith("\n"))
         cluster.partition([1], [2, 3])
         cluster.node(1).run(["bash", "-c", f": > /dev/tcp/127.0.0.1/{listener.output}"], check=True)
+
+
+def test_crash_that_only_tidying_has_collected_warns():
+    with pytest.warns(quorate.NotExaminedWarning, match="SIGSEGV.*worker-crash"), quorate.Cluster() as cluster:  # noqa: SIM117
+        with cluster.node(1).spawn(CRASH, shell=True) as program:
+            program.terminate()
+    with pytest.warns(quorate.NotExaminedWarning, match="SIGSEGV"), quorate.Cluster() as cluster, cluster.node(1):
+        subprocess.Popen(CRASH, shell=True).terminate()
+
+
+@pytest.mark.filterwarnings("error")
+def test_crash_that_test_has_asked_for_or_allowed_is_silent():
+    with quorate.Cluster() as cluster, cluster.node(1):
+        program = subprocess.Popen(CRASH, shell=True)
+        program.terminate()
+        assert program.wait() == subprocess.call(CRASH, shell=True) == -signal.SIGSEGV
+    Path("allowed.toml").write_text("cluster.nodes = 1\nexpect.allow = ['worker-crash']")
+    with quorate.Cluster(scenario="allowed.toml") as cluster, cluster.node(1).spawn(CRASH, shell=True):
+        pass
+
+
+@pytest.mark.filterwarnings("error")
+def test_errors_of_tools_and_other_programs_are_silent():
+    with quorate.Cluster() as cluster:
+        cluster.partition([1], [2, 3])
+        cluster.wait_idle()
+        for script in ("exec corosync-quorumtool -s", "corosync-quorumtool -s; exit 1", "exit 1"):
+            cluster.node(1).spawn(script, shell=True)
+        cluster.node(1).spawn("trap '' TERM; sleep 1000", shell=True)
+
+
+def test_report_of_worker_warns_although_test_has_killed_its_master():
+    Path("worker.c").write_text(
+        "int fork(), pause(); int main(int n) { n += !fork() * 2147483647; return pause() + n; }"
+    )
+    subprocess.run(["cc", "-w", "-fsanitize=undefined", "worker.c"], check=True)
+    with pytest.warns(quorate.NotExaminedWarning, match="sanitizer's report"), quorate.Cluster() as cluster:
+        master = cluster.node(1).spawn(["./a.out"])
+        cluster.power_off(1)
+        assert master.wait() == -signal.SIGKILL
+
+
+def test_report_of_crashed_daemon_has_backtrace_and_syslog(pytester):
+    pytester.makefile(
+        ".c",
+        late="""
+        #include <syslog.h>
+        #include <unistd.h>
+        void renew(int *lease) { *lease = 1; }
+        int main(void) { daemon(1, 0); syslog(LOG_ERR, "lease %s", "expired"); sleep(1); renew(0); }
+        """,
+    )
+    subprocess.run(["cc", "-w", "-g", "late.c"], check=True)
+    pytester.makepyfile("""
+        def test_daemon(cluster):
+            cluster.node(1).spawn(["./a.out"])
+            cluster.advance(5)
+    """)
+    result = pytester.runpytest_subprocess()
+    result.assert_outcomes(failed=1)
+    result.stdout.fnmatch_lines(["*was killed by SIGSEGV*", "*#0 renew at late.c:3", "*node 1: a.out: lease expired"])
+    result.stdout.no_fnmatch_line("*ended with 0*")
+
+
+def test_crash_in_xfail_test_is_its_expected_failure(pytester):
+    pytester.makepyfile(f"""
+        import pytest
+
+        @pytest.mark.xfail(strict=True)
+        def test_known(cluster):
+            cluster.node(1).spawn({CRASH!r}, shell=True)
+    """)
+    result = pytester.runpytest_subprocess()
+    result.assert_outcomes(xfailed=1)
+    assert result.ret == 0
+
+
+def test_options_apply_to_cluster_of_own_fixture(pytester):
+    pytester.makepyfile("""
+        import pytest, quorate
+
+        @pytest.fixture(scope="module")
+        def shared():
+            with quorate.Cluster(nodes=1) as cluster:
+                yield cluster
+
+        def test_own(shared):
+            assert shared.seed == 7
+            shared.clock_step(1, 5)
+    """)
+    pytester.runpytest_subprocess("--quorate-seed=7").assert_outcomes(passed=1)
+    pytester.runpytest_subprocess("--quorate-seed=7", "--quorate-real").assert_outcomes(skipped=1)
+
+
+def test_reply_without_verdict_warns_of_old_command(monkeypatch):
+    cluster = quorate.Cluster()
+    ask = cluster._connection.ask
+
+    def ask_old_server(request, **fields):
+        return {key: value for key, value in ask(request, **fields).items() if key in ("reply", "time_us", "happened")}
+
+    monkeypatch.setattr(cluster._connection, "ask", ask_old_server)
+    with pytest.warns(quorate.NotExaminedWarning, match="too old to judge"):
+        cluster.stop()

@@ -123,3 +123,13 @@ def test_gcov_has_data_of_program_that_runs_until_the_end():
         cluster.node(1).spawn(["./counted"])
         cluster.node(2).spawn("trap '' TERM; sleep 1000", shell=True)
     assert "100.00%" in subprocess.getoutput("gcov counted.gcda")
+
+
+@pytest.mark.parametrize("text", [False, True])
+def test_communicate_returns_what_readline_has_left(cluster, text):
+    def results(start):
+        program = start(["printf", r"ready\nERROR\n"], stdout=subprocess.PIPE, text=text)
+        program.wait()
+        return program.stdout.readline(), program.communicate()
+
+    assert results(cluster.node(1).spawn) == results(subprocess.Popen)
