@@ -1,6 +1,6 @@
 //! Every shape of program gets the same verdict, however it is started.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use quorate_testkit::{Requirements, Suite, source_root};
 
@@ -20,6 +20,29 @@ const WAYS: [(&str, i32, i32); 11] = [
     ("real_pytest", 1, 1),
 ];
 
+/// The ways in which a test controls a cluster, each with its status for a failure and a warning.
+const TESTS: [(&str, i32, i32); 4] = [
+    ("strict_pytest", 1, 1),
+    ("rust", 101, 0),
+    ("c", 0, 0),
+    ("serve", 123, 0),
+];
+
+/// The bugs of `service.c`, whether each fails a test, and a part of the message.
+const BUGS: [(&str, bool, &str); 7] = [
+    ("loss", true, "#0 "),
+    ("stop", true, "SIGABRT"),
+    ("overflow", true, "sanitizer's report"),
+    ("error", false, "ended with 3"),
+    ("hang", false, "had not stopped 10s after SIGTERM"),
+    (
+        "resigns",
+        false,
+        "did not connect again; if it only retries slowly, raise `settle`",
+    ),
+    ("deaf", false, "read none of the events"),
+];
+
 const SHAPES: [(&str, &str); 6] = [
     ("foreground", "./service foreground"),
     ("daemon", "./service detaches"),
@@ -29,22 +52,68 @@ const SHAPES: [(&str, &str); 6] = [
     ("start_script", "./script.sh"),
 ];
 
+fn rust_test() -> PathBuf {
+    Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("debug/examples/lose_node")
+}
+
+fn requirements(way: &str) -> Requirements {
+    let mut needs = Requirements::of("cc corosync/votequorum.h");
+    if way.contains("real") {
+        needs = needs.and("user-namespaces corosync ip");
+    }
+    if way.contains("pytest") {
+        needs = needs.file(source_root().join("build/venv/bin/pytest"));
+    }
+    if way == "rust" {
+        needs = needs.file(rust_test());
+    }
+    needs
+}
+
+fn command(way: &str, program: &str) -> String {
+    let (source, rust_test) = (source_root(), rust_test());
+    format!("SOURCE={source:?} RUST_TEST={rust_test:?} ./start.sh {way} {program}")
+}
+
+#[quorate_testkit::test_table]
+fn tests(suite: &mut Suite) {
+    for (way, at_failure, at_warning) in TESTS {
+        for (shape, program) in SHAPES {
+            let start = format!("RESTARTS=1 {}", command(way, program));
+            let name = format!("{shape}_by_{way}_passes_in_silence_only_if_correct");
+            suite.test_with(&name, &requirements(way), move || {
+                let shell = super::inputs();
+                let output = shell.expect(&start, 0, &[]);
+                assert!(!output.contains("warning"), "{output}");
+                shell.expect(
+                    "cc -fsanitize=undefined -o checked service.c -lvotequorum",
+                    0,
+                    &[],
+                );
+                for (bug, fails, message) in BUGS {
+                    // A test in C ends its children itself.
+                    if way == "c" && ["stop", "hang"].contains(&bug) {
+                        continue;
+                    }
+                    let swap = "mv service spare; mv checked service; mv spare checked";
+                    let swap = if bug == "overflow" { swap } else { ":" };
+                    let script =
+                        format!("{swap}; {start} -b {bug}; status=$?; {swap}; exit $status");
+                    shell.expect(
+                        &script,
+                        if fails { at_failure } else { at_warning },
+                        &[message],
+                    );
+                }
+            });
+        }
+    }
+}
+
 #[quorate_testkit::test_table]
 fn cases(suite: &mut Suite) {
-    let needs = Requirements::of("cc corosync/votequorum.h");
-    let rust_test =
-        Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("debug/examples/lose_node");
     for (way, at_loss, at_stop) in WAYS {
-        let mut needs = needs.clone();
-        if way.contains("real") {
-            needs = needs.and("user-namespaces corosync ip");
-        }
-        if way.contains("pytest") {
-            needs = needs.file(source_root().join("build/venv/bin/pytest"));
-        }
-        if way == "rust" {
-            needs = needs.file(&rust_test);
-        }
+        let needs = requirements(way);
         for (shape, program) in SHAPES {
             // The variables start a cluster for a linked program, and not for its script, which
             // therefore has to wait for the result.
@@ -53,10 +122,7 @@ fn cases(suite: &mut Suite) {
             } else {
                 program
             };
-            let start = format!(
-                "SOURCE={:?} RUST_TEST={rust_test:?} ./start.sh {way} {program}",
-                source_root()
-            );
+            let start = command(way, program);
             let name = format!("{shape}_by_{way}_fails_only_if_broken");
             suite.test_with(&name, &needs, move || {
                 let shell = super::inputs();

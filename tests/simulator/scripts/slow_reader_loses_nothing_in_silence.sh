@@ -13,7 +13,7 @@ await test -e ready
 kill $run
 wait $run
 wait $!
-has 40000 lines
+grep -x 40000 lines
 
 # The command does not wait for a reader that has stopped, and says what that costs.
 exec 3<> pipe

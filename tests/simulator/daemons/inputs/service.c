@@ -4,8 +4,11 @@
  *
  * When a member is lost, it aborts with the BUG "loss", exits with 3 with "error", and with 0 with
  * "quit". Other bugs are "stop" (it aborts at SIGTERM), "start" (it exits with 3 before it connects)
- * and "evicted" (it does not register again after Members == 0).
+ * and "evicted" (it does not register again after Members == 0). With "hang" it ignores SIGTERM, with
+ * "resigns" it does not connect again, with "deaf" it reads no events, and with "overflow" it has
+ * undefined behaviour when a member is lost.
  */
+#include <limits.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -31,6 +34,8 @@ static void on_members(unsigned count)
         abort();
     if (count < before && (is(bug, "error") || is(bug, "quit")))
         exit(is(bug, "error") ? 3 : 0);
+    if (count < before && is(bug, "overflow"))
+        syslog(LOG_INFO, "%d", INT_MAX + (int)count);
     before = count;
 }
 
@@ -82,8 +87,15 @@ static void subscribe(void)
 
 static void serve(void)
 {
-    votequorum_dispatch(handle, CS_DISPATCH_BLOCKING);
+    struct votequorum_info info;
+
+    while (is(bug, "deaf") && votequorum_getinfo(handle, 0, &info) != CS_ERR_LIBRARY)
+        sleep(1);
+    if (!is(bug, "deaf"))
+        votequorum_dispatch(handle, CS_DISPATCH_BLOCKING);
     votequorum_finalize(handle);
+    while (is(bug, "resigns"))
+        pause();
 }
 #endif
 
@@ -139,7 +151,7 @@ int main(int count, char **arguments)
 
     openlog("service", 0, LOG_DAEMON);
     write_pidfile();
-    signal(SIGTERM, on_sigterm);
+    signal(SIGTERM, is(bug, "hang") ? SIG_IGN : on_sigterm);
     if (!is(shape, "connects-first"))
         subscribe();
     for (;; subscribe())

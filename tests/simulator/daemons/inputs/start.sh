@@ -8,6 +8,28 @@ words=$(printf '"%s", ' "$@")
 pytest=("$SOURCE/build/venv/bin/pytest" -q -p no:cacheprovider -p quorate.pytest_plugin)
 export PYTHONPATH=$SOURCE/python PYTHONDONTWRITEBYTECODE=1 WORDS=$*
 
+in_c() {
+    test -e lose_node || cc -o lose_node lose_node.c -Isdk/include -Lsdk/lib -Wl,-rpath,"$PWD/sdk/lib" -lquorate || return
+    rm -f service.pid
+    # The program keeps its standard error after the test, so that is no pipe.
+    QUORATE_NODE_DIR=$PWD LD_PRELOAD=$PWD/sdk/lib/libquorate_preload.so ./lose_node "$@" &> printed
+    local status=$? service
+    cat printed
+    service=$(cat service.pid)
+    if [[ $(readlink "/proc/$service/exe") == "$PWD/service" ]]; then kill -KILL "$service"; fi
+    return $status
+}
+
+served() {
+    local ctl=(quorate ctl --name "verdict-$$")
+    echo "cluster.nodes = 3
+        program = [{ nodes = [1], command = [$words] }]" > served.toml
+    quorate serve --detach --name "verdict-$$" --owner $$ --pace manual --scenario served.toml > /dev/null &&
+        "${ctl[@]}" wait --connected 1 && "${ctl[@]}" leave 3 && "${ctl[@]}" wait || return
+    test -z "$RESTARTS" || { "${ctl[@]}" restart 1 && "${ctl[@]}" wait; } || return
+    "${ctl[@]}" stop
+}
+
 case $way in
 after_dashes) "${run[@]}" loss.toml --stop-at-end -- "$@" ;;
 all_nodes) "${run[@]}" loss.toml --node all -- "$@" ;;
@@ -18,6 +40,9 @@ preload) LD_PRELOAD=$PWD/sdk/lib/libquorate_preload.so QUORATE_SCENARIO=callback
 search) quorate search --seed 1 --runs 3 --steps 2 --jobs 1 --timeout 300 --operations partition -- "$@" ;;
 pytest) "${pytest[@]}" ;;
 rust) "$RUST_TEST" "$@" ;;
+strict_pytest) "${pytest[@]}" -W error ;;
+c) in_c "$@" ;;
+serve) served "$@" ;;
 real) "${run[@]}" loss.toml --real --stop-at-end -- "$@" ;;
 real_pytest) "${pytest[@]}" --quorate-real ;;
 *) exit 64 ;;

@@ -6,3 +6,6 @@ def test_loss(cluster):
     cluster.wait_connected(1)
     cluster.leave(3)
     cluster.wait_idle()
+    if os.environ.get("RESTARTS"):
+        cluster.restart(1)
+        cluster.wait_idle()

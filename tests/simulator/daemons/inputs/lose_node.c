@@ -1,0 +1,23 @@
+/*
+ * lose_node PROGRAM...: takes a program through the loss of a node. With the variable RESTARTS, the
+ * program's corosync then restarts. The caller has to end the program.
+ */
+#include <quorate.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+int main(int count, char **arguments)
+{
+    quorate_t *cluster = quorate_start(3);
+
+    if (count < 2 || cluster == NULL || quorate_use_node(cluster, 1) != QUORATE_OK)
+        return 2;
+    if (fork() == 0)
+        _exit(execvp(arguments[1], arguments + 1));
+    if (quorate_wait_connected(cluster, 1, 1, 60000) || quorate_leave(cluster, 3) ||
+        quorate_wait_idle(cluster, 60000))
+        return 2;
+    if (getenv("RESTARTS") && (quorate_restart(cluster, 1) || quorate_wait_idle(cluster, 60000)))
+        return 2;
+    return quorate_stop(cluster);
+}
