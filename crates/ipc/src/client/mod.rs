@@ -521,7 +521,10 @@ impl Connection {
             let has_unanswered_call = self.state.get().is_busy() && !transport.has_reply()?;
             transport.unread_requests()? > u32::from(has_unanswered_call)
         });
-        Ok(has_messages && !self.has_daemon_ended()?)
+        // A simulated node's count lags behind, except in cpg's ring, which alone has messages.
+        let [posts, calls] = [&self.state.get().posts, &self.state.get().sent].map(relaxed::get);
+        let has_only_calls = posts > 0 && posts == calls;
+        Ok(has_messages && !has_only_calls && !self.has_daemon_ended()?)
     }
 
     /// Closes the connection after a malformed message, because later messages cannot be trusted.
