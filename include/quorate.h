@@ -235,8 +235,9 @@ quorate_t *quorate_start_with(const char *const *arguments);
 
 /**
  * Stops a cluster, closes all connections to its nodes and removes its files. The pointer is invalid
- * afterwards, except after QUORATE_ERR_TIMEOUT and QUORATE_ERR_INVALID. Warns on standard error of
- * the steps of a scenario that were not reached, and of its expectations that did not hold.
+ * afterwards, except after QUORATE_ERR_TIMEOUT and QUORATE_ERR_INVALID. Prints the cluster's verdict
+ * on standard error, such as a crash of a child or an expectation that did not hold. The verdict does
+ * not change the result.
  *
  * @return QUORATE_OK; QUORATE_ERR_HANDLE; QUORATE_ERR_SYSTEM: it has ended;
  * QUORATE_ERR_TIMEOUT: it does not reply; QUORATE_ERR_INVALID: QUORATE_TIMEOUT_MS is not a number

@@ -238,3 +238,10 @@ def test_reply_without_verdict_warns_of_old_command(monkeypatch):
     monkeypatch.setattr(cluster._connection, "ask", ask_old_server)
     with pytest.warns(quorate.NotExaminedWarning, match="too old to judge"):
         cluster.stop()
+
+
+@pytest.mark.filterwarnings("error")
+def test_client_that_cannot_finalize_on_paused_node_is_not_blamed():
+    with quorate.Cluster() as cluster:
+        cluster.node(1).spawn(["env", "--ignore-signal=TERM", "./daemon", "state"])
+        cluster.pause(1)

@@ -102,7 +102,7 @@ fn stop_warns_of_steps_that_were_not_reached() {
     shell.expect(
         "./own_process nothing --scenario late.toml",
         0,
-        &["has not reached 1 of the scenario's steps"],
+        &["1 step was not reached"],
     );
     assert_eq!(shell.expect("./own_process nothing", 0, &[]), "");
 }

@@ -53,16 +53,16 @@ fn older_command_executes_itself_only_once() {
             {
                 if (!getenv("QUORATE_SCENARIO"))
                     return 0;
-                if (count > 1)
+                if (count > 2)
                     return 3;
                 unsetenv("QUORATE_SCENARIO");
                 unsetenv("QUORATE_OPTIONS");
-                return execl(arguments[0], arguments[0], "again", NULL);
+                return execl(arguments[0], arguments[0], "run", "again", NULL);
             }
         "#},
     );
     shell.expect(
-        &format!("cc older.c -o quorate; {VARIABLES}; ./quorate"),
+        &format!("cc older.c -o quorate; {VARIABLES}; ./quorate run"),
         0,
         &[],
     );

@@ -193,11 +193,10 @@ fn served_steps_that_are_not_reached_warn() {
     let script = "mkfifo ready
         quorate serve -q --name late-$$ --owner $$ --pace manual --scenario s.toml > ready 2> served &
         read < ready; quorate ctl --name late-$$ stop; wait $!; cat served";
-    let warnings = [
-        "2 steps were not reached; the step at s.toml:2 is due at 60s",
-        "warning: not examined: steps of the scenario that were not reached: 2",
-    ];
-    shell.expect(script, 0, &warnings);
+    let output = shell.expect(script, 0, &[]);
+    // Both the server and `ctl stop` print the verdict.
+    let warning = "2 steps were not reached; the step at s.toml:2 is due at 60s";
+    assert_eq!(output.matches(warning).count(), 2, "{output}");
 }
 
 #[quorate_testkit::test("prove")]

@@ -249,7 +249,7 @@ fn scenario_failures_set_exit_status() {
     let failure = format!("{file}:{line}: node 1: members [1, 2, 3]: ");
     let shown = printed(&cluster.ctl(&["status"]));
     assert!(shown.contains(&format!("FAILED: {failure}")), "{shown}");
-    cluster.run_ctl("stop");
+    assert_eq!(cluster.ctl(&["stop"]).status.code(), Some(123));
     let output = server.output();
     assert_eq!(output.status.code(), Some(123));
     let shown = errors(&output);

@@ -194,10 +194,12 @@ pub fn serve(
     if !service.is_abandoned() {
         service.terminate(events)?;
     }
-    let now = events.testbed.now();
-    verdict
-        .tolerated
-        .extend(service.programs.iter().filter_map(|it| it.late_stop(now)));
+    verdict.tolerated.extend(
+        service
+            .programs
+            .iter()
+            .filter_map(|it| it.late_stop(&events.testbed)),
+    );
     service.programs.abort(&mut events.testbed)?;
     for (at, program) in service.programs.iter().enumerate() {
         if program.has_crashed() {

@@ -256,6 +256,7 @@ fn evidence(program: &Program, ended: Ended) -> FailedProgram {
             .as_ref()
             .map(|report| report.text.clone())
             .unwrap_or_default(),
+        has_outlasted_stop: program.stop_advice().is_some(),
         crash_site: backtrace.place(),
         backtrace: backtrace.to_string(),
     }

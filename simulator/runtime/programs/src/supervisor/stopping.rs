@@ -9,12 +9,13 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use quorate_run::Testbed;
-use quorate_scenario::Check;
+use quorate_scenario::{Check, DaemonState};
 use quorate_schedule::process::{ancestors_in_run, with_descendants};
 
 use super::processes::{self, send};
 use super::{Program, Supervisor};
 use crate::launch::{self, TERMINATION_TIMEOUT};
+use crate::node_environments::Role;
 
 /// The interval at which the connections to real daemons are looked up.
 const LOOKUP_INTERVAL: Duration = Duration::from_millis(500);
@@ -55,8 +56,13 @@ impl Program {
         }
     }
 
-    /// Returns a warning if the program uses corosync, and has not ended in its time to stop.
-    pub(crate) fn late_stop(&self, now: Duration) -> Option<Check> {
+    /// Returns a warning if the program uses corosync, and has not ended in its time to stop. A
+    /// frozen corosync is an excuse, because the program cannot finalize then.
+    pub(crate) fn late_stop(&self, testbed: &Testbed<'_>) -> Option<Check> {
+        let now = testbed.now();
+        if testbed.nodes().daemon_state(self.spec.node) == Some(DaemonState::Paused) {
+            return None;
+        }
         let is_late = self.child.is_some() || self.life.has_outlasted_stop;
         let since = self.life.stopping_since?;
         let has_had_time = now >= since.virtual_time + self.time_to_stop();
@@ -65,10 +71,14 @@ impl Program {
     }
 
     fn late_stop_text(&self) -> String {
-        format!(
-            "it had not stopped {:?} after SIGTERM; if it needs more time, raise stop_timeout in [[program]]",
-            self.time_to_stop()
-        )
+        // Only a `[[program]]` has the key, and a program of the command line has no table.
+        let advice = match (self.spec.role, self.spec.stop_timeout) {
+            (Role::Service, Some(_)) => "raise stop_timeout in [[program]]",
+            (Role::Service, None) => "give it a table [[program]] with stop_timeout",
+            _ => "run it as a [[program]], whose time you can choose",
+        };
+        let time = self.time_to_stop();
+        format!("it had not stopped {time:?} after SIGTERM; if it needs more time, {advice}")
     }
 
     /// Returns advice about `stop_timeout` to append to the program's failure, if it was killed for

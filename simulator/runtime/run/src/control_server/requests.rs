@@ -216,7 +216,7 @@ fn change(
 fn kind_of(error: &ScenarioError) -> ErrorKind {
     match error {
         ScenarioError::Scenario {
-            kind: ScenarioErrorKind::State { .. },
+            kind: ScenarioErrorKind::State { .. } | ScenarioErrorKind::HasPower(_),
             ..
         } => ErrorKind::State,
         _ => ErrorKind::Invalid,

@@ -5,7 +5,7 @@
 //! caller gives the verdict, for which the request has waited.
 
 use quorate_remote::{ConnectionId, Summary};
-use quorate_scenario::Check;
+use quorate_scenario::{Check, DaemonState};
 use quorate_schedule::process::{self, with_descendants};
 
 use super::waits::{TIME_TO_STOP, Until, Wait};
@@ -98,6 +98,10 @@ impl Control {
 /// Warns of each client of corosync that has outlasted its time to stop.
 fn warn_of_survivors(testbed: &mut Testbed<'_>) {
     for (node, survivor) in Vec::from_iter(testbed.attached.survivors()) {
+        // A client cannot finalize while its corosync is frozen.
+        if testbed.nodes().daemon_state(node) == Some(DaemonState::Paused) {
+            continue;
+        }
         let mut processes = with_descendants([survivor]).into_iter();
         if let Some(client) = processes.find(|id| judge::is_client(testbed, *id)) {
             let title = format!("node {node}: {}", process::name(client));

@@ -131,9 +131,14 @@ pub(super) fn add_new(verdict: &mut Verdict, testbed: &mut Testbed<'_>) {
             }
             Severity::Warning(allowed) if is_expected || scenario.allow.contains(&allowed) => {}
             Severity::Warning(allowed) => {
+                let is_spawned = testbed.attached.spawned.contains_key(&subject.process);
+                let wait = if is_spawned {
+                    "call `wait` for it, or "
+                } else {
+                    ""
+                };
                 let advice = format!(
-                    "it {words}, and the test has not asked for that status; if it is intended, \
-                     wait for the program, or {}",
+                    "it {words}; if that is intended, {wait}{}",
                     allowed.advice()
                 );
                 let check = Check::new(title, subject.at, Some(advice));
@@ -186,8 +191,10 @@ fn subjects(testbed: &mut Testbed<'_>) -> Vec<Subject> {
     let mut others = BTreeMap::new();
     for end in &testbed.observed.ends {
         let program = programs.get(&end.program);
-        // A daemon may tell its starting process that it has failed, which the test then sees.
-        let has_start_failed = program.is_some_and(|it| it.status.is_some_and(|code| code != 0));
+        // A daemon may tell its starting process that it has failed, which the test then sees. And
+        // an exit after a sanitizer's report is no second finding.
+        let has_program_failed = program
+            .is_some_and(|it| it.report.is_some() || it.status.is_some_and(|code| code != 0));
         let is_attached = program.is_some();
         let is_of_program =
             end.kinship == Kinship::First || matches!(end.fault, Fault::Sanitizer(_));
@@ -197,7 +204,7 @@ fn subjects(testbed: &mut Testbed<'_>) -> Vec<Subject> {
                 .entry((end.node, end.process))
                 .or_insert_with(|| Subject {
                     must_succeed: end.is_client
-                        && !has_start_failed
+                        && !has_program_failed
                         && !lost.contains(&end.process),
                     ..Subject::new(
                         end.node,
