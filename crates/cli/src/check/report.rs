@@ -71,7 +71,11 @@ pub(super) fn report(verdict: &Assessment, has_colors: bool) -> Text {
     }
     if !verdict.summary.is_empty() {
         let name = verdict.cluster_name.as_deref().unwrap_or("without a name");
-        let version = if verdict.valid { "" } else { ", on corosync 2" };
+        let version = if verdict.valid {
+            ""
+        } else {
+            ", if it runs on corosync 2"
+        };
         report.title(&format!("Cluster {}{version}", escape(name)));
     }
     report.statements(&verdict.summary);
@@ -157,26 +161,11 @@ impl Report {
     /// The verdict, and the errors.
     fn errors(&mut self, verdict: &Assessment) {
         let Assessment { file, errors, .. } = verdict;
-        let (color, text) = match (verdict.valid, verdict.written_for) {
-            (true, 2) => (
-                GOOD,
-                format!("written for corosync 2; corosync {COROSYNC} starts with it"),
-            ),
-            (true, _) => (GOOD, format!("valid, corosync {COROSYNC} starts with it")),
-            (false, 2) => {
-                let changes = plural(errors.len(), "change");
-                (
-                    WARNING,
-                    format!("written for corosync 2; an upgrade to {COROSYNC} requires {changes}"),
-                )
-            }
-            (false, _) => (
-                BAD,
-                format!(
-                    "corosync {COROSYNC} refuses it: {}",
-                    plural(errors.len(), "error")
-                ),
-            ),
+        let (color, text) = if verdict.valid {
+            (GOOD, format!("valid, corosync {COROSYNC} starts with it"))
+        } else {
+            let errors = plural(errors.len(), "error");
+            (BAD, format!("corosync {COROSYNC} refuses it: {errors}"))
         };
         let absent = verdict.failures.iter().flat_map(|failures| &failures.nodes);
         match absent.filter(|node| verdict.valid && !node.joins).count() {
@@ -200,6 +189,13 @@ impl Report {
             self.item("", "   ", &says);
         }
         self.more(errors.len());
+        if !verdict.valid && verdict.written_for == 2 {
+            self.item(
+                WARNING,
+                "?",
+                "if the file is one of corosync 2, an upgrade requires these changes",
+            );
+        }
     }
 
     fn more(&mut self, items: usize) {

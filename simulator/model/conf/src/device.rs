@@ -304,7 +304,7 @@ impl ClusterConfig {
         let nodes = self.nodes.len();
         match self.text(ALGORITHM).as_deref() {
             None | Some("ffsplit") if nodes % 2 == 1 && self.has_single_votes() => {
-                let reason = "ffsplit only helps an even number of nodes; here its vote raises quorum, \
+                let reason = "ffsplit, the default, only helps an even number of nodes; here its vote raises quorum, \
                               and without the device fewer failures are survived";
                 let change = "remove quorum.device: an odd number of nodes has no tie";
                 Some(Advice::new(ALGORITHM, reason, change).removes("quorum.device"))

@@ -58,7 +58,7 @@ const READ_ONLY: [&str; 24] = [
     "totem.key",
     "totem.secauth",
     "totem.ip_version",
-    "totem.ip_dscp",
+    "totem.rrp_mode",
     "totem.transport",
     "totem.cluster_name",
     "totem.netmtu",

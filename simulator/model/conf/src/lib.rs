@@ -26,6 +26,7 @@ mod parser;
 mod pasted;
 mod problem;
 mod review;
+mod secret_key;
 mod source_span;
 mod start;
 mod surroundings;
@@ -46,6 +47,7 @@ pub use finding::Advice;
 pub use keys::{Keys, RELOADED, Value, is_read_only};
 pub use liveness::{Heartbeat, Pings};
 pub use review::Review;
+pub use secret_key::without_secret_key;
 pub use source_span::SourceSpan;
 pub use surroundings::{Machine, literal_address};
 pub use text::file_text;
@@ -340,7 +342,15 @@ impl ClusterConfig {
     /// Says in a sentence how the effective token timeout comes about.
     #[must_use]
     pub fn explain_token(&self) -> String {
-        self.totem.parameters.explain_token(&self.keys)
+        self.explain_token_from(match self.keys.u32("totem.token") {
+            None | Some(0) => "the default of token",
+            Some(_) => "token",
+        })
+    }
+
+    /// As [`Self::explain_token`], for a timeout whose first part has this origin.
+    pub(crate) fn explain_token_from(&self, origin: &str) -> String {
+        self.totem.parameters.explain_token(&self.keys, origin)
     }
 
     /// Takes totem's parameters from the keys of a running corosync, as it does when one is set: without validating

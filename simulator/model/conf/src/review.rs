@@ -112,6 +112,16 @@ impl Review {
         self.advice.push(advice);
     }
 
+    /// Says how the token timeout of `config` comes about. An upgraded file has the key `token` even
+    /// if the user's file lacks it.
+    #[must_use]
+    pub fn explain_token(&self, config: &ClusterConfig) -> String {
+        if self.upgraded.is_some() && self.parsed.keys.get("totem.token").is_none() {
+            return config.explain_token_from("corosync 2's default of token");
+        }
+        config.explain_token()
+    }
+
     /// Adds a note, with its line.
     pub fn note(&mut self, mut note: Advice) {
         note.line = note.line.or_else(|| self.parsed.line_of(&note.key));

@@ -132,13 +132,9 @@ impl Parameters {
     }
 
     /// Says in a sentence how the token timeout follows from the keys and the number of nodes.
-    pub(super) fn explain_token(&self, keys: &Keys) -> String {
+    pub(super) fn explain_token(&self, keys: &Keys, origin: &str) -> String {
         let token = self.get("token");
         let base = Self::read(keys, 0).get("token");
-        let origin = match keys.u32("totem.token") {
-            None | Some(0) => "the default of token",
-            Some(_) => "token",
-        };
         let coefficient = keys
             .u32("totem.token_coefficient")
             .unwrap_or(TOKEN_COEFFICIENT);

@@ -18,7 +18,7 @@ const TOKEN: u32 = 1000;
 const NODES_MAX: u32 = 384;
 
 /// What an upgrade requires in place of each error.
-const UPGRADES: [(&[Problem], &str); 6] = [
+const UPGRADES: [(&[Problem], &str); 7] = [
     (
         &[Problem::TooManyLinks],
         "corosync 3 has several rings only with knet; set totem.transport to knet, and keep the rings",
@@ -28,8 +28,12 @@ const UPGRADES: [(&[Problem], &str); 6] = [
         "corosync 3 requires a name for every node with several rings; add the node's host name",
     ),
     (
-        &[Problem::CryptoWithoutKnet, Problem::Transport],
-        "corosync 3 encrypts only with knet, and has no InfiniBand; set totem.transport to knet",
+        &[Problem::CryptoWithoutKnet],
+        "corosync 3 encrypts only with knet; set totem.transport to knet",
+    ),
+    (
+        &[Problem::Transport],
+        "corosync 3 has no InfiniBand; set totem.transport to knet",
     ),
     (
         &[
@@ -70,10 +74,14 @@ pub(super) fn is_for_corosync_2(parsed: &Parsed, errors: &[ConfigError]) -> bool
     let finds_nodes_itself = !errors.is_empty()
         && (has(".bindnetaddr") || has(".memberaddr"))
         && (!has(".ring0_addr") || lacks(Problem::IdMissing));
+    // Users of corosync 3 make this mistake too, and only they have the section `system`.
+    let encrypts_udp = lacks(Problem::CryptoWithoutKnet)
+        && !parsed
+            .entries
+            .iter()
+            .any(|entry| entry.path.starts_with("system."));
     !parsed.entries.iter().any(is_newer)
-        && (parsed.entries.iter().any(is_older)
-            || finds_nodes_itself
-            || lacks(Problem::CryptoWithoutKnet))
+        && (parsed.entries.iter().any(is_older) || finds_nodes_itself || encrypts_udp)
 }
 
 /// Words an error as a step of the upgrade, if corosync 2 has no such rule.

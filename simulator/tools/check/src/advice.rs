@@ -135,7 +135,8 @@ fn simulated(config: &ClusterConfig, failures: &Failures, watchdog: Watchdog) ->
         found.extend(indispensable_node(config, failures));
     }
     let (stall, timeout) = (longest_stall(failures), watchdog.timeout.unwrap_or(PROXMOX));
-    if is_near(stall, timeout) {
+    // A single node has no peer whose failure could stall it.
+    if is_near(stall, timeout) && config.nodes().len() > 1 {
         let reason = match watchdog.timeout {
             Some(_) => stalls(stall, "the", timeout),
             None if watchdog.is_proxmox => stalls(stall, "Proxmox's", timeout),
@@ -158,7 +159,8 @@ fn simulated(config: &ClusterConfig, failures: &Failures, watchdog: Watchdog) ->
 fn rule_of_sbd(config: &ClusterConfig, watchdog: u64) -> Option<Advice> {
     const KEY: &str = "quorum.device.sync_timeout";
     let timeout = u64::from(quorum_config(config.keys()).device?.sync_timeout);
-    let highest = watchdog / 1000 * 1000;
+    // Less than a second counts as 0, but the key cannot be 0.
+    let highest = (watchdog / 1000 * 1000).max(999);
     let reason = format!(
         "sbd without a disk does not start, or resets a running node, while this timeout, {}, exceeds its watchdog timeout of {}",
         seconds(timeout),
@@ -259,9 +261,11 @@ fn shorter_timeouts(config: &ClusterConfig, reason: String, watchdog: u64) -> Ad
     let mut advice = Advice::new(key, reason, "");
     let mut steps = Vec::new();
     for (key, value) in changes {
-        steps.push(value.map_or(format!("remove {key}"), |value| {
-            format!("set {key} to at most {value}")
-        }));
+        steps.push(match value {
+            None => format!("remove {key}"),
+            Some(0) => format!("set {key} to 0"),
+            Some(value) => format!("set {key} to at most {value}"),
+        });
         advice
             .fix
             .insert(key.to_owned(), value.map(|value| value.to_string()));

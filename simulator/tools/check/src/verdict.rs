@@ -216,7 +216,7 @@ impl Assessment {
         if !down.is_empty() {
             failures = simulate(down).map_err(|error| CheckError::Down(error.into()))?;
         }
-        self.summary = summary(config, &failures);
+        self.summary = summary(config, &failures, review.explain_token(config));
         self.rows = rows(&failures, config.device());
         self.failures = Some(failures);
         Ok(())

@@ -109,6 +109,13 @@ impl EditVerdict {
         {
             verdict.leave_open(error);
         }
+        if let Some(advice) = verdict.advice_for_proxmox() {
+            let change = advice.change;
+            let text = format!(
+                "config_version leaves no numbers for the stages; on Proxmox, first {change} in the new file"
+            );
+            verdict.say_before_steps(Sign::Fact, text);
+        }
         verdict
     }
 

@@ -40,7 +40,11 @@ struct Summary<'a> {
     statements: Vec<Statement>,
 }
 
-pub(crate) fn summary(config: &ClusterConfig, failures: &Failures) -> Vec<Statement> {
+pub(crate) fn summary(
+    config: &ClusterConfig,
+    failures: &Failures,
+    token: String,
+) -> Vec<Statement> {
     let statements = Vec::new();
     let mut summary = Summary {
         failures,
@@ -87,7 +91,7 @@ pub(crate) fn summary(config: &ClusterConfig, failures: &Failures) -> Vec<Statem
     if let Some(start) = &failures.cold_start {
         summary.add_cold_start(config, start);
     }
-    summary.say(Sign::Fact, config.explain_token());
+    summary.say(Sign::Fact, token);
     for what in &failures.not_simulated {
         summary.say(Sign::NotSimulated, format!("not simulated: {what}"));
     }

@@ -1,0 +1,68 @@
+//! Removes the cluster's secret from a copy of corosync.conf that others will read.
+
+/// Every placeholder begins with this.
+const PLACEHOLDER: &[u8] = b"placeholder-";
+
+/// Replaces each inline `totem.key` of a file, also one in a comment, by a placeholder.
+///
+/// Corosync treats the result as it treats the file: a placeholder has the length of its key, and
+/// different keys get different placeholders. A placeholder stays as it is, so that it still equals
+/// that of the same key in another file.
+#[must_use]
+pub fn without_secret_key(file: &[u8]) -> Vec<u8> {
+    let mut file = file.to_vec();
+    for line in file.split_mut(|byte| *byte == b'\n') {
+        let Some(colon) = line.iter().position(|byte| *byte == b':') else {
+            continue;
+        };
+        let (name, value) = line.split_at_mut(colon);
+        let name = name.rsplit(|byte| *byte == b'#').next().unwrap_or_default();
+        if matches!(name.trim_ascii(), b"key" | b"totem.key") {
+            let start = value.len() - value[1..].trim_ascii_start().len();
+            let len = value[start..].trim_ascii_end().len();
+            replace(&mut value[start..start + len]);
+        }
+    }
+    file
+}
+
+fn replace(key: &mut [u8]) {
+    if key.starts_with(PLACEHOLDER) {
+        return;
+    }
+    // This is FNV-1a, which stays the same in every release. Its 64 bits cannot give away a key of
+    // the 127 bytes that corosync requires.
+    let hash = key.iter().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
+        (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3)
+    });
+    let digits = format!("{hash:016x}");
+    let placeholder = PLACEHOLDER.iter().chain(digits.as_bytes().iter().cycle());
+    key.iter_mut()
+        .zip(placeholder)
+        .for_each(|(old, new)| *old = *new);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn placeholder_keeps_length_and_difference() {
+        let file = |word: &str| {
+            let key = word.repeat(30);
+            format!(
+                "totem {{\r\n\tkey : {key} \r\n# key: {key}\nkeyfile: /etc/key\n}}\ntotem.key:{key}"
+            )
+        };
+        let [one, other] =
+            ["secret", "hidden"].map(|word| without_secret_key(file(word).as_bytes()));
+        let text = String::from_utf8_lossy(&one);
+        assert!(
+            !text.contains("secret") && text.contains("keyfile: /etc/key\n"),
+            "{text}"
+        );
+        assert_eq!(one.len(), file("secret").len());
+        assert_ne!(one, other);
+        assert_eq!(without_secret_key(&one), one);
+    }
+}
