@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use anyhow::anyhow;
-use quorate_client::{Cmap, Error, Value, VoteQuorum};
-use quorate_proto::NodeState;
+use quorate_client::{Cfg, Cmap, Error, Options, Value, VoteQuorum};
 use quorate_proto::votequorum::*;
+use quorate_proto::{CsError, NodeState};
 use quorate_scenario::log::NodeView;
 use serde::Serialize;
 
@@ -47,6 +47,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
     });
     let mut snapshot = connected.map_err(|error| anyhow!(connection_error(&error)))?;
     snapshot.ncssdk = group;
+    snapshot.add_links(&options);
     if arguments.json {
         json::print(&snapshot)?;
     } else {
@@ -116,6 +117,18 @@ struct Node {
     votes: u32,
     /// The flags of its quorum device.
     qdevice: Vec<&'static str>,
+    /// The local node's links to it, or `None` if corosync cannot tell.
+    links: Option<Vec<Link>>,
+}
+
+#[derive(Debug, Serialize)]
+struct Link {
+    number: usize,
+    connected: bool,
+    /// The address of the local node.
+    source: String,
+    /// The address of the peer.
+    destination: String,
 }
 
 #[derive(Debug, Serialize)]
@@ -135,6 +148,7 @@ impl Snapshot {
             state: node.state.into(),
             votes: node.votes,
             qdevice: flags(node.device),
+            links: None,
         };
         let nodes: Vec<Node> = view.nodes.iter().map(node).collect();
         let registered = nodes.iter().any(|node| node.qdevice.contains(&"qdevice"));
@@ -155,6 +169,29 @@ impl Snapshot {
                 votes: local.qdevice_votes,
             }),
         })
+    }
+
+    /// Asks corosync for the links to each peer. An error only leaves them unknown. In particular,
+    /// `Cfg` refuses to send the request to an old corosync, which would crash.
+    fn add_links(&mut self, options: &Options) {
+        let Ok(cfg) = Cfg::connect(options) else {
+            return;
+        };
+        for node in &mut self.nodes {
+            let links = match cfg.node_status(node.id) {
+                Ok(_) if node.id == self.node => Vec::new(),
+                Ok(status) => status.links,
+                // Knet does not know a node that has been removed from corosync.conf.
+                Err(error) if error.code() == CsError::CS_ERR_FAILED_OPERATION => continue,
+                Err(_) => return,
+            };
+            node.links = Some(Vec::from_iter(links.into_iter().map(|link| Link {
+                number: link.number,
+                connected: link.connected,
+                source: link.source,
+                destination: link.destination,
+            })));
+        }
     }
 
     /// The page of `quorate status` and `quorate watch`.
@@ -193,14 +230,16 @@ impl Snapshot {
             flags if flags.is_empty() => flags,
             flags => format!(" [{flags}]"),
         };
+        let down = node.links.iter().flatten().filter(|link| !link.connected);
+        let down = String::from_iter(down.map(|link| format!(" [link {} down]", link.number)));
         let (id, state, votes) = (node.id, state_name(node.state), node.votes);
         Row {
             style: match node.state {
-                NodeState::Member => PLAIN,
-                NodeState::Leaving => WARNING,
+                NodeState::Member if down.is_empty() => PLAIN,
+                NodeState::Member | NodeState::Leaving => WARNING,
                 NodeState::Dead | NodeState::Unset => ABSENT,
             },
-            line: format!("{id:>10} {state:<8} {votes:>5}  {name}{local}{device}"),
+            line: format!("{id:>10} {state:<8} {votes:>5}  {name}{local}{device}{down}"),
             short: format!("{id:>10} {state:<8} {votes}"),
         }
     }

@@ -1,0 +1,38 @@
+#!/bin/bash
+# requires: user-namespaces corosync ip corosync-cfgtool
+{
+    printf 'totem {\nversion: 2\ncluster_name: c\n}\nquorum {\nprovider: corosync_votequorum\n}\nnodelist {\n'
+    for n in 1 2 3; do
+        printf 'node {\nnodeid: %s\nname: n%s\nring0_addr: 192.0.2.%s\nring1_addr: 198.51.100.%s\n}\n' $n $n $n $n
+    done
+    echo '}'
+} > links.conf
+cat > links.py <<'END'
+import json, sys
+for node in json.load(sys.stdin)["nodes"]:
+    for link in node["links"]:
+        state = " connected" * link["connected"]
+        print(f"LINK: {link['number']} udp ({link['source']}->{link['destination']}) enabled{state}")
+END
+cat > compare <<'END'
+# Waits until the tool shows this number of connected links, and compares all links.
+links() { corosync-cfgtool -n | grep -o 'LINK.* enabled\( connected\)\?'; }
+until test "$(links | grep -c connected)" = "$1"; do sleep 0.2; done
+links > "tool-$1"
+quorate status --json | python3 links.py | diff "tool-$1" -
+END
+for daemons in --pace=idle --real; do
+    exits 0 quorate run -q $daemons --timeout 5m --config links.conf --other-machine -- sh -ec '
+        sh -e compare 4
+        quorate ctl do "link_down = { node = 2, link = 1 }"
+        sh -e compare 3
+        quorate status'
+    test "$(wc -l < tool-3)" = 4
+    has 'n2 [link 1 down]'
+    lacks 'n3 [link'
+done
+
+# A corosync that cannot tell does not fail the command.
+printf 'cluster.nodes = 3\nfault = [{ service = "cfg", error = "CS_ERR_NOT_SUPPORTED" }]\n' > old.toml
+exits 0 quorate run -q --scenario old.toml -- quorate status --json
+test "$(grep -o '"links": *null' out | wc -l)" = 3
