@@ -104,6 +104,7 @@ impl ProgramArguments {
             bail!("--node: several nodes require a program, after --");
         }
         let stored = scenario.main.as_ref().and_then(|main| main.node);
+        let stored = stored.or(scenario.default_node);
         let node = named.first().copied().or(recorded).or(stored);
         Ok(Placement {
             words: words.to_vec(),

@@ -68,6 +68,13 @@ impl PropertyArguments {
             scenario.properties.progress.extend(given.progress);
             scenario.properties.eventually.extend(given.eventually);
         }
+        let postpones = scenario.progress_while_ended || scenario.progress_while_stopped;
+        if postpones && scenario.properties.progress.is_empty() {
+            crate::output::warn(format_args!(
+                "{}: progress_while_ended and progress_while_stopped examine nothing without the property progress",
+                scenario.file
+            ));
+        }
         let properties = &mut scenario.properties;
         if self.within.is_some() && !properties.follow_repairs() {
             bail!(

@@ -16,7 +16,7 @@ use plan::Work;
 use printer::Printer;
 use quorate_programs::sweep::Sweeper;
 use quorate_search::runner::{HistoryRunner, Interrupt};
-use quorate_search::{Campaign, Search, SearchError, synopsis_of};
+use quorate_search::{Campaign, Find, Search, SearchError, synopsis_of};
 
 use crate::exit::{CommandError, Exit};
 use crate::files;
@@ -88,7 +88,14 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
         Err(reason @ (SearchError::Interrupted | SearchError::Cancelled)) => report(reason),
         Ok(()) => {}
     }
-    search.finds().iter().map(standing::line).for_each(report);
+    // Repeat the results of the stored finds only if the output of new histories has come between.
+    let is_shown = |find: &&Find| options.explores() || !standing::was_tried(find);
+    search
+        .finds()
+        .iter()
+        .filter(is_shown)
+        .map(standing::line)
+        .for_each(report);
     let written = conclusion::write_results(
         arguments,
         options,

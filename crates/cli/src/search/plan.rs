@@ -117,6 +117,7 @@ impl Arguments {
         let has_typed_program = typed.is_some() || !placement.others.is_empty();
         let (main, programs) = as_keys(placement, &scenario);
         base_scenario::set_main(&mut table, main.as_ref());
+        base_scenario::set_default_node(&mut table, &scenario, node, main.is_some());
         base_scenario::add_programs(&mut table, &scenario, &programs);
         base_scenario::set_properties(&mut table, &scenario.properties);
         let given = Given {
@@ -213,7 +214,7 @@ impl Arguments {
         if let (Some(finds), true) = (&self.finds, only_runs_finds) {
             if !finds.exists() {
                 bail!(
-                    "--finds: {} does not exist, so --runs 0 has nothing to examine; correct the name, or create the directory with mkdir",
+                    "--finds: {} does not exist, so --runs 0 has nothing to examine; correct the name, or create the directory with mkdir, and commit a file .gitkeep there, because git keeps no empty directory",
                     finds.display()
                 );
             }

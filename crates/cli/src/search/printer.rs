@@ -1,7 +1,7 @@
 //! Puts the events of a search into words.
 
 use quorate_search::histories::{Generator, StepKind};
-use quorate_search::{Event, FailedRun, Observer, Options, Progress, find_text};
+use quorate_search::{Event, Explored, FailedRun, Observer, Options, Progress, find_text};
 use quorate_timeline::Synopsis;
 use quorate_timeline::text::{plural, wrap};
 
@@ -54,7 +54,7 @@ impl Observer for Printer<'_> {
                     0 => report(format_args!("none of {runs} failed")),
                     failures => failure(format_args!("{failures} of {runs} failed")),
                 }
-                self.report_untried(generator);
+                self.report_untried(explored, generator);
             }
             Event::Failed(found) | Event::RetryFailed(found) => {
                 conclusion::save_early(self.arguments, self.options, found);
@@ -118,9 +118,16 @@ impl Printer<'_> {
     }
 
     /// Names the kinds of steps that the search has left out.
-    fn report_untried(&self, generator: &Generator) {
+    fn report_untried(&self, explored: &Explored, generator: &Generator) {
         let mut untried = self.arguments.possible_kinds(generator.scenario());
-        untried.retain(|kind| !generator.kinds().contains(kind));
+        // The scenario's own steps count too, as do the steps that come with a fault.
+        let counts = &explored.coverage.operations.0;
+        let has_run = |kind: &StepKind| {
+            counts
+                .get(&kind.to_string())
+                .is_some_and(|times| *times > 0)
+        };
+        untried.retain(|kind| !generator.kinds().contains(kind) && !has_run(kind));
         if generator.nothing().loses_writes() && generator.kinds().contains(&StepKind::PowerOff) {
             untried.retain(|kind| *kind != StepKind::LoseWrites);
         }

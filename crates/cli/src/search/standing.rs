@@ -26,6 +26,14 @@ pub(super) fn text(find: &Find) -> String {
     })
 }
 
+/// Whether the search has run this stored find, and has printed its line then.
+pub(super) fn was_tried(find: &Find) -> bool {
+    !matches!(
+        find.standing,
+        Standing::Untried | Standing::OfOtherSearch | Standing::New(_)
+    )
+}
+
 fn counts(passes: Passes) -> String {
     match passes.earlier {
         0 => passed(passes.now),

@@ -119,6 +119,11 @@ pub enum ScenarioErrorKind {
         /// Its state.
         state: DaemonState,
     },
+    /// `power_on` for a node that no step has powered off.
+    #[error(
+        "node {0} is up at this point; if a program fences it, add a step `power_off = {0}` before this one"
+    )]
+    HasPower(NodeId),
     /// `false` for a key that only permits `true`.
     #[error("expected true; remove the key otherwise")]
     OnlyTrue,

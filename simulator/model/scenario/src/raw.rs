@@ -39,6 +39,7 @@ pub(super) struct RawScenario {
     pub(super) progress_while_ended: Option<bool>,
     pub(super) eventually: Option<Spanned<Value>>,
     pub(super) within: Option<Spanned<Word>>,
+    pub(super) default_node: Option<Spanned<Id>>,
     pub(super) timeout: Option<Spanned<Word>>,
     pub(super) found_by: Option<String>,
     pub(super) directory: Option<String>,
@@ -215,7 +216,8 @@ pub(super) fn gather_operations(step: &mut DeTable<'_>) {
 }
 
 /// Keys of the file that no table has. `[cluster.quorum]` and `[files]` would accept them without an effect.
-const KEYS_OF_FILE: [&str; 14] = [
+const KEYS_OF_FILE: [&str; 15] = [
+    "default_node",
     "invariant",
     "progress",
     "eventually",

@@ -76,6 +76,8 @@ pub struct Scenario {
     pub exit_code: Option<i32>,
     /// The expected number of violated invariants; `None` for any.
     pub violations: Option<usize>,
+    /// The node of the checks and properties that name none, unless `[main]` names one.
+    pub default_node: Option<NodeId>,
     /// Whether the scenario has the key `violations`.
     pub names_violations: bool,
     /// Whether a split that the programs end by fencing is no violation. That holds with
@@ -352,18 +354,20 @@ impl Scenario {
         self.commands().next().is_some()
     }
 
-    /// The shell commands of steps and properties.
-    pub fn commands(&self) -> impl Iterator<Item = &str> {
+    /// The shell commands of the steps' key `check`.
+    pub fn checks(&self) -> impl Iterator<Item = &str> {
         let conditions = self.steps.iter().flat_map(|step| &step.conditions);
-        let checks = conditions.filter_map(|condition| match &condition.kind {
+        conditions.filter_map(|condition| match &condition.kind {
             ConditionKind::Command(check) => Some(&*check.command),
             ConditionKind::Connected(_) => None,
-        });
-        let properties = self
-            .properties
-            .lists()
-            .into_iter()
-            .flat_map(|(_, list)| list);
-        checks.chain(properties.map(|property| &*property.command))
+        })
+    }
+
+    /// The shell commands of steps and properties.
+    pub fn commands(&self) -> impl Iterator<Item = &str> {
+        let lists = self.properties.lists().into_iter();
+        let properties = lists.flat_map(|(_, list)| list);
+        self.checks()
+            .chain(properties.map(|property| &*property.command))
     }
 }

@@ -83,6 +83,8 @@ pub struct FailedProgram {
     pub last_line: String,
     /// The lines of a sanitizer's report, or nothing if there is no report.
     pub sanitizer_report: String,
+    /// Whether the program was killed because it had not ended after SIGTERM.
+    pub has_outlasted_stop: bool,
     /// Where the program has crashed, as in `renew at lease.c:12`.
     pub crash_site: Option<String>,
     /// A line for each frame of the program's crash.

@@ -6,7 +6,9 @@ use std::ffi::OsString;
 use std::fmt::Write as _;
 use std::path::Path;
 
-use quorate_scenario::{Allowed, Main, Program, Properties, Property, PropertyNodes, Scenario};
+use quorate_scenario::{
+    Allowed, Main, NodeId, Program, Properties, Property, PropertyNodes, Scenario,
+};
 use toml::{Table, Value};
 
 /// Parses a scenario's text into a self-contained TOML table, which includes the files that the
@@ -42,6 +44,9 @@ fn include(table: &mut Table, files: BTreeMap<String, Vec<u8>>) {
         Some(Value::Table(included)) => included,
         _ => Table::new(),
     };
+    for (_, content) in included.iter_mut() {
+        *content = file_value(&bytes_of(content));
+    }
     let mut renamed = BTreeMap::new();
     for (name, content) in files {
         let own = Path::new(&name)
@@ -55,9 +60,7 @@ fn include(table: &mut Table, files: BTreeMap<String, Vec<u8>>) {
         let new = names
             .find(|new| !included.contains_key(new))
             .unwrap_or_default();
-        let content =
-            String::from_utf8(content).map_or_else(|error| error.into_bytes().into(), Value::from);
-        included.insert(new.clone(), content);
+        included.insert(new.clone(), file_value(&content));
         renamed.insert(name, new);
     }
     for name in file_names(table) {
@@ -70,6 +73,24 @@ fn include(table: &mut Table, files: BTreeMap<String, Vec<u8>>) {
     }
 }
 
+/// Converts a file to a value of `[files]`. Users commit and publish finds, so the file loses the
+/// cluster's secret key.
+fn file_value(content: &[u8]) -> Value {
+    let text = String::from_utf8(quorate_conf::without_secret_key(content));
+    text.map_or_else(|error| error.into_bytes().into(), Value::from)
+}
+
+/// Returns the content of a value of `[files]`, which is text or a list of bytes.
+fn bytes_of(value: &Value) -> Vec<u8> {
+    let numbers = value
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_integer);
+    let bytes = numbers.map(|number| number as u8);
+    value.as_str().map_or(bytes.collect(), Vec::from)
+}
+
 /// Replaces the table `[main]` of a scenario, or removes it.
 pub fn set_main(table: &mut Table, main: Option<&Main>) {
     table.remove("main");
@@ -77,6 +98,15 @@ pub fn set_main(table: &mut Table, main: Option<&Main>) {
         let mut keys = Table::from_iter([("command".to_owned(), command(words))]);
         keys.extend(node.map(|node| ("node".to_owned(), node.0.into())));
         table.insert("main".to_owned(), keys.into());
+    }
+}
+
+/// Records on which node checks and properties run, unless that follows from the scenario anyway.
+/// `[main]` has the node itself.
+pub fn set_default_node(table: &mut Table, scenario: &Scenario, node: NodeId, has_main: bool) {
+    table.remove("default_node");
+    if !has_main && scenario.nodes().first() != Some(&node) {
+        table.insert("default_node".to_owned(), node.0.into());
     }
 }
 

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use crate::failed_run::FailedRun;
+use crate::histories::History;
 use crate::observer::Observer;
 use crate::options::Options;
 use crate::runner::HistoryRunner;
@@ -19,17 +20,27 @@ pub(crate) struct Context<'a> {
 }
 
 impl Context<'_> {
-    /// Returns the context for repeating a failure. A hang is judged by the wall clock, so its runs
-    /// get one job and cannot slow each other down.
-    pub(crate) fn for_failure(self, failed: &FailedRun) -> Self {
+    /// Returns the context for repeating a stored history. One with a `check` gets one job, because
+    /// that command may look at files which parallel runs share.
+    pub(crate) fn for_history(self, history: &History) -> Self {
         Self {
-            jobs: if failed.verdict.has_timed_out() {
+            jobs: if history.has_stored_check() {
                 1
             } else {
                 self.jobs
             },
             ..self
         }
+    }
+
+    /// Returns the context for repeating a failure. A hang is judged by the wall clock, so its runs
+    /// get one job and cannot slow each other down.
+    pub(crate) fn for_failure(self, failed: &FailedRun) -> Self {
+        Self {
+            jobs: if failed.hangs() { 1 } else { self.jobs },
+            ..self
+        }
+        .for_history(&failed.history)
     }
 
     /// Returns a context whose runs are cancelled after this real time from now.

@@ -72,6 +72,15 @@ impl FailedRun {
         }
     }
 
+    /// Returns whether the run has waited for a timeout in real time, as it does for a program that
+    /// ignores SIGTERM. Each repetition takes as long.
+    pub(crate) fn hangs(&self) -> bool {
+        self.verdict.has_timed_out()
+            || self
+                .program_at_fault()
+                .is_some_and(|it| it.has_outlasted_stop)
+    }
+
     /// Returns what the failed program or command has printed, without the words that differ from
     /// run to run.
     pub(crate) fn gist(&self) -> String {
@@ -156,8 +165,18 @@ impl FailedRun {
     /// backtrace, and the output of checks.
     #[must_use]
     pub fn cause(&self) -> String {
-        let mut cause = self.sanitizer_report().to_owned();
-        cause.extend(self.messages().into_iter().map(|line| line + "\n"));
+        // A program that has failed only after the first failure shows another bug.
+        let is_of_program = self.program_at_fault().is_some();
+        let mut cause = String::new();
+        if is_of_program {
+            cause += self.sanitizer_report();
+        }
+        for message in self.messages() {
+            let lines = message
+                .lines()
+                .take(if is_of_program { usize::MAX } else { 1 });
+            cause.extend(lines.flat_map(|line| [line, "\n"]));
+        }
         cause + &self.check_output()
     }
 

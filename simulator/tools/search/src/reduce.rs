@@ -167,9 +167,9 @@ pub(crate) fn shrink_and_replay(
     }
     // Try each shorter history only once if the run is seeded, and so nearly always repeats, or if
     // it hangs, and so takes the whole timeout.
-    if found.verdict.has_timed_out() || (found.history.is_seeded() && !cx.options.is_real) {
+    if found.hangs() || (found.history.is_seeded() && !cx.options.is_real) {
         let original = found.clone();
-        let may_save = found.history.has_invariants() && !found.verdict.has_timed_out();
+        let may_save = found.history.has_invariants() && !found.hangs();
         for shortcuts in may_save
             .then_some(Shortcuts::OnTrial)
             .into_iter()
@@ -183,7 +183,7 @@ pub(crate) fn shrink_and_replay(
                 found.clone_from(&original);
                 return replay(cx, found);
             }
-            if found.verdict.has_timed_out() || 2 * replays.failed >= replays.runs {
+            if found.hangs() || 2 * replays.failed >= replays.runs {
                 return Ok(replays);
             }
             found.clone_from(&original);
@@ -304,11 +304,7 @@ fn fails_like(
 
 /// Replays a failing history several times, and counts how often the same failure appears.
 pub(crate) fn replay(cx: Context<'_>, found: &FailedRun) -> Result<Replays, SearchError> {
-    let runs = if found.verdict.has_timed_out() {
-        SLOW_REPLAYS
-    } else {
-        REPLAYS
-    };
+    let runs = if found.hangs() { SLOW_REPLAYS } else { REPLAYS };
     let replays = count_failures(cx.for_failure(found), found, runs)?;
     cx.observer.notify(Event::Replayed(replays));
     Ok(replays)

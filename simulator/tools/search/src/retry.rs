@@ -66,7 +66,7 @@ pub(crate) fn run_variants(
     is_wanted: &(dyn Fn(&FailedRun) -> bool + Sync),
 ) -> Result<Variants, SearchError> {
     let series = Series {
-        cx,
+        cx: cx.for_history(history),
         history,
         is_wanted,
     };

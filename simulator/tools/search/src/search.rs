@@ -96,7 +96,7 @@ impl<'a> Search<'a> {
                 return campaign.add(cx, found);
             }
             let found = self.found.insert(found);
-            if !found.verdict.has_timed_out() {
+            if !found.hangs() {
                 reduce::replay(cx, found)?;
             }
             return keep(cx, found);

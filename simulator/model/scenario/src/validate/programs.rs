@@ -17,7 +17,7 @@ use crate::operation::Operation;
 use crate::program::{Main, Private, Program, Property, PropertyNodes};
 use crate::raw::{RawMain, RawProgram, RawScenario};
 use crate::scenario::{Scenario, Schedule};
-use crate::values::{Word, ids};
+use crate::values::{Id, Word, ids};
 
 /// The end of the year 2200. Clocks count nanoseconds in 63 bits.
 const LAST_DATE: Duration = Duration::from_secs(7_289_654_400);
@@ -73,13 +73,24 @@ pub(super) fn add(
     scenario.found_by.clone_from(&raw.found_by);
     scenario.directory.clone_from(&raw.directory);
     scenario.timeout = positive_time(source, &raw.timeout)?;
+    scenario.default_node = known_node(source, &raw.default_node, &nodes)?;
     scenario.main = raw
         .main
         .as_ref()
         .map(|raw| main(source, raw, &nodes))
         .transpose()?;
     for raw in &raw.program {
-        let program = program(source, raw.get_ref(), &nodes)?;
+        let mut program = program(source, raw.get_ref(), &nodes)?;
+        // Only a second `cd` gets a better name, because steps may refer to the first.
+        let is_taken = program
+            .nodes
+            .iter()
+            .any(|&node| named.contains(&(node, "cd".to_owned())));
+        if is_taken && program.name == "cd" && raw.get_ref().name.is_none() {
+            let line = raw.get_ref().command.get_ref().as_str().unwrap_or_default();
+            let rest = line.split_once("&&").or(line.split_once(';'));
+            program.name = rest.map_or(program.name, |(_, rest)| name_in(rest));
+        }
         let mut nodes = program.nodes.iter();
         if let Some(&node) = nodes.find(|&&node| !named.insert((node, program.name.clone()))) {
             let name = program.name;
@@ -150,14 +161,22 @@ fn program(
 }
 
 fn main(source: &Source<'_>, raw: &RawMain, all: &[NodeId]) -> Result<Main, ScenarioError> {
-    let node = raw.node.as_ref().map(|raw| match raw.get_ref().0 {
+    Ok(Main {
+        words: command(source, &raw.command, Vec::new())?.words,
+        node: known_node(source, &raw.node, all)?,
+    })
+}
+
+fn known_node(
+    source: &Source<'_>,
+    raw: &Option<Spanned<Id>>,
+    all: &[NodeId],
+) -> Result<Option<NodeId>, ScenarioError> {
+    let node = raw.as_ref().map(|raw| match raw.get_ref().0 {
         node if all.contains(&node) => Ok(node),
         node => source.fail(raw, ScenarioErrorKind::UnknownNode(node)),
     });
-    Ok(Main {
-        words: command(source, &raw.command, Vec::new())?.words,
-        node: node.transpose()?,
-    })
+    node.transpose()
 }
 
 /// The program of a key `command`.
@@ -176,13 +195,18 @@ fn command(
             nodes,
         ));
     };
-    // Named after the first word that is not the shell's own.
-    let first = line
-        .split_whitespace()
-        .find(|word| *word != "exec" && !word.contains('='));
-    let named = Program::new(first.into_iter().map(OsString::from).collect(), nodes);
     let words = ["sh", "-c", line].map(OsString::from).to_vec();
-    Ok(Program { words, ..named })
+    Ok(Program {
+        name: name_in(line),
+        ..Program::new(words, nodes)
+    })
+}
+
+/// Names a shell command after its first word that is not the shell's own.
+fn name_in(line: &str) -> String {
+    let mut words = line.split_whitespace();
+    let first = words.find(|word| *word != "exec" && !word.contains('='));
+    Program::new(first.into_iter().map(OsString::from).collect(), Vec::new()).name
 }
 
 fn positive_time(

@@ -81,7 +81,17 @@ impl Situation {
         };
         let (mut operation, span) = (written.get_ref().clone(), written.span());
         let placed = |kind: ScenarioErrorKind| source.error(span.clone(), kind);
-        self.follow(&operation.transition()).map_err(placed)?;
+        self.follow(&operation.transition())
+            .map_err(|kind| match (kind, &operation) {
+                (
+                    ScenarioErrorKind::State {
+                        node,
+                        state: DaemonState::Up,
+                    },
+                    Operation::PowerOn(_),
+                ) => placed(ScenarioErrorKind::HasPower(node)),
+                (kind, _) => placed(kind),
+            })?;
         match &mut operation {
             Operation::LinkDown(link) | Operation::LinkUp(link) => {
                 self.has_link(*link).map_err(placed)?

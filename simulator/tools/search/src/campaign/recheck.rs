@@ -132,16 +132,6 @@ fn run_variants(
         expected,
         memory,
     } = candidate;
-    // A find with a stored `--check` runs on one job, because the command may look at files that
-    // parallel runs share.
-    let has_stored_check = find
-        .remarks
-        .iter()
-        .any(|it| matches!(it, Remark::Kept { kind: "check", .. }));
-    let cx = Context {
-        jobs: if has_stored_check { 1 } else { cx.jobs },
-        ..cx
-    };
     let thorough = retry::thorough_count(cx, history);
     let earlier = if cx.options.explores() {
         memory.passed()

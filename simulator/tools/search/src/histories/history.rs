@@ -279,6 +279,10 @@ impl History {
             format!("[[step]]\n{}", String::from_iter(keys))
         }));
         base.table.remove("step");
+        // An empty list would be written as a key, which the generated tables could not extend.
+        if base.scenario().faults.is_empty() {
+            base.table.remove("fault");
+        }
         let mut text = toml::to_string(&base.table).unwrap_or_default();
         for part in [faults, &own_steps.join("\n"), steps] {
             if !part.is_empty() {

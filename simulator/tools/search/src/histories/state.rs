@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_conf::ClusterConfig;
 use quorate_engine::NodeId;
 use quorate_scenario::{
     DaemonState, Damage, DeviceAction, Operation, Program, Scenario, Signal, Signalling, Target,
@@ -60,9 +61,16 @@ impl State {
             has_programs: !scenario.programs.is_empty(),
             ..Self::default()
         };
-        scenario
-            .operations()
-            .for_each(|operation| state.carry_out(operation));
+        let mut reloaded = None;
+        for operation in scenario.operations() {
+            state.carry_out(operation);
+            if let Operation::Reload(reload) = operation {
+                reloaded = reload.loaded.as_ref();
+            }
+        }
+        if let Some((_, config)) = reloaded {
+            state.follow_config(config);
+        }
         // Forget the faults, cut links and packet loss that the user's scenario sets up, so that
         // generated steps do not repair them.
         state.damage.faults.clear();
@@ -73,6 +81,15 @@ impl State {
             state.powered_off.clear();
         }
         state
+    }
+
+    /// Follows the last reload in the user's steps. Generated steps leave a removed node alone, because its
+    /// corosync could not start again.
+    fn follow_config(&mut self, config: &ClusterConfig) {
+        self.nodes.retain(|node, _| config.node(*node).is_some());
+        if config.device().is_none() {
+            (self.has_qnetd, self.damage.is_qnetd_down) = (false, false);
+        }
     }
 
     pub(super) fn is_partitioned(&self) -> bool {
@@ -237,7 +254,8 @@ impl State {
         let mut operation = operation.clone();
         let possible = match operation.nodes_mut() {
             Some(nodes) => {
-                nodes.retain(is_ready);
+                let mut seen = BTreeSet::new();
+                nodes.retain(|node| is_ready(node) && seen.insert(*node));
                 !nodes.is_empty()
             }
             None => transition.nodes.iter().all(is_ready),

@@ -38,6 +38,11 @@ impl History {
         self.base.own_steps
     }
 
+    /// Returns whether this is a finished scenario in which a step has the key `check`.
+    pub(crate) fn has_stored_check(&self) -> bool {
+        self.base.is_complete && self.base_scenario().checks().next().is_some()
+    }
+
     pub(crate) fn with_settings(mut self, settings: RunSettings) -> Self {
         Arc::make_mut(&mut self.base).settings = settings;
         self
