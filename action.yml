@@ -69,8 +69,9 @@ runs:
         JUNIT: ${{ inputs.junit }}
       run: |
         if [ ! -e "$SCENARIO" ]; then
-          echo "$SCENARIO" > "$RUNNER_TEMP/scenario.toml"
-          SCENARIO=$RUNNER_TEMP/scenario.toml
+          # The files of a scenario from a descriptor are relative to the working directory.
+          exec 3<<< "$SCENARIO"
+          SCENARIO=/dev/fd/3
         fi
         if [ -n "$SEARCH" ]; then
           set -- search --shard "$SHARD" --finds "$FINDS" $SEARCH

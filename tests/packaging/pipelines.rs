@@ -87,9 +87,13 @@ fn run_action(program: &str, quorate: bool, daemon: &str) -> (Option<i32>, Strin
     const PREPARE: &str = r#"make my_daemon; mkdir x bin; export TOP=$PWD RUNNER_TEMP=$PWD
         printf '%s\n' '#!/bin/sh' 'echo "FOO=$FOO in $(realpath --relative-to="$TOP" .)"' \
             'exec "$TOP/my_daemon" state' | tee d > x/d
-        chmod +x d x/d; PATH=$PWD/bin:$PATH"#;
+        chmod +x d x/d; PATH=$PWD/bin:$PATH
+        printf 'totem {\nversion: 2\ncluster_name: c\n}\nquorum {\nprovider: corosync_votequorum\n}\n' > corosync.conf
+        printf 'nodelist {\n%s\n}\n' >> corosync.conf \
+            "$(printf 'node {\nnodeid: %s\nring0_addr: 192.0.2.%s\n}\n' 1 1 2 2 3 3)""#;
+    // The scenario is passed as text, and names a file of the checkout.
     let scenario = format!(
-        "[cluster]\nnodes = 3\n[[step]]\npartition = [[1], [2, 3]]\n\
+        "[cluster]\nconfig = 'corosync.conf'\nother_machine = true\n[[step]]\npartition = [[1], [2, 3]]\n\
         [[step]]\nexpect = {{ node = 1, quorate = {quorate} }}\n[[step]]\nheal = true"
     );
     let mut inputs = format!("scenario: {scenario:?}\n");
