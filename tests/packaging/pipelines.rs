@@ -93,7 +93,7 @@ fn run_action(program: &str, quorate: bool, daemon: &str) -> (Option<i32>, Strin
             "$(printf 'node {\nnodeid: %s\nring0_addr: 192.0.2.%s\n}\n' 1 1 2 2 3 3)""#;
     // The scenario is passed as text, and names a file of the checkout.
     let scenario = format!(
-        "[cluster]\nconfig = 'corosync.conf'\nother_machine = true\n[[step]]\npartition = [[1], [2, 3]]\n\
+        "[cluster]\nconfig = \"corosync.conf\"\nother_machine = true\n[[step]]\npartition = [[1], [2, 3]]\n\
         [[step]]\nexpect = {{ node = 1, quorate = {quorate} }}\n[[step]]\nheal = true"
     );
     let mut inputs = format!("scenario: {scenario:?}\n");

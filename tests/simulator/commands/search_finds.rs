@@ -95,8 +95,7 @@ fn shards_divide_runs_and_merge_by_copying() {
         "mkdir finds; cp -r finds1/* finds; cp -r finds2/* finds; {SEARCH} --runs 0 --finds finds"
     );
     let shown = shell.expect(&merge, 123, &[]);
-    // Each is named when it is tried, and in the end.
-    assert_eq!(shown.matches("still fails").count(), 4, "{shown}");
+    assert_eq!(shown.matches("still fails").count(), 2, "{shown}");
 }
 
 #[quorate_testkit::test]

@@ -133,6 +133,7 @@ fn killed_and_stopped_nodes_return_same() {
             1,
         ),
     ] {
+        // A pipe of the script's own is buffered as without Quorate.
         let script = format!(
             "gone() {{ while corosync-cmapctl -g runtime.members.$1.status | grep -q joined
                 do sleep 0.02; done
@@ -140,7 +141,7 @@ fn killed_and_stopped_nodes_return_same() {
                 do sleep 0.02; done; echo lost $1; }}
             until_down() {{ while corosync-quorumtool -s >/dev/null 2>&1
                 do sleep 0.02; done; echo down; }}
-            exec 2>&1; {script}"
+            {{ {script}; }} 2>&1 | cat"
         );
         clusters.compare(&script, part);
         wait_until("the daemon to end", || {
@@ -158,7 +159,6 @@ fn reload_changes_same_keys() {
     let shell = Shell::new("cfg");
     let config = config(&shell, 2);
     let script = "
-        exec 2>&1
         keys() { corosync-cmapctl | grep -E '^(config|quorum|nodelist|totem|some)[.]' |
             grep -v -E 'votequorum|bindnetaddr'; corosync-quorumtool -s | grep -E 'votes|Quorum:'; }
         corosync-cmapctl -s some.key u32 5
@@ -173,7 +173,7 @@ fn reload_changes_same_keys() {
         corosync-cfgtool -R; echo $?; keys";
     let with_files = |files: &[&Path]| {
         let files: Vec<_> = files.iter().map(|file| file.to_string_lossy()).collect();
-        let text = format!("files='{}'\n{script}", files.join(" "));
+        let text = format!("files='{}'\n{{ {script}\n}} 2>&1 | cat", files.join(" "));
         ["sh".to_owned(), "-c".to_owned(), text]
     };
     // Each real node has its own file.

@@ -103,8 +103,9 @@ fn refused_reload_has_same_effect() {
                 let text = text.replace(from, to).replace("two_node: 1", "");
                 fs::write(file, text).expect("it can be written");
             }
-            let script = "exec 2>&1; corosync-cfgtool -R; echo status $?; corosync-quorumtool -s; \
-                corosync-cmapctl | grep -E '^(totem|nodelist|quorum)' | grep -v bindnetaddr";
+            // A pipe of the script's own is buffered as without Quorate.
+            let script = "{ corosync-cfgtool -R; echo status $?; corosync-quorumtool -s; \
+                corosync-cmapctl | grep -E '^(totem|nodelist|quorum)' | grep -v bindnetaddr; } 2>&1 | cat";
             let output = cluster.run(1, &["sh", "-c", script]);
             let output = without_date_and_ring(&String::from_utf8_lossy(&output.stdout));
             printed += &format!("{to}:\n{output}");

@@ -110,7 +110,8 @@ fn ipc_files_are_private() {
     let text = printed(&opened(&with_users(&shell), script));
     let place = "711\nPermission denied\nPermission denied\n";
     let files = "1 600 4242 65534\n1 denied\n1 own\n1 stays\n";
-    assert_eq!(text, format!("{files}{place}{place}"));
+    // The sticky bit marks the directory of a cluster.
+    assert_eq!(text, format!("{files}1{place}{place}"));
 }
 
 /// Other users are refused by default, even if root runs the cluster; the option requires root.
@@ -128,7 +129,7 @@ fn other_users_are_refused_by_default() {
     ]));
     let (modes, status) = text.rsplit_once("\n1\n").unwrap_or_default();
     assert!(
-        modes.starts_with("700\n700\n") && status.is_empty(),
+        modes.starts_with("700\n1700\n") && status.is_empty(),
         "{text}"
     );
     let refused = unprivileged(&["--allow-users", "--config", config, "--", "true"]);

@@ -6,6 +6,15 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+/*
+ * Whether the daemon in service.pid sleeps. If it has inherited its connection, the cluster does not
+ * know it before that, and would not wait for it.
+ */
+static int is_asleep(void)
+{
+    return system("test -s service.pid && grep -qs '^State:.S' /proc/$(cat service.pid)/status") == 0;
+}
+
 int main(int count, char **arguments)
 {
     quorate_t *cluster = quorate_start(3);
@@ -14,8 +23,12 @@ int main(int count, char **arguments)
         return 2;
     if (fork() == 0)
         _exit(execvp(arguments[1], arguments + 1));
-    if (quorate_wait_connected(cluster, 1, 1, 60000) || quorate_leave(cluster, 3) ||
-        quorate_wait_idle(cluster, 60000))
+    if (quorate_wait_connected(cluster, 1, 1, 60000))
+        return 2;
+    for (int attempt = 0; !is_asleep(); attempt++)
+        if (attempt == 5000)
+            return 2;
+    if (quorate_leave(cluster, 3) || quorate_wait_idle(cluster, 60000))
         return 2;
     if (getenv("RESTARTS") && (quorate_restart(cluster, 1) || quorate_wait_idle(cluster, 60000)))
         return 2;
