@@ -3,5 +3,5 @@ build daemon
 exits 123 search --runs 1 -- env --ignore-signal=TERM ./daemon
 has 'it had not stopped 10s after SIGTERM'
 lacks stop_timeout
-lacks replays
+lacks 'replays failed'
 lacks replaying

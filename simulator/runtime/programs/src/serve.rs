@@ -113,9 +113,11 @@ impl Programs for Service<'_, '_> {
             Some(cleanup) => {
                 cleanup.is_over || Instant::now() > cleanup.real_end || !self.programs.has_running()
             }
+            // The signal may have reached the programs too, as that of a terminal or of `timeout` does.
+            None if self.interrupts > 0 => self.interrupts > interrupts_before,
             None => {
                 self.record_failures(testbed);
-                self.interrupts > interrupts_before
+                false
             }
         };
         Ok((has_ended || (is_readable && self.is_abandoned())).then_some(Stop::Ended))
