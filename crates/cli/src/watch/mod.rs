@@ -54,7 +54,7 @@ const MAX_EVENTS: usize = 256;
 
 /// What is shown. Reconnects after errors.
 enum Source {
-    Served(ClusterSelection, Option<Client>),
+    Served(ClusterSelection, Option<Box<Client>>),
     Corosync(Options, Option<Box<Connections>>),
 }
 
@@ -62,7 +62,7 @@ impl Source {
     fn new(cluster: &ClusterSelection, corosync: bool) -> anyhow::Result<Self> {
         if !corosync {
             match cluster.connect() {
-                Ok(client) => return Ok(Source::Served(cluster.clone(), Some(client))),
+                Ok(client) => return Ok(Source::Served(cluster.clone(), Some(client.into()))),
                 Err(error) if cluster.is_named() => return Err(error.into()),
                 Err(_) => {}
             }
@@ -74,7 +74,10 @@ impl Source {
     fn update(&mut self, page: &mut Page) -> anyhow::Result<()> {
         let updated = match self {
             Source::Served(cluster, client) => {
-                let status = match client.take().map_or_else(|| cluster.connect(), Ok) {
+                let status = match client
+                    .take()
+                    .map_or_else(|| cluster.connect().map(Box::new), Ok)
+                {
                     Ok(connected) => client.insert(connected).status(0),
                     Err(error) => Err(error),
                 };
