@@ -138,7 +138,7 @@ fn drop_gives_up_on_stopped_daemon(cluster: &Cluster) {
 
 fn drop_after_a_line() {
     let sender = member(1);
-    writeln!(io::stdout(), "joined").unwrap();
+    io::stdout().write_all(b"joined\n").unwrap();
     io::stdin().read_line(&mut String::new()).unwrap();
     sender.multicast(b"unread").unwrap();
 }
