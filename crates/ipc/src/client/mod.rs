@@ -523,8 +523,7 @@ impl Connection {
         });
         // A simulated node's count lags behind, except in cpg's ring, which alone has messages.
         let [posts, calls] = [&self.state.get().posts, &self.state.get().sent].map(relaxed::get);
-        let has_only_calls = posts > 0 && posts == calls;
-        Ok(has_messages && !has_only_calls && !self.has_daemon_ended()?)
+        Ok(has_messages && posts != calls && !self.has_daemon_ended()?)
     }
 
     /// Closes the connection after a malformed message, because later messages cannot be trusted.
