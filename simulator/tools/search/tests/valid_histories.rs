@@ -8,7 +8,8 @@ use quorate_search::histories::{BaseScenario, Generator, StepKind};
 use quorate_testkit::random::rounds;
 
 /// A step for each operation, and for each way to time or examine one. `N` stands for a node.
-const STEPS: [&str; 44] = [
+/// `lose_writes` is among the keys instead.
+const STEPS: [&str; 43] = [
     "up = N",
     "kill = N",
     "leave = N",
@@ -43,7 +44,6 @@ const STEPS: [&str; 44] = [
     "signal = { node = N, signal = 'STOP' }",
     "start_program = { node = N }",
     "flow_control = { node = N, for = '1s' }",
-    "lose_writes = true",
     "disk_error = { node = N, error = 'ENOSPC', for = '5s' }",
     "clock_step = { node = N, by = '-30s' }",
     "fault_on = 'busy'",
@@ -101,7 +101,7 @@ fn corosync_conf(name: &str) -> Result<Vec<u8>, String> {
         "larger.conf" => (4, ""),
         "device.conf" => (
             3,
-            "device {\nmodel: net\nnet {\nhost: 192.0.2.99\nalgorithm: lms\n}\n}\n",
+            "device {\nmodel: net\nnet {\nhost: 192.0.2.99\nalgorithm: lms\n}\nheuristics {\nmode: on\nexec_a: /bin/true\n}\n}\n",
         ),
         _ => (3, ""),
     };

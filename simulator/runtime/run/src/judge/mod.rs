@@ -5,7 +5,7 @@
 //! They only display it.
 //!
 //! The programs of a run, and the `[[program]]`s of a served cluster, have a supervisor, which adds
-//! their exits to the verdict. For all other processes, [`Observations`] collects the facts, and
+//! their exits to the verdict. For all other processes, `observations` collects the facts, and
 //! `exits` and `usage` apply the rules.
 
 mod exits;
