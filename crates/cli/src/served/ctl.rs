@@ -74,9 +74,10 @@ fn stop(client: Client) -> Result<Exit, CommandError> {
     }
     output::eprint(&summary.evidence);
     summary.warnings.iter().for_each(output::warn);
-    Ok(match summary.is_decisive {
-        true => Exit::Expectation,
-        false => Exit::Success,
+    Ok(if summary.is_decisive {
+        Exit::Expectation
+    } else {
+        Exit::Success
     })
 }
 

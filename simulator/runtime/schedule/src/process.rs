@@ -318,8 +318,11 @@ pub fn is_zombie(process: u32) -> bool {
 
 /// Returns the exit status of a zombie as a shell shows it, without collecting it.
 pub fn zombie_status(process: u32) -> Option<i32> {
+    if !is_zombie(process) {
+        return None;
+    }
     // The status is field 52 in proc_pid_stat(5). The first field after the name is field 3.
-    let stat = read(process, process, "stat").filter(|_| is_zombie(process))?;
+    let stat = read(process, process, "stat")?;
     let field = stat.rsplit_once(") ")?.1.split_whitespace().nth(52 - 3)?;
     let status = ExitStatus::from_raw(field.parse().ok()?);
     status.code().or(status.signal().map(|signal| 128 + signal))

@@ -179,13 +179,15 @@ fn open_file() -> Option<c_int> {
         // SAFETY: the path is terminated.
         return Some(unsafe { direct!(SYS_openat(libc::AT_FDCWD, path.as_ptr(), flags, 0o600)) });
     }
+    if !endings::are_reported() {
+        return None;
+    }
     let file = BacktraceFile {
         node: node(),
         process: std::process::id(),
     };
     let name = Text::new(format_args!("{file}"));
-    let directory = any_run_dir().filter(|_| endings::are_reported())?;
-    Some(open_in_cluster(directory, name.as_str(), flags))
+    Some(open_in_cluster(any_run_dir()?, name.as_str(), flags))
 }
 
 extern "C" fn visit_frame(context: *mut c_void, walk: *mut c_void) -> c_int {

@@ -218,8 +218,9 @@ fn subjects(testbed: &mut Testbed<'_>) -> Vec<Subject> {
     // A child of a test may have no preload library, or may have crashed beyond its reach.
     let test = testbed.observed.test_lineage.first().copied();
     for (&id, client) in &testbed.observed.clients {
-        let status = zombie_status(id).filter(|_| test.is_some() && parent_of(id) == test);
-        if status.is_some() && !programs.contains_key(&id) {
+        let is_child_of_test = test.is_some() && parent_of(id) == test;
+        let status = zombie_status(id);
+        if is_child_of_test && status.is_some() && !programs.contains_key(&id) {
             others.entry((client.node, id)).or_insert_with(|| Subject {
                 name: client.name.clone(),
                 status,
@@ -283,15 +284,20 @@ fn of_attached(testbed: &Testbed<'_>, id: u32, spawned: &Spawned, lost: &[u32]) 
     // Only a report tells when the process has ended, and so whether it had corosync.
     let has_reported = ends().any(|end| end.kinship == Kinship::First);
     let has_lost_corosync = clients.iter().any(|(id, _)| lost.contains(id));
+    let (status, report) = if is_uncollected {
+        (
+            zombie_status(id),
+            note.output.as_deref().and_then(printed_report),
+        )
+    } else {
+        (spawned.status.or(note.status), None)
+    };
     let name = is_uncollected.then(|| process::name(id));
     Subject {
         name: note.title.clone().or(name).unwrap_or_default(),
         at: testbed.now(),
-        status: match is_uncollected {
-            true => zombie_status(id),
-            false => spawned.status.or(note.status),
-        },
-        report: (note.output.as_deref().filter(|_| is_uncollected)).and_then(printed_report),
+        status,
+        report,
         must_succeed: is_client && has_reported && !has_lost_corosync && !note.is_signalled,
         ..Subject::new(spawned.node, id, collection)
     }

@@ -26,9 +26,10 @@ fn have_settled(testbed: &Testbed<'_>) -> bool {
 /// Returns a failed check for each living client of a served cluster that misuses corosync, unless
 /// the scenario allows that. Before the programs have settled, there is none.
 pub(crate) fn misuses(testbed: &mut Testbed<'_>) -> Vec<Check> {
-    let Some(all) = findings::client_processes(testbed).filter(|_| have_settled(testbed)) else {
+    if !have_settled(testbed) {
         return Vec::new();
-    };
+    }
+    let all = findings::client_processes(testbed).unwrap_or_default();
     let clients = &testbed.observed.clients;
     let mut families = BTreeMap::<_, Vec<_>>::new();
     for process in &all {
