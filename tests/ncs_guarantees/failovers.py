@@ -27,9 +27,12 @@ NODES = [1, 2, 3]
 # The limits only end a hang.
 SECONDS_TO_FAIL_OVER = 120
 SECONDS_TO_REGISTER = 20
+SECONDS_TO_EVICT = 60
 
 JOB = """
 read -r job < /proc/sys/kernel/random/uuid
+exec 9> "$job.alive"
+flock 9
 while :; do
     status=$(quorate status --json 2> /dev/null | tr -d '\\n')
     echo "$job $QUORATE_NODE $NCS_TOKEN ${status:-null}" >> records
@@ -56,6 +59,7 @@ class Record:
     token: int
     # The ring that the job's node has just reported, if that ring had quorum.
     ring: str | None
+    members: list[int]
 
 
 def read_records() -> list[Record]:
@@ -63,7 +67,9 @@ def read_records() -> list[Record]:
     for line in Path("records").read_text().split("\n")[:-1]:
         job, node, token, text = line.split(" ", 3)
         status = json.loads(text)
-        records.append(Record(job, int(node), int(token), status["ring"] if status and status["quorate"] else None))
+        ring = status["ring"] if status and status["quorate"] else None
+        members = [peer["id"] for peer in status["nodes"] if peer["state"] == "member"] if ring else []
+        records.append(Record(job, int(node), int(token), ring, members))
     return records
 
 
@@ -75,13 +81,39 @@ def first_records() -> list[Record]:
     return list(jobs.values())
 
 
+def running_jobs() -> list[Record]:
+    """Returns the first record of each job that still has a process."""
+    return [first for first in first_records() if subprocess.call(["flock", "-n", f"{first.job}.alive", "true"])]
+
+
+def records_of_holders() -> list[Record]:
+    """Leaves out what a job has written since a later holder saw a quorate ring without the job's node.
+
+    Guarantee 1 lets such a job run until its node has learned of the loss. A thawed node can report the
+    next common ring before that, because corosync repeats its last quorum result until the device has
+    voted. `fail_over` checks that the job ends.
+    """
+    holders: dict[str, Record] = {}
+    dropped = set()
+    records = []
+    for record in read_records():
+        if record.job in dropped:
+            continue
+        records.append(record)
+        holders[record.job] = record
+        for other in holders.values():
+            if record.ring and other.node not in record.members and is_later(record.token, other.token):
+                dropped.add(other.job)
+    return records
+
+
 def overlaps() -> list[str]:
-    records = read_records()
+    records = records_of_holders()
     problems = []
     for ring in {record.ring for record in records} - {None}:
-        turns = [job for job, _ in groupby(record.job for record in records if record.ring == ring)]
+        turns = [job for job, _ in groupby((it.job, it.node, it.token) for it in records if it.ring == ring)]
         if len(turns) != len(set(turns)):
-            problems.append(f"jobs have overlapped in the quorate ring {ring}")
+            problems.append(f"jobs have overlapped in the quorate ring {ring}, in this order: {turns}")
     return problems
 
 
@@ -134,6 +166,7 @@ def fail_over(cluster: Cluster, failure: str, counts: Counter[str]) -> list[str]
     if failure == "power_off":
         start_programs(cluster, old.node)
     wait_for_ring(cluster, NODES)
+    cluster.wait_until(lambda: running_jobs() == first_records()[-1:], timeout=SECONDS_TO_EVICT)
     counts["at once" if registers_at_once else "after a further ring"] += 1
     if not registers_at_once and not can_register(cluster, random.choice(survivors)):
         problems.append("no process can register, also after a further ring")
