@@ -132,6 +132,7 @@ impl Connecting {
             start: Instant::now(),
             forks: Forks::now(),
             reports_refusals: !self.is_system && self.options.max_msg_size != MARKED_MESSAGE_SIZE,
+            sender: 0.into(),
             closed: AtomicBool::new(false),
             broken: AtomicBool::new(false),
             daemon_gone: AtomicBool::new(false),

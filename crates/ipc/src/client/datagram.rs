@@ -99,7 +99,6 @@ impl Transport for Datagrams {
         }
         match sys::send_datagram(self.calls.as_fd(), request)? {
             Transfer::Done(_) => {
-                add(&state.posts, 1);
                 add(&state.sent, has_reply.into());
                 self.control.count(Count::Requests, 1)?;
                 Ok(true)

@@ -82,6 +82,8 @@ pub struct Connection {
     /// Whether to report multicasts that flow control refuses, so that a simulated node can log
     /// them. Set only for a program's own connections to such a node, not for libncssdk's.
     reports_refusals: bool,
+    /// The [`process::generation`] that has last sent a message, or 0. A child inherits a copy.
+    sender: AtomicU32,
     closed: AtomicBool,
     broken: AtomicBool,
     daemon_gone: AtomicBool,
@@ -307,6 +309,7 @@ impl Connection {
                 }
                 Exchange { conn: self, transport, state, call }.send(request, false)?;
                 call.sent_without_reply();
+                self.sender.store(process::generation(), Ordering::Relaxed);
             }
             self.announce(transport, call)
         })
@@ -514,16 +517,17 @@ impl Connection {
         }
     }
 
-    /// Whether the daemon has yet to read a request without a reply, and can still do so.
+    /// Whether the daemon has yet to read a request without a reply, and can still do so. Only the
+    /// sender cares, or its successor after `daemon(3)`.
     fn has_unread_messages(&self) -> Result<bool, Error> {
         self.check_usable()?;
         let has_messages = with_transport!(&self.channel, transport => {
             let has_unanswered_call = self.state.get().is_busy() && !transport.has_reply()?;
             transport.unread_requests()? > u32::from(has_unanswered_call)
         });
-        // A simulated node's count lags behind, except in cpg's ring, which alone has messages.
-        let [posts, calls] = [&self.state.get().posts, &self.state.get().sent].map(relaxed::get);
-        Ok(has_messages && posts != calls && !self.has_daemon_ended()?)
+        let sender = self.sender.load(Ordering::Relaxed);
+        let is_sender = sender == process::generation() || (sender != 0 && self.is_own());
+        Ok(has_messages && is_sender && !self.has_daemon_ended()?)
     }
 
     /// Closes the connection after a malformed message, because later messages cannot be trusted.

@@ -31,7 +31,7 @@ pub(crate) struct State {
     pub(super) write: AtomicU32,
     pub(super) read: AtomicU32,
     pub(super) event_read: AtomicU32,
-    /// The number of requests written to the ring or the socket.
+    /// The number of requests written to the ring.
     pub(super) posts: AtomicU32,
     /// The number of requests whose notification byte was sent, or is about to be. Changed without
     /// the lock.

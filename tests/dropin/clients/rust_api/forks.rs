@@ -10,7 +10,7 @@ use quorate_client::{Cpg, VoteQuorum};
 use super::{GROUP, member, options};
 
 /// Runs `body` in a forked child, which must end in time and without a panic.
-fn in_child(body: impl FnOnce()) {
+pub(super) fn in_child(body: impl FnOnce()) {
     // SAFETY: glibc's malloc and threads work in a forked child, and the child never returns.
     unsafe {
         let child = libc::fork();

@@ -141,17 +141,27 @@ fn drop_after_a_line() {
     io::stdout().write_all(b"joined\n").unwrap();
     io::stdin().read_line(&mut String::new()).unwrap();
     sender.multicast(b"unread").unwrap();
+    // A worker does not wait for its parent's message. Waiting takes hundreds of short sleeps.
+    let mut sender = Some(sender);
+    forks::in_child(|| {
+        drop(sender.take());
+        assert!(resource_usage().ru_nvcsw < 50, "the worker has waited");
+    });
+}
+
+fn resource_usage() -> libc::rusage {
+    // SAFETY: `usage` is plain data, and writable.
+    unsafe {
+        let mut usage = std::mem::zeroed();
+        libc::getrusage(libc::RUSAGE_SELF, &mut usage);
+        usage
+    }
 }
 
 /// Any parameter of malloc fixes its threshold, above which each allocation is a new mapping.
 fn event_with_locked_memory_maps_no_buffer() {
     const MESSAGES: usize = 100;
-    // SAFETY: `usage` is plain data, and writable.
-    let page_faults = || unsafe {
-        let mut usage = std::mem::zeroed();
-        libc::getrusage(libc::RUSAGE_SELF, &mut usage);
-        usage.ru_minflt as usize
-    };
+    let page_faults = || resource_usage().ru_minflt as usize;
     // SAFETY: neither function takes a pointer.
     unsafe {
         libc::mallopt(libc::M_TRIM_THRESHOLD, 128 << 10);
