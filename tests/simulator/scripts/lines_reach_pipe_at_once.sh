@@ -40,3 +40,13 @@ for command in 'run -q --pace real' "exec --name lines-$$"; do
     # A reader that is slow, and a program that exits meanwhile, lose nothing.
     test "$("${quorate[@]}" -- head -c 300000 /dev/zero | (sleep 0.5; wc -c))" = 300000
 done
+
+# A report does not change the order.
+quorate run -q --junit report.xml -- sh -c './talker; ./talker' 2>&1 | cat > out
+test "$(xargs < out)" = "$(echo 'out 1 err 1 out 2 err 2 out 3 err 3'{,})"
+
+# Parallel runs, as under make -j, do not tear each other's lines.
+for word in left right; do
+    quorate run -q -- bash -c "for _ in {1..30000}; do echo $word; done" &
+done | while read -r line; do echo "$line"; done | sort | uniq -c > out
+test "$(xargs < out)" = '30000 left 30000 right'

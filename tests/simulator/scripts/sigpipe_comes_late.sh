@@ -17,3 +17,13 @@ has 'the event log is incomplete'
 # An endless writer ends by SIGPIPE, after 4 KiB or after ten seconds.
 exits 141 bash -o pipefail -c 'quorate run -q -- yes | head -1'
 exits 141 bash -o pipefail -c 'quorate run -q --pace real -- sh -c "while echo y; do sleep 0.5; done" | head -1'
+
+# A program that writes nothing more also learns that its reader has gone.
+cat > follow.py << 'END'
+import select
+print("last line")
+output = select.poll()
+output.register(1, 0)
+assert output.poll(120_000)
+END
+quorate run -q --pace real -- python3 follow.py | grep -q last

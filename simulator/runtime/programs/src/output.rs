@@ -12,6 +12,7 @@ use quorate_run::Testbed;
 use quorate_scenario::NodeId;
 use quorate_scenario::log::{LogEvent, Record};
 
+use crate::relay::are_streams_merged;
 use crate::tail::Tail;
 
 /// The maximum length of the output of a program or a check in reports, in bytes.
@@ -112,12 +113,17 @@ impl ProgramOutput {
             });
             Ok::<_, io::Error>(writer)
         };
-        let streams = match self.mode {
+        // Only a common pipe keeps the order of the two streams.
+        let is_shared = match self.mode {
             Mode::Inherited => return Ok(None),
-            Mode::Forwarded | Mode::Logged => [pipe(Stream::Output)?, pipe(Stream::Error)?],
-            Mode::Labelled => {
-                pipe(Stream::Output).and_then(|both| Ok([both.try_clone()?, both]))?
-            }
+            Mode::Forwarded | Mode::Logged => are_streams_merged()?,
+            Mode::Labelled => true,
+        };
+        let output = pipe(Stream::Output)?;
+        let error = if is_shared {
+            output.try_clone()?
+        } else {
+            pipe(Stream::Error)?
         };
         self.programs.entry(program).or_insert_with(|| Printed {
             node,
@@ -125,7 +131,7 @@ impl ProgramOutput {
             last: Tail::new(MAX_REPORTED, 0),
             unlabelled: Vec::new(),
         });
-        Ok(Some(streams))
+        Ok(Some([output, error]))
     }
 
     /// Forwards what programs have printed without labels. Called before anything else is printed,

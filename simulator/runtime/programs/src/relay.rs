@@ -30,8 +30,11 @@ use crate::signals::{self, PIPE_BUF};
 /// has this size.
 const MAX_DISCARDED: usize = 4096;
 
-/// SIGPIPE also comes when bytes have found no reader for so long.
+/// SIGPIPE also comes when the reader has been gone for so long.
 const PATIENCE: Duration = Duration::from_secs(10);
+
+/// How often the relay checks whether [`PATIENCE`] is over.
+const CLOCK_CHECK_MS: u16 = 1000;
 
 /// After a signal or a timeout, the command gives up a reader that has taken nothing for so long.
 const STALL: Timespec = Timespec {
@@ -45,7 +48,7 @@ pub struct Relay {
     original: File,
     has_standard_error: bool,
     /// The thread, and a descriptor whose closing makes the thread return its end of the pipe.
-    thread: Option<(JoinHandle<Option<File>>, OwnedFd)>,
+    thread: Option<(JoinHandle<Option<Backlog>>, OwnedFd)>,
 }
 
 impl Relay {
@@ -56,15 +59,14 @@ impl Relay {
         if !output.file_type().is_fifo() && !output.file_type().is_socket() {
             return Ok(None);
         }
-        let error = duplicate(io::stderr().as_fd())?.metadata()?;
-        let has_standard_error = (error.dev(), error.ino()) == (output.dev(), output.ino());
+        let has_standard_error = are_streams_merged()?;
         let (source, writer) = pipe2(OFlag::O_CLOEXEC)?;
         let (stop, stopper) = pipe2(OFlag::O_CLOEXEC)?;
         let destination = original.try_clone()?;
         // The thread inherits this mask, and so takes no signal away from the command.
         let mask = SigSet::all().thread_swap_mask(SigmaskHow::SIG_SETMASK)?;
         let thread =
-            thread::Builder::new().spawn(move || pass_on(source.into(), destination, &stop));
+            thread::Builder::new().spawn(move || pass_on(source.into(), &destination, &stop));
         mask.thread_set_mask()?;
         let relay = Self {
             original,
@@ -89,30 +91,25 @@ impl Relay {
     ///
     /// If a reader that is still there has lost bytes, because the command had to end.
     pub fn finish(&mut self) -> io::Result<()> {
-        let source = self.thread.take().and_then(|(thread, stopper)| {
+        let backlog = self.thread.take().and_then(|(thread, stopper)| {
             drop(stopper);
             thread.join().ok()?
         });
         self.redirect_to(self.original.as_fd())?;
-        let Some(source) = source else {
+        let Some(mut backlog) = backlog else {
             return Ok(());
         };
-        let mut rest = Vec::new();
-        let len = ioctl_fionread(&source)?;
-        source.take(len).read_to_end(&mut rest)?;
-        let mut rest = &rest[..];
-        while !rest.is_empty() {
+        backlog.fill()?;
+        while !backlog.bytes.is_empty() {
             if signals::wait_writable(self.original.as_fd()).is_err() && self.has_stalled() {
                 return Err(io::Error::other(format!(
                     "the last {} bytes of standard output are lost, because its reader does not read",
-                    rest.len()
+                    backlog.bytes.len()
                 )));
             }
-            match self.original.write(&rest[..rest.len().min(PIPE_BUF)]) {
-                Ok(written) => rest = &rest[written..],
-                Err(error) if error.kind() == ErrorKind::WouldBlock => {}
-                // As with any pipe, the last bytes are lost if their reader has gone.
-                Err(_) => break,
+            // As with any pipe, the last bytes are lost if their reader has gone.
+            if backlog.write_lines(&self.original).is_err() {
+                break;
             }
         }
         Ok(())
@@ -135,47 +132,98 @@ impl Drop for Relay {
     }
 }
 
+/// Returns whether standard output and standard error are one file, as after `2>&1`.
+pub(crate) fn are_streams_merged() -> io::Result<bool> {
+    let output = duplicate(io::stdout().as_fd())?.metadata()?;
+    let error = duplicate(io::stderr().as_fd())?.metadata()?;
+    Ok((output.dev(), output.ino()) == (error.dev(), error.ino()))
+}
+
 fn duplicate(stream: BorrowedFd<'_>) -> io::Result<File> {
     stream.try_clone_to_owned().map(File::from)
 }
 
-/// Copies bytes until `stop` is closed, and then returns `source`. Closes `source` instead when the
-/// time for SIGPIPE has come.
-fn pass_on(mut source: File, mut destination: File, stop: &OwnedFd) -> Option<File> {
-    let is_ready = |file: &File, event| {
+/// The relay's own pipe, and the bytes from it that have not been passed on.
+#[derive(Debug)]
+struct Backlog {
+    source: File,
+    bytes: Vec<u8>,
+}
+
+impl Backlog {
+    /// Takes all that is in the pipe, and so never a part of a short write.
+    fn fill(&mut self) -> io::Result<usize> {
+        let len = ioctl_fionread(&self.source)?;
+        (&self.source).take(len).read_to_end(&mut self.bytes)
+    }
+
+    /// Writes as many whole lines as a pipe takes atomically, because parallel commands may share
+    /// the destination. Fails if the reader has gone.
+    fn write_lines(&mut self, mut destination: &File) -> io::Result<()> {
+        let mut len = self.bytes.len();
+        if len > PIPE_BUF {
+            let last_newline = self.bytes[..PIPE_BUF].iter().rposition(|it| *it == b'\n');
+            len = last_newline.map_or(PIPE_BUF, |at| at + 1);
+        }
+        match destination.write(&self.bytes[..len]) {
+            Ok(written) => _ = self.bytes.drain(..written),
+            // Another writer has filled a destination that does not block.
+            Err(error) if error.kind() == ErrorKind::WouldBlock => {}
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+}
+
+/// Copies bytes until `stop` is closed, and then returns the rest. Returns `None` if the reader has
+/// gone, and the time for SIGPIPE has come.
+fn pass_on(source: File, destination: &File, stop: &OwnedFd) -> Option<Backlog> {
+    let mut backlog = Backlog {
+        source,
+        bytes: Vec::new(),
+    };
+    loop {
+        let (input, output) = if backlog.bytes.is_empty() {
+            (PollFlags::POLLIN, PollFlags::empty())
+        } else {
+            (PollFlags::empty(), PollFlags::POLLOUT)
+        };
         let mut fds = [
-            PollFd::new(file.as_fd(), event),
             PollFd::new(stop.as_fd(), PollFlags::POLLIN),
+            PollFd::new(backlog.source.as_fd(), input),
+            PollFd::new(destination.as_fd(), output),
         ];
         while poll(&mut fds, PollTimeout::NONE).is_err() {}
-        fds[1].any() == Some(false)
-    };
-    let mut buffer = [0; PIPE_BUF];
-    let mut discarded = 0;
-    let mut unread_since = None;
-    // Bytes are taken only when they can be written, so that none is left in the buffer.
-    while is_ready(&source, PollFlags::POLLIN) && is_ready(&destination, PollFlags::POLLOUT) {
-        let len = source.read(&mut buffer).ok().filter(|len| *len > 0)?;
-        let mut bytes = &buffer[..len];
-        while !bytes.is_empty() {
-            match destination.write(bytes) {
-                Ok(written) => bytes = &bytes[written..],
-                // Another writer has filled a destination that does not block.
-                Err(error)
-                    if error.kind() == ErrorKind::WouldBlock
-                        && is_ready(&destination, PollFlags::POLLOUT) => {}
-                Err(_) => break,
-            }
+        let [is_stopped, has_input, _] = fds.map(|fd| fd.any() != Some(false));
+        if is_stopped {
+            return Some(backlog);
         }
-        if !bytes.is_empty() {
-            discarded += bytes.len();
-            let now = real_time();
-            if discarded > MAX_DISCARDED || now - *unread_since.get_or_insert(now) > PATIENCE {
-                return None;
-            }
+        if has_input {
+            backlog.fill().ok()?;
+        } else if backlog.bytes.is_empty() || backlog.write_lines(destination).is_err() {
+            // With nothing to write, only the reader's leaving ends the poll.
+            discard(backlog, stop);
+            return None;
         }
     }
-    Some(source)
+}
+
+/// Keeps the pipe open for a while after the reader has gone. The time runs without any output too,
+/// because `tail -f` ends as soon as it sees that its pipe has no reader.
+fn discard(mut backlog: Backlog, stop: &OwnedFd) {
+    let end = real_time() + PATIENCE;
+    while backlog.bytes.len() <= MAX_DISCARDED && real_time() < end {
+        let mut fds = [
+            PollFd::new(stop.as_fd(), PollFlags::POLLIN),
+            PollFd::new(backlog.source.as_fd(), PollFlags::POLLIN),
+        ];
+        // On a simulated node this timeout is virtual, because a real one would keep time from
+        // skipping. After an error, the loop polls again.
+        let _ = poll(&mut fds, CLOCK_CHECK_MS);
+        if fds[0].any() != Some(false) || backlog.fill().is_err() {
+            return;
+        }
+    }
 }
 
 /// Bypasses the C library, whose clock is virtual in a command that runs on a simulated node.
