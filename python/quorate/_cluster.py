@@ -80,12 +80,13 @@ class Cluster(Operations):
             return
         self._is_stopped = True
         try:
-            failures = self._server.stop()
+            if failures := self._server.stop():
+                # No report can show the output once the files are gone.
+                raise Error("\n\n".join(["\n".join(failures), *self._output_sections()]))
         finally:
             for process in self._processes:
                 process._release()
-        if failures:
-            raise Error("\n".join(failures))
+            self._server.remove_files()
 
     @property
     def nodes(self) -> list[Node]:
@@ -160,7 +161,11 @@ class Cluster(Operations):
             timeline = self.timeline()
         except Error as error:
             timeline = f"no timeline: {error}"
-        parts = [f"seed {self.seed}", timeline, self._server.printed("stderr")]
+        parts = [f"seed {self.seed}", timeline, self._server.printed("stderr"), *self._output_sections()]
+        return "\n\n".join(part.rstrip() for part in parts if part)
+
+    def _output_sections(self) -> list[str]:
+        parts = []
         for process in self._processes:
             status = peek(process)
             # A daemon's first process succeeds at once, which says nothing about the daemon.
@@ -170,7 +175,7 @@ class Cluster(Operations):
             parts.append(_section(f"node {process.node}: {process.args!r} {state}", process.output.splitlines()))
         if messages := self._server.syslog():
             parts.append(_section("syslog", messages))
-        return "\n\n".join(part.rstrip() for part in parts if part)
+        return parts
 
 
 def _section(title: str, lines: list[str]) -> str:

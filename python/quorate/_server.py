@@ -141,24 +141,24 @@ class Server:
         return _failures(reply)
 
     def stop(self) -> list[str]:
-        """Stops the programs and the server, and removes the files. Returns what fails the test."""
-        try:
-            self.connection.limit = _STOP_SECONDS
-            failures = self.take_failures()
-            reply: dict[str, Any] = {"warnings": []}
-            with contextlib.suppress(Error), contextlib.closing(self.connection):
-                reply = self.connection.ask("stop")
-            status = self._end()
-            if of_stop := _failures(reply):
-                failures += [*of_stop, *reply["warnings"]]
-            elif status != 0:
-                failures.append(self.printed("stderr").strip() or f"quorate serve ended with {status}")
-            elif not failures and (found := reply.get("warnings", [_TOO_OLD])):
-                warnings.warn("\n".join(found), NotExaminedWarning, stacklevel=3)
-            return failures
-        finally:
-            self.spawned = []
-            shutil.rmtree(self.files)
+        """Stops the programs and the server. Returns what fails the test."""
+        self.connection.limit = _STOP_SECONDS
+        failures = self.take_failures()
+        reply: dict[str, Any] = {"warnings": []}
+        with contextlib.suppress(Error), contextlib.closing(self.connection):
+            reply = self.connection.ask("stop")
+        status = self._end()
+        if of_stop := _failures(reply):
+            failures += [*of_stop, *reply["warnings"]]
+        elif status != 0:
+            failures.append(self.printed("stderr").strip() or f"quorate serve ended with {status}")
+        elif not failures and (found := reply.get("warnings", [_TOO_OLD])):
+            warnings.warn("\n".join(found), NotExaminedWarning, stacklevel=3)
+        return failures
+
+    def remove_files(self) -> None:
+        self.spawned = []
+        shutil.rmtree(self.files)
 
     def syslog(self) -> list[str]:
         """The messages that programs have sent to syslog."""

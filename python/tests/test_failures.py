@@ -245,3 +245,28 @@ def test_client_that_cannot_finalize_on_paused_node_is_not_blamed():
     with quorate.Cluster() as cluster:
         cluster.node(1).spawn(["env", "--ignore-signal=TERM", "./daemon", "state"])
         cluster.pause(1)
+
+
+def test_crash_while_stopping_shows_output_and_syslog():
+    Path("stopper.c").write_text("""
+        #include <signal.h>
+        #include <stdio.h>
+        #include <stdlib.h>
+        #include <syslog.h>
+        #include <unistd.h>
+        void stop(int number) { puts("flushing"); syslog(LOG_ERR, "journal is corrupt"); abort(); }
+        int main(void) { signal(SIGTERM, stop); pause(); }
+    """)
+    subprocess.run(["cc", "stopper.c"], check=True)
+    with pytest.raises(quorate.Error, match=r"(?s)SIGABRT.*flushing.*journal is corrupt"), quorate.Cluster() as cluster:
+        cluster.node(1).spawn(["./a.out"])
+
+
+@pytest.mark.filterwarnings("error")
+def test_wrapper_that_keeps_sigterm_is_named_and_advice_works():
+    wrapper = ["sh", "-c", "trap : TERM; ./daemon state; true"]
+    with pytest.warns(quorate.NotExaminedWarning, match="its ancestor sh.*power_off"), quorate.Cluster() as cluster:
+        cluster.node(1).spawn(wrapper)
+    with quorate.Cluster() as cluster:
+        cluster.node(1).spawn(wrapper)
+        cluster.power_off(1)

@@ -30,3 +30,11 @@ exits 1 quorate exec --name "verdict-$$" -- false
 exits 0 ctl stop
 has 'warning: node 1: sh: it was killed by SIGSEGV'
 lacks false
+
+# The key exit_code judges a program that has failed, as in a run.
+for row in '123 0' '0 3'; do
+    serve 1 'program = [{ command = "sleep 1; exit 3", client = true }]' "expect.exit_code = ${row#* }"
+    ctl advance 1m
+    exits "${row%% *}" ctl stop
+done
+test ! -s out

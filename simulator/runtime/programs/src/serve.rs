@@ -15,6 +15,7 @@ use quorate_schedule::{POLL, Pace};
 use crate::output::Console;
 use crate::signals;
 use crate::supervisor::{Program, Supervisor};
+use crate::syslog::Syslog;
 
 type Result<T> = std::result::Result<T, DriverError>;
 
@@ -62,7 +63,8 @@ impl Service<'_, '_> {
 
     fn record_failures(&mut self, testbed: &mut Testbed<'_>) {
         for (at, program) in self.programs.iter().enumerate() {
-            if program.failure.is_some() && self.failed.insert(at) {
+            let is_new = program.failure.is_some() && self.failed.insert(at);
+            if is_new && !program.has_failed_as(testbed.state.scenario.exit_code) {
                 testbed.add_check(failure_of(program));
             }
         }
@@ -189,7 +191,8 @@ pub fn serve(
     // Judge the scenario before the cleanup, whose events it does not expect.
     let testbed = &mut events.testbed;
     let mut verdict = Verdict::new(testbed.state.scenario);
-    judge::conclude(&mut verdict, testbed, None);
+    let failed = service.failed.iter().map(|at| &service.programs.all[*at]);
+    judge::conclude(&mut verdict, testbed, Program::first_failed_status(failed));
     verdict
         .checks
         .extend(service.programs.untested(testbed.now()));
@@ -203,6 +206,9 @@ pub fn serve(
             .filter_map(|it| it.late_stop(&events.testbed)),
     );
     service.programs.abort(&mut events.testbed)?;
+    // The loop has ended with the last program, whose last words may explain its crash.
+    Syslog::receive_all(&mut service.programs.environments.syslogs);
+    service.programs.show_syslog(&mut events.testbed);
     for (at, program) in service.programs.iter().enumerate() {
         if program.has_crashed() {
             verdict

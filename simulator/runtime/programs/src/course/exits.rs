@@ -63,12 +63,10 @@ impl RunEnd {
             verdict.failed_status = exits.iter().find_map(|exit| Some(exit.failure?.code));
         }
         for program in &programs[main.is_some().into()..] {
-            let is_unexpected = |ended: &Ended| {
-                main.is_some() || program.report.is_some() || self.expected_code != Some(ended.code)
-            };
+            let is_expected = main.is_none() && program.has_failed_as(self.expected_code);
             exits.push(JudgedExit {
                 program,
-                failure: program.failure.filter(is_unexpected),
+                failure: if is_expected { None } else { program.failure },
                 missed_steps: None,
             });
         }
@@ -114,9 +112,8 @@ impl RunEnd {
         if programs.is_empty() || self.interrupted.is_some() {
             return None;
         }
-        let failures = programs.iter().filter_map(|program| program.failure);
-        match failures.min_by_key(|ended| ended.at) {
-            Some(first) => Some(first.code),
+        match Program::first_failed_status(programs.iter()) {
+            Some(status) => Some(status),
             None if self.is_cut_short => None,
             None => Some(0),
         }

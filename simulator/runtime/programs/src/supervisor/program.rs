@@ -217,6 +217,18 @@ impl Program {
             .is_some_and(|ended| self.report.is_some() || crash_of(ended.code).is_some())
     }
 
+    /// Returns whether the program has failed with the status that the scenario's `exit_code`
+    /// expects. That key never excuses a sanitizer's report.
+    pub(crate) fn has_failed_as(&self, exit_code: Option<i32>) -> bool {
+        self.report.is_none() && self.failure.is_some_and(|it| Some(it.code) == exit_code)
+    }
+
+    /// Returns the status that `exit_code` is compared with if there is no main program.
+    pub(crate) fn first_failed_status<'p>(programs: impl Iterator<Item = &'p Self>) -> Option<i32> {
+        let failures = programs.filter_map(|program| program.failure);
+        Some(failures.min_by_key(|ended| ended.at)?.code)
+    }
+
     /// Names the program for a message, as in `node 2: daemon`.
     pub(crate) fn title(&self) -> String {
         format!("node {}: {}", self.spec.node, self.spec.name)

@@ -105,10 +105,13 @@ fn warn_of_survivors(testbed: &mut Testbed<'_>) {
         let mut processes = with_descendants([survivor]).into_iter();
         if let Some(client) = processes.find(|id| judge::is_client(testbed, *id)) {
             let title = format!("node {node}: {}", process::name(client));
-            let advice = format!(
-                "it had not stopped {TIME_TO_STOP:?} after SIGTERM; if that is intended, kill it \
-                 before the cluster stops"
-            );
+            let mut advice = format!("it had not stopped {TIME_TO_STOP:?} after SIGTERM");
+            if client != survivor {
+                let wrapper = process::name(survivor);
+                advice += &format!(", which its ancestor {wrapper} has got and must pass on");
+            }
+            advice += "; if that is intended, end it yourself before the cluster stops, for \
+                       example by `power_off`";
             let check = Check::new(title, testbed.now(), Some(advice));
             testbed.observed.tolerated.push(check);
         }

@@ -89,6 +89,7 @@ fn is_decisive(check: &Check, scenario: &Scenario) -> bool {
             ProgramEnd::Status(status, _) => crash_of(*status).is_some(),
             ProgramEnd::Sanitizer(_) => true,
         },
+        Some(Failure::ExitStatus { .. }) => true,
         Some(Failure::ClusterInvariant) => scenario.names_violations,
         _ => check.place.is_some(),
     }
