@@ -33,6 +33,23 @@ exits 123 quorate run -q "${words[@]}"
 exits 123 search --finds finds --runs 3 "${words[@]}"
 same 123
 
+# With other nodes, the invariant follows the program, so the bug does not seem to be fixed.
+exits 123 search --finds finds --runs 0 --node 1,3 -- sh service
+exits 123 search --retry --runs 2 --scenario finds/*/scenario.toml --node 1,3 -- sh service
+
+# A command that begins with cd does not take the place of another such command.
+rm -r finds
+build broken 'abort()'
+scenario() { echo 'cluster.nodes = 3'; printf '[[program]]\ncommand = "cd . && exec ./%s"\n' "$@"; }
+scenario broken daemon > both.toml
+scenario daemon broken > swapped.toml
+scenario daemon > one.toml
+exits 123 search --finds finds --runs 5 --operations partition --scenario both.toml
+for file in swapped.toml one.toml; do
+    exits 123 search --finds finds --runs 0 --scenario $file
+    has SIGABRT
+done
+
 # A fresh clone has the directory of finds only if that contains a file.
 rm -r finds
 exits 64 search --finds finds --runs 0 -- ./daemon

@@ -109,11 +109,15 @@ impl Arguments {
             ..
         } = loaded;
         let mut table = base_scenario::table(&scenario, &text, files, self.cluster.compat())?;
-        let keys = self.explicit_keys(table.clone(), is_scenario);
+        let mut keys = self.explicit_keys(table.clone(), is_scenario);
         let mut placement = self.programs.place(&mut scenario, None)?;
         base_scenario::update_replaceable(&mut table, &scenario);
         let node = placement.node;
         let typed = placement.typed.take();
+        if let Some(node) = typed.as_ref().and_then(|typed| typed.node) {
+            // As in a run, `--node` also moves the properties of a stored find.
+            keys.insert("default_node".to_owned(), node.0.into());
+        }
         let has_typed_program = typed.is_some() || !placement.others.is_empty();
         let (main, programs) = as_keys(placement, &scenario);
         base_scenario::set_main(&mut table, main.as_ref());

@@ -31,6 +31,8 @@ pub(super) struct State {
     pub(super) node_to_add: Option<NodeId>,
     /// The node that a reload of corosync.conf has added to the cluster.
     added: Option<NodeId>,
+    /// Whether a reload in the user's steps has removed a node.
+    has_removed_node: bool,
     /// Whether the scenario has a quorum device that votes as corosync-qnetd decides.
     has_qnetd: bool,
     /// Whether a quorum device may fail at a moment when its stale vote can make a second partition
@@ -86,6 +88,7 @@ impl State {
     /// Follows the last reload in the user's steps. Generated steps leave a removed node alone, because its
     /// corosync could not start again.
     fn follow_config(&mut self, config: &ClusterConfig) {
+        self.has_removed_node = self.nodes.keys().any(|node| config.node(*node).is_none());
         self.nodes.retain(|node, _| config.node(*node).is_some());
         if config.device().is_none() {
             (self.has_qnetd, self.damage.is_qnetd_down) = (false, false);
@@ -181,6 +184,8 @@ impl State {
                     && !self.nodes_in(DaemonState::Up).is_empty()
                     && self.nodes_in(DaemonState::Paused).is_empty()
             }
+            // The removed node would still reach both sides, which the simulation does not model.
+            Operation::Cut(_) if self.has_removed_node => false,
             // A network split must include the node that a reload has added, or that node would
             // still connect both sides.
             Operation::Partition(_) | Operation::Cut(_) => self

@@ -232,6 +232,11 @@ impl Merge<'_> {
                 continue;
             };
             let mut new = given.all[index].clone();
+            // A stored program that still runs keeps its name.
+            let mut pairs = stored.iter().zip(&successors);
+            if pairs.any(|(it, successor)| successor.is_none() && it.name == new.name) {
+                new.name.clone_from(&old.name);
+            }
             if successors.iter().filter(|it| *it == successor).count() > 1 {
                 new.name.clone_from(&old.name);
                 new.nodes = None;
@@ -281,8 +286,12 @@ impl Merge<'_> {
         pair_untyped(&mut successors, &|old, new| {
             old.name == new.name && old.is_version_of(new)
         });
-        pair_untyped(&mut successors, &ProgramTable::has_name_of);
+        // Any command that begins with `cd` can have that name, so its file says more.
+        pair_untyped(&mut successors, &|old, new| {
+            old.has_name_of(new) && old.name != "cd"
+        });
         pair_untyped(&mut successors, &ProgramTable::is_version_of);
+        pair_untyped(&mut successors, &ProgramTable::has_name_of);
         if let Some(index) = given.typed {
             let typed = &given.all[index];
             let free = Vec::from_iter((0..stored.len()).filter(|old| successors[*old].is_none()));
