@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::anyhow;
-use quorate_client::{Cfg, Cmap, Error, Options, Value, VoteQuorum};
+use quorate_client::{Cfg, Cmap, Error, Options, Value, VoteQuorum, cfg};
 use quorate_proto::votequorum::*;
 use quorate_proto::{CsError, NodeState};
 use quorate_scenario::log::NodeView;
@@ -125,10 +125,27 @@ struct Node {
 struct Link {
     number: usize,
     connected: bool,
-    /// The address of the local node.
-    source: String,
+    /// The address of the local node, which only knet reports.
+    source: Option<String>,
     /// The address of the peer.
     destination: String,
+}
+
+impl From<cfg::NodeLink> for Link {
+    fn from(link: cfg::NodeLink) -> Self {
+        // With udp and udpu, corosync puts the peer's address into the field of the source.
+        let (source, destination) = if link.destination.is_empty() {
+            (None, link.source)
+        } else {
+            (Some(link.source), link.destination)
+        };
+        Self {
+            number: link.number,
+            connected: link.connected,
+            source,
+            destination,
+        }
+    }
 }
 
 #[derive(Debug, Serialize)]
@@ -185,12 +202,7 @@ impl Snapshot {
                 Err(error) if error.code() == CsError::CS_ERR_FAILED_OPERATION => continue,
                 Err(_) => return,
             };
-            node.links = Some(Vec::from_iter(links.into_iter().map(|link| Link {
-                number: link.number,
-                connected: link.connected,
-                source: link.source,
-                destination: link.destination,
-            })));
+            node.links = Some(Vec::from_iter(links.into_iter().map(Link::from)));
         }
     }
 

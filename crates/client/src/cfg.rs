@@ -60,9 +60,9 @@ pub struct NodeLink {
     pub dynamic: bool,
     /// Its MTU in bytes.
     pub mtu: u32,
-    /// The local address.
+    /// The local address. Without knet, corosync puts the node's address here instead.
     pub source: String,
-    /// The node's address.
+    /// The node's address, or empty without knet.
     pub destination: String,
 }
 

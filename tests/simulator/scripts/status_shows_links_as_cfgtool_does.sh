@@ -32,6 +32,13 @@ for daemons in --pace=idle --real; do
     lacks 'n3 [link'
 done
 
+# With udpu, corosync knows only the peer's address.
+sed '/ring1/d; s/^version: 2/&\ntransport: udpu/' links.conf > udpu.conf
+for daemons in --pace=idle --real; do
+    exits 0 quorate run -q $daemons --config udpu.conf --other-machine -- sh -c 'quorate status --json | python3 links.py'
+    has '(None->192.0.2.3) enabled connected'
+done
+
 # A corosync that cannot tell does not fail the command.
 printf 'cluster.nodes = 3\nfault = [{ service = "cfg", error = "CS_ERR_NOT_SUPPORTED" }]\n' > old.toml
 exits 0 quorate run -q --scenario old.toml -- quorate status --json
