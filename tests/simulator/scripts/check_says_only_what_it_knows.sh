@@ -30,3 +30,6 @@ conf 'config_version: 4;interface {;linknumber: 0;mcastport: 5405;}' > old.conf
 conf 'config_version: 5;interface {;linknumber: 0;mcastport: 5505;}' > new.conf
 check 0 new.conf --from old.conf
 grep -q 'config_version leaves no numbers.* 1\. .*stage-2.conf' out
+conf 'config_version: 4;token: 5000;interface {;linknumber: 0;mcastport: 5405;}' > same.conf
+check 0 same.conf --from old.conf
+grep -q 'first set it to 5 in the new file.* 1\. ' out

@@ -115,6 +115,12 @@ impl EditVerdict {
                 "config_version leaves no numbers for the stages; on Proxmox, first {change} in the new file"
             );
             verdict.say_before_steps(Sign::Fact, text);
+        } else if let Some(advice) = verdict.advice() {
+            let change = advice.change;
+            let text = format!(
+                "to raise config_version, first {change} in the new file, and check that file again"
+            );
+            verdict.say_before_steps(Sign::Fact, text);
         }
         verdict
     }
