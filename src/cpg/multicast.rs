@@ -31,8 +31,9 @@ const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(1);
 /// CS_ERR_TRY_AGAIN: no member receives the message, because too many messages are queued, or nodes
 /// are joining or leaving the cluster; CS_ERR_INVALID_PARAM: `iovec` is NULL. For long messages
 /// also: CS_ERR_NOT_EXIST: not a member; CS_ERR_INTERRUPT: the group's members have changed, and
-/// none receives the message; CS_ERR_TOO_BIG: the message has 4 GiB or more; CS_ERR_BAD_HANDLE;
-/// CS_ERR_LIBRARY; CS_ERR_TIMEOUT; CS_ERR_NO_MEMORY
+/// none receives the message; CS_ERR_TOO_BIG: the message has 4 GiB or more, or with qb_ipc_type:
+/// socket exceeds the socket's buffer; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT;
+/// CS_ERR_NO_MEMORY
 ///
 /// # Safety
 ///

@@ -80,7 +80,8 @@ impl Cpg {
     /// * `CS_ERR_TRY_AGAIN` or `FlowControl`: no member receives the message, so try again.
     /// * `CS_ERR_INTERRUPT`: the group's members changed, and no member receives the message.
     /// * `CS_ERR_NOT_EXIST`: the session has not joined a group.
-    /// * `CS_ERR_TOO_BIG`: the message is longer than 4 GiB.
+    /// * `CS_ERR_TOO_BIG`: the message is longer than 4 GiB, or with `qb_ipc_type: socket` exceeds
+    ///   the socket's buffer.
     #[doc(alias = "cpg_mcast_joined")]
     #[doc(alias = "cpg_zcb_alloc")]
     #[doc(alias = "cpg_zcb_free")]
