@@ -26,7 +26,7 @@ use crate::corotypes::CsError::{self, *};
 use crate::corotypes::cs_dispatch_flags::{self, *};
 use crate::guard::guarded;
 use crate::session::{Batched, Service, Session};
-use quorate_client::raw::{CLOSE_CHECK_INTERVAL, PollResult, Taken};
+use quorate_client::raw::{PollResult, Taken};
 use quorate_client::wait;
 use quorate_ffi::cancellation_point;
 use std::mem::needs_drop;
@@ -235,7 +235,7 @@ impl Mode {
 
     fn poll_timeout(self) -> Duration {
         if self.blocks() {
-            CLOSE_CHECK_INTERVAL
+            wait::CLOSE_CHECK_INTERVAL
         } else {
             Duration::ZERO
         }

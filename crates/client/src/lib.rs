@@ -64,8 +64,6 @@ pub mod raw {
     #[doc(hidden)]
     pub use crate::{cpg::CpgState, options::mark_thread_as_ncssdk};
     pub use quorate_ipc::Connection;
-    #[doc(hidden)]
-    pub use quorate_ipc::client::CLOSE_CHECK_INTERVAL;
     pub use quorate_ipc::client::{Call, Connecting, EventWait, Pause, PollResult};
     // The names of these two types in version 0.1.2.
     #[doc(hidden)]
