@@ -7,8 +7,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use quorate_clock::waits::hint;
 use quorate_ipc::side_channels::Hint;
+use quorate_preload_protocol::waits::hint;
 use quorate_testkit::source_root;
 use serde_json::Value;
 

@@ -149,7 +149,7 @@ mod tests {
 
     #[test]
     fn error_names_each_cause_once() {
-        let quoting = quorate_remote::ClientError::Connection(io::Error::other("reset"));
+        let quoting = quorate_control_protocol::ClientError::Connection(io::Error::other("reset"));
         let error = anyhow::Error::new(quoting).context("heal");
         assert_eq!(describe(&error), "heal: connection to the cluster: reset");
     }

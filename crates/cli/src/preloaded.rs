@@ -11,7 +11,7 @@ use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
 use anyhow::anyhow;
-use quorate_clock::programs::{
+use quorate_preload_protocol::programs::{
     CONSUMED, LIBRARY, OPTIONS, PRELOADED, SCENARIO, STARTING_SUBCOMMANDS,
 };
 use quorate_spawn::environment::{find_program, other_preloads};

@@ -8,10 +8,10 @@ mod deprecated;
 mod test_cluster;
 
 pub use deprecated::*;
-pub use quorate_remote::{
+pub use quorate_control_protocol::{
     CONNECT_INTERVAL, Client, ClientError, ClusterName, ClusterNameError, SOCKET, base,
 };
-pub use quorate_run::DriverError;
+pub use quorate_event_loop::DriverError;
 pub use quorate_scenario::message::{
     Connection, ErrorKind, Event, NodeStatus, Qdevice, Refusal, Reply, Request, RingId, Status,
 };

@@ -5,8 +5,8 @@ use std::sync::mpsc;
 use std::thread::{Builder, JoinHandle};
 use std::time::Duration;
 
-use quorate_remote::{Client, ClientError, ClusterName};
-use quorate_run::{
+use quorate_control_protocol::{Client, ClientError, ClusterName};
+use quorate_event_loop::{
     Backend as _, DriverError, EventLoop, Programs, Simulated, Stop, Testbed, findings, judge,
 };
 use quorate_scenario::log::Record;

@@ -8,7 +8,7 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Stdio};
 
-use quorate_clock::programs::COMMAND_PLACES;
+use quorate_preload_protocol::programs::COMMAND_PLACES;
 
 use crate::error::Error;
 

@@ -4,8 +4,8 @@ use std::cell::UnsafeCell;
 use std::mem::needs_drop;
 
 use libc::c_char;
+use quorate_control_protocol::ClientError;
 use quorate_ffi::{Panicked, Step, complete};
-use quorate_remote::ClientError;
 use quorate_scenario::message::ErrorKind;
 
 use crate::types::quorate_error;

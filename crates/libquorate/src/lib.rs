@@ -2,7 +2,7 @@
 //!
 //! The C ABI is stable. The Rust interface is internal to Quorate: any release may change it.
 //!
-//! A cluster is a separate process. Every call makes its own connection ([`quorate_remote::Client`]), so
+//! A cluster is a separate process. Every call makes its own connection ([`quorate_control_protocol::Client`]), so
 //! no locks are required, and forked children can use the clusters of their parent. Rust programs use
 //! `quorate-control` or `quorate-sim` instead.
 #![deny(missing_docs)]

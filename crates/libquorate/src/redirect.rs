@@ -10,7 +10,7 @@ use std::io;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
-use quorate_clock::programs::{LIBRARY, ONLY_CONNECTING};
+use quorate_preload_protocol::programs::{LIBRARY, ONLY_CONNECTING};
 
 const PRELOAD: &CStr = c"LD_PRELOAD";
 

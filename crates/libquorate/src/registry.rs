@@ -10,8 +10,8 @@ use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
 use std::time::{Duration, Instant};
 
 use libc::c_short;
+use quorate_control_protocol::{CONNECT_INTERVAL, Client, ClientError, Summary};
 use quorate_ffi::Step;
-use quorate_remote::{CONNECT_INTERVAL, Client, ClientError, Summary};
 use quorate_scenario::message::{Reply, Request};
 
 use crate::error::Error;

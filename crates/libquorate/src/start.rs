@@ -7,8 +7,8 @@ use std::ptr;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use libc::c_char;
+use quorate_control_protocol::{ClusterName, Summary};
 use quorate_ffi::Step;
-use quorate_remote::{ClusterName, Summary};
 
 use crate::command::StartingServer;
 use crate::error::{self, Error, attempt, status};

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use quorate_conf::input;
 use quorate_control::{ClusterName, Pace, TestCluster};
-use quorate_run::start_connector;
+use quorate_event_loop::start_connector;
 use quorate_scenario::{Allowed, Scenario};
 use quorate_spawn::{confinement, libraries};
 

@@ -10,7 +10,7 @@ use nix::sys::signal::kill;
 use nix::unistd::Pid;
 use quorate_client::raw::{Event, EventBuffer};
 use quorate_client::{Endpoint, Options, VoteQuorum};
-use quorate_remote::ClusterName;
+use quorate_control_protocol::ClusterName;
 use quorate_testkit::command::{errors, executable, finish, printed, spawn};
 use quorate_testkit::{Outcome, Process, Shell, Signal, wait_until};
 use serde_json::Value;

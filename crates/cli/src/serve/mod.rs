@@ -8,13 +8,13 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, anyhow, bail};
 use nix::unistd::getppid;
-use quorate_clock::programs::LIBRARY;
+use quorate_control_protocol::ClusterName;
+use quorate_event_loop::{DriverError, findings, start_connector};
 use quorate_ipc::server::remove_tree;
+use quorate_preload_protocol::programs::LIBRARY;
 use quorate_programs::sweep::Sweeper;
 use quorate_programs::{Relay, ServeOptions, Setup, Spec, signals, specs};
 use quorate_real::Corosync;
-use quorate_remote::ClusterName;
-use quorate_run::{DriverError, findings, start_connector};
 use quorate_scenario::log::Record;
 use quorate_scenario::{Allowed, Scenario};
 use quorate_schedule::process::exit_descriptor;

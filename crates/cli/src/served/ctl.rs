@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
+use quorate_control_protocol::{Client, ClusterName};
 use quorate_engine::NodeId;
-use quorate_remote::{Client, ClusterName};
 use quorate_scenario::message::{Reply, Request};
 use quorate_scenario::{
     self as scenario, DaemonState, DeviceAction, ExpectedVotes, Key, NodeNames, Operation, Votes,
@@ -105,7 +105,7 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
         Command::Status { json } => {
             let status = client.status(0)?;
             let printed = match json {
-                true => crate::json::print(&quorate_remote::with_old_keys(&status)),
+                true => crate::json::print(&quorate_control_protocol::with_old_keys(&status)),
                 false => crate::output::print_text(&crate::watch::served::page(&status).text()),
             };
             return printed.map_err(Into::into);

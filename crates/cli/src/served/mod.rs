@@ -11,7 +11,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use quorate_client::Options;
-use quorate_remote::{Client, ClientError, ClusterName};
+use quorate_control_protocol::{Client, ClientError, ClusterName};
 use quorate_scenario::message::ErrorKind;
 
 use crate::exit::{CommandError, Exit};

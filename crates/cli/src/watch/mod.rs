@@ -11,7 +11,7 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::anyhow;
 use quorate_client::{Error, Options};
-use quorate_remote::Client;
+use quorate_control_protocol::Client;
 use quorate_scenario::log::LogEvent;
 
 use crate::exit::Exit;

@@ -14,7 +14,7 @@ use crate::state::DaemonState;
 ///
 /// Programs may `match` on all variants, so this enum is frozen, and `tests/stable_types.rs` checks that. A new operation
 /// needs no variant, because [`Self::Change`] carries it as text. Any other new request belongs in an internal enum of
-/// `quorate-remote`.
+/// `quorate-control-protocol`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(tag = "request", rename_all = "snake_case", deny_unknown_fields)]
 pub enum Request {

@@ -13,9 +13,9 @@
 //! | the cluster violates an invariant, as by two quorate partitions | `player/expectations.rs` |
 //! | a step's `check` or `connected` does not come to hold | `player/conditions.rs` |
 //! | a step is late or impossible, or its trigger does not come | `player/mod.rs` |
-//! | `invariant`, `progress` or `eventually` does not hold | `course/properties.rs` |
-//! | `--timeout` expires | `course/mod.rs` |
-//! | the main program exits with 0 before the steps are over | `course/exits.rs` |
+//! | `invariant`, `progress` or `eventually` does not hold | `run/properties.rs` |
+//! | `--timeout` expires | `run/mod.rs` |
+//! | the main program exits with 0 before the steps are over | `run/exits.rs` |
 //! | a program does not connect, reconnect, or read its events | `supervisor/usage.rs` |
 //! | two threads multicast on one handle at once | `run/src/examine.rs` |
 //! | `--replay` or `--check-determinism` shows a difference | `cli/src/run/mod.rs` |

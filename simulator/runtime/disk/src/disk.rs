@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use quorate_clock::disks::{Change, FileId, HiddenSyncs, SMALL_FILE};
+use quorate_preload_protocol::disks::{Change, FileId, HiddenSyncs, SMALL_FILE};
 use quorate_random::Rng;
 
 use crate::history::{Flush, History};

@@ -6,8 +6,8 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use quorate_clock::disks::{Action, Request, UNAFFECTED, Use};
-use quorate_clock::programs::{FILES, NODE_PREFIX, NOT_PRELOADED, Obstacle};
+use quorate_preload_protocol::disks::{Action, Request, UNAFFECTED, Use};
+use quorate_preload_protocol::programs::{FILES, NODE_PREFIX, NOT_PRELOADED, Obstacle};
 use quorate_random::Rng;
 
 use crate::disk::{Disk, INTERVAL};

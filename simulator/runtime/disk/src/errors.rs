@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::PathBuf;
 
-use quorate_clock::disks::{FileId, Use};
+use quorate_preload_protocol::disks::{FileId, Use};
 
 use crate::extents;
 use crate::inode::Kind;

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io;
 use std::ops::Range;
 
-use quorate_clock::disks::{Change, HiddenSyncs, SMALL_FILE};
+use quorate_preload_protocol::disks::{Change, HiddenSyncs, SMALL_FILE};
 
 use crate::snapshot::Snapshot;
 

@@ -7,7 +7,7 @@ use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-use quorate_clock::disks::FileId;
+use quorate_preload_protocol::disks::FileId;
 
 use crate::history::History;
 

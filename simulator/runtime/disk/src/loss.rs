@@ -6,7 +6,7 @@ use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use quorate_clock::disks::Change;
+use quorate_preload_protocol::disks::Change;
 use quorate_random::Rng;
 
 use crate::history::History;

@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::rc::Rc;
 
-use quorate_clock::disks::FileId;
+use quorate_preload_protocol::disks::FileId;
 
 use crate::inode::Inode;
 

@@ -10,7 +10,7 @@ use std::os::unix::fs::{FileExt as _, FileTypeExt as _, MetadataExt as _, chown,
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use quorate_clock::disks::FileId;
+use quorate_preload_protocol::disks::FileId;
 use rustix::fs::{FallocateFlags, XattrFlags, fallocate, getxattr, listxattr, setxattr};
 
 use crate::extents;

@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::rc::{Rc, Weak};
 
-use quorate_clock::disks::FileId;
+use quorate_preload_protocol::disks::FileId;
 
 use crate::inode::{Inode, Kind, id_of};
 use crate::names::{Name, Names};

@@ -2,7 +2,7 @@
 //!
 //! Internal to Quorate: any release may change its interface.
 //!
-//! [`run`] shows how a [`ScenarioPlayer`] is used. The loop of `quorate-run` does the same while
+//! [`run`] shows how a [`ScenarioPlayer`] is used. The loop of `quorate-event-loop` does the same while
 //! programs run.
 #![forbid(unsafe_code)]
 

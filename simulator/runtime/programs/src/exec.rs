@@ -10,7 +10,7 @@ use anyhow::{Context as _, anyhow};
 use nix::sys::signal::{Signal, kill};
 use nix::sys::signalfd::SignalFd;
 use nix::unistd::Pid;
-use quorate_clock::programs::ATTACHED;
+use quorate_preload_protocol::programs::ATTACHED;
 use quorate_real::Entrance;
 use quorate_scenario::Libraries;
 use quorate_spawn::environment::{Variable, of_program};

@@ -9,7 +9,6 @@
 #![forbid(unsafe_code)]
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
-mod course;
 mod debugger;
 pub mod exec;
 pub mod launch;
@@ -21,6 +20,7 @@ mod phase_files;
 mod private;
 pub mod real;
 mod relay;
+mod run;
 mod serve;
 mod setup;
 mod shared_log;
@@ -30,12 +30,12 @@ pub mod sweep;
 mod syslog;
 mod tail;
 
-pub use course::{RunOptions, run};
 pub use debugger::Debugging;
 pub use node_environments::validate_keep;
 pub use not_preloaded::NotPreloaded;
 pub use output::{Console, Mode as OutputMode, Stream};
 pub use relay::Relay;
+pub use run::{RunOptions, run};
 pub use serve::{ServeOptions, serve};
 pub use setup::Setup;
 pub use supervisor::{Spec, Supervisor, specs};

@@ -14,13 +14,13 @@ use std::process::Stdio;
 use std::rc::Rc;
 
 use anyhow::anyhow;
-use quorate_clock::programs::{DEBUG_SOCKET, FILES, SYSLOG};
 use quorate_cluster::daemon::run_dir;
 use quorate_conf::ClusterConfig;
+use quorate_event_loop::Testbed;
 use quorate_ipc::server::Shortage;
+use quorate_preload_protocol::programs::{DEBUG_SOCKET, FILES, SYSLOG};
 use quorate_random::Rng;
 use quorate_real::{Child, Corosync, Machine, RealCluster};
-use quorate_run::Testbed;
 use quorate_scenario::{NodeId, Private, Scenario};
 use quorate_schedule::{Influence, Origin};
 

@@ -13,7 +13,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use nix::unistd::{getgid, getuid};
-use quorate_clock::programs::{HEAD_LEN, NOT_PRELOADED, Obstacle};
+use quorate_preload_protocol::programs::{HEAD_LEN, NOT_PRELOADED, Obstacle};
 use quorate_spawn::confinement;
 
 use crate::output::Console;

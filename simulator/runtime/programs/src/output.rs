@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::unistd::pipe2;
-use quorate_run::Testbed;
+use quorate_event_loop::Testbed;
 use quorate_scenario::NodeId;
 use quorate_scenario::log::{LogEvent, Record};
 

@@ -6,7 +6,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::UNIX_EPOCH;
 
-use quorate_run::Testbed;
+use quorate_event_loop::Testbed;
 use quorate_scenario::NodeId;
 
 #[derive(Debug, Default)]

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
-use quorate_run::{DriverError, EventLoop, Programs, Stop, Testbed, findings, judge};
+use quorate_event_loop::{DriverError, EventLoop, Programs, Stop, Testbed, findings, judge};
 use quorate_scenario::{Check, Verdict};
 use quorate_schedule::{POLL, Pace};
 

@@ -6,16 +6,16 @@ use std::io;
 use std::path::Path;
 use std::rc::Rc;
 
+use quorate_control_protocol::ClusterName;
+use quorate_event_loop::{Backend, DriverError, EventLoop, LogSink, Real, Simulated, Testbed};
 use quorate_real::Corosync;
-use quorate_remote::ClusterName;
-use quorate_run::{Backend, DriverError, EventLoop, LogSink, Real, Simulated, Testbed};
 use quorate_scenario::Scenario;
 use quorate_scenario::log::Record;
 use quorate_schedule::{Findings as _, Pace};
 
-use crate::course::is_check;
 use crate::node_environments::NodeEnvironments;
 use crate::output::{Console, Mode, ProgramOutput};
+use crate::run::is_check;
 use crate::shared_log;
 use crate::supervisor::{Spec, Supervisor};
 use crate::syslog::Syslog;

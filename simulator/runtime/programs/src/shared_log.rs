@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::Path;
 
-use quorate_run::LogSink;
+use quorate_event_loop::LogSink;
 use quorate_scenario::log::Record;
 
 /// Returns a log that writes each event to `log`, and to `log.jsonl` in `directory`.

@@ -7,8 +7,8 @@ use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use quorate_control_protocol::base;
 use quorate_ipc::server::remove_abandoned;
-use quorate_remote::base;
 
 use crate::launch::SELF;
 use crate::signals;

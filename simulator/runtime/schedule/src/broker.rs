@@ -1,6 +1,6 @@
 //! Receives file descriptors from programs over Unix sockets. For example, a program that cannot
 //! reach the clock's socket after `chroot` passes new connections over a
-//! [broker connection](quorate_clock::BROKER) that it opened earlier.
+//! [broker connection](quorate_preload_protocol::BROKER) that it opened earlier.
 
 use std::io::IoSliceMut;
 use std::mem::MaybeUninit;

@@ -14,8 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::time::Duration;
 
-use quorate_clock::programs::{LIBRARY, Obstacle};
 use quorate_ipc::server::read_proc_file;
+use quorate_preload_protocol::programs::{LIBRARY, Obstacle};
 use rustix::fs::{Dir, FileType, readlinkat};
 
 use crate::process::{FileId, executable, has_signal};

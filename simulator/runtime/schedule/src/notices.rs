@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::{fs, io};
 
-use quorate_clock::PAGE;
+use quorate_preload_protocol::PAGE;
 
 use crate::process;
 use crate::sys::after_each;

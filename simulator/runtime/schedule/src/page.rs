@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::atomic::Ordering::Release;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use quorate_clock::{ANY_TURN, ClockPage, MachinePage, NO_TURNS, PAGE};
+use quorate_preload_protocol::{ANY_TURN, ClockPage, MachinePage, NO_TURNS, PAGE};
 use quorate_random::Rng;
 use rustix::time::{ClockId, clock_gettime};
 

@@ -14,9 +14,9 @@ use std::sync::{LazyLock, OnceLock};
 use std::time::Duration;
 use std::{fs, io};
 
-use quorate_clock::programs::CLIENT_LIBRARIES;
 use quorate_ipc::process::{Signals, start_thread};
 use quorate_ipc::server::read_proc_file;
+use quorate_preload_protocol::programs::CLIENT_LIBRARIES;
 use rustix::io::Errno;
 use rustix::process::{
     Pid, PidfdFlags, Signal, getpid, kill_process, pidfd_open, set_child_subreaper,

@@ -4,7 +4,7 @@
 use std::os::fd::{AsRawFd as _, BorrowedFd};
 
 use libc::{c_int, c_long};
-use quorate_clock::ClockPage;
+use quorate_preload_protocol::ClockPage;
 use rustix::mm::{MapFlags, ProtFlags, mmap, munmap};
 
 /// A writable shared mapping of the file that holds the [`ClockPage`]. Other processes only read

@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
-use quorate_clock::waits::{Kind, Request};
+use quorate_preload_protocol::waits::{Kind, Request};
 use quorate_random::Rng;
 
 const MICROSECOND: u64 = 1000;
@@ -297,7 +297,7 @@ impl Turns {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorate_clock::waits::Call;
+    use quorate_preload_protocol::waits::Call;
 
     const MILLISECOND: u64 = 1_000_000;
 

@@ -1,7 +1,7 @@
 //! Serves the clock's files: accepts the connections of programs, and passes their requests to the
 //! waits, the timers and the disks.
 //!
-//! [`quorate_clock`] describes the files and their protocol.
+//! [`quorate_preload_protocol`] describes the files and their protocol.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, Permissions};
@@ -11,9 +11,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::SystemTime;
 
-use quorate_clock::waits::{Kind, Request};
-use quorate_clock::{BROKER, SOCKET, disks, timers};
 use quorate_disk::Disks;
+use quorate_preload_protocol::waits::{Kind, Request};
+use quorate_preload_protocol::{BROKER, SOCKET, disks, timers};
 use quorate_random::Rng;
 use rustix::event::epoll::{self, CreateFlags};
 use rustix::io::Errno;
@@ -309,7 +309,7 @@ impl VirtualClock {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorate_clock::timers::{Action, TimerId};
+    use quorate_preload_protocol::timers::{Action, TimerId};
 
     #[test]
     fn message_of_wrong_length_ends_connection() {

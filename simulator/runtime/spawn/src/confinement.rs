@@ -9,7 +9,7 @@ use landlock::{
     CompatLevel, Compatible as _, Ruleset, RulesetAttr as _, RulesetCreatedAttr as _, RulesetError,
     Scope,
 };
-use quorate_clock::programs::{SERVICES, SOCKET_DIRECTORIES};
+use quorate_preload_protocol::programs::{SERVICES, SOCKET_DIRECTORIES};
 
 static HAS_NO_NEW_PRIVILEGES: AtomicBool = AtomicBool::new(false);
 

@@ -7,7 +7,9 @@ use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::unistd::{AccessFlags, access};
-use quorate_clock::programs::{FILES, LIBRARY, NODE_PREFIX, PYTHON_UNBUFFERED, UNKNOWN_PROCESS};
+use quorate_preload_protocol::programs::{
+    FILES, LIBRARY, NODE_PREFIX, PYTHON_UNBUFFERED, UNKNOWN_PROCESS,
+};
 use quorate_scenario::Libraries;
 use quorate_schedule::process::{ancestors, run_dir_of};
 

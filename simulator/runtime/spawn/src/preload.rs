@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-use quorate_clock::programs::LIBRARY;
+use quorate_preload_protocol::programs::LIBRARY;
 
 use crate::cache;
 use crate::error::LibraryError;

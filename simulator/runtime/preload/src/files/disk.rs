@@ -3,10 +3,10 @@
 use std::sync::atomic::Ordering::Acquire;
 
 use libc::{c_char, c_int};
-use quorate_clock::disks::{
+use quorate_preload_protocol::disks::{
     Action, Change, FileId, HiddenSyncs, Request, SMALL_FILE, UNAFFECTED, Use,
 };
-use quorate_clock::waits::Kind;
+use quorate_preload_protocol::waits::Kind;
 
 use crate::processes::environment;
 use crate::scheduling::connection::{self, Connection};

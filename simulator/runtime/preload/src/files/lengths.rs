@@ -1,7 +1,7 @@
 //! The functions that set the length of a file, or reserve space for it.
 
 use libc::{c_char, c_int, off_t};
-use quorate_clock::disks::{Change, Use};
+use quorate_preload_protocol::disks::{Change, Use};
 
 use crate::files::disk::StoredFile;
 use crate::files::syncs::is_synchronous;

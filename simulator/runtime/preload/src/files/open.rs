@@ -4,7 +4,7 @@ use std::ffi::CStr;
 use std::io::Write as _;
 
 use libc::{FILE, c_char, c_int, mode_t};
-use quorate_clock::disks::{Action, Change, HiddenSyncs};
+use quorate_preload_protocol::disks::{Action, Change, HiddenSyncs};
 
 use crate::files::disk::StoredFile;
 use crate::limits::machine::refuse_opening;

@@ -1,8 +1,8 @@
 //! `read` and `readv`, for the descriptors whose data or timeout this library changes, and in turns.
 
 use libc::{c_int, c_void, iovec, size_t, ssize_t};
-use quorate_clock::NEVER;
-use quorate_clock::waits::Kind;
+use quorate_preload_protocol::NEVER;
+use quorate_preload_protocol::waits::Kind;
 
 use crate::randomness::random;
 use crate::scheduling::turns;

@@ -8,7 +8,7 @@
 
 use std::ffi::CStr;
 
-use quorate_clock::programs::PYTHON_UNBUFFERED;
+use quorate_preload_protocol::programs::PYTHON_UNBUFFERED;
 
 use crate::processes::environment::variable;
 use crate::processes::first_process;

@@ -1,7 +1,7 @@
 //! `fsync` and the other functions that make writes last through a power cut.
 
 use libc::{FILE, aiocb, c_char, c_int, c_void, size_t};
-use quorate_clock::disks::{Action, HiddenSyncs, Use};
+use quorate_preload_protocol::disks::{Action, HiddenSyncs, Use};
 
 use crate::files::disk::{Disk, StoredFile};
 use crate::files::open::after_opening;

@@ -3,7 +3,7 @@
 //! stdio writes by the C library's own calls. Of those, only the ones that `fflush` and `fclose` make can be seen.
 
 use libc::{FILE, c_int, c_uint, c_void, iovec, off_t, size_t, ssize_t};
-use quorate_clock::disks::{Action, Change, Use};
+use quorate_preload_protocol::disks::{Action, Change, Use};
 
 use crate::descriptors::close::before_closing;
 use crate::files::disk::{Disk, StoredFile};

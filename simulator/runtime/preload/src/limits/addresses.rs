@@ -4,7 +4,7 @@ use std::ffi::{CStr, c_int};
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use quorate_clock::reports::Protocol;
+use quorate_preload_protocol::reports::Protocol;
 
 use super::cluster_file::{ADDRESSES, PORTS};
 use crate::support::errno::keeping_errno;

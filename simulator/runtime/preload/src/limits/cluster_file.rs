@@ -3,7 +3,7 @@
 use std::fmt;
 
 use libc::{c_int, c_ulong};
-use quorate_clock::{programs, reports};
+use quorate_preload_protocol::{programs, reports};
 
 use crate::descriptors::private::Private;
 use crate::processes::environment::{any_run_dir, run_dir};

@@ -5,7 +5,7 @@
 //! was sent, so senders report as well.
 
 use libc::{c_int, pid_t, siginfo_t};
-use quorate_clock::reports::{Cause, Fact};
+use quorate_preload_protocol::reports::{Cause, Fact};
 
 use super::endings;
 use super::report::report;

@@ -8,8 +8,8 @@ use std::ffi::{c_int, c_void};
 use std::os::unix::process::parent_id;
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering::Relaxed};
 
-use quorate_clock::programs::{ATTACHED, BACKTRACE, CLIENT_LIBRARIES, program_id};
-use quorate_clock::reports::{Cause, Ending, Fact, Kinship};
+use quorate_preload_protocol::programs::{ATTACHED, BACKTRACE, CLIENT_LIBRARIES, program_id};
+use quorate_preload_protocol::reports::{Cause, Ending, Fact, Kinship};
 
 use super::crashes::own_name;
 use super::report::report;

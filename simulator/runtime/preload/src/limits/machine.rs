@@ -6,8 +6,8 @@
 use std::ffi::{CStr, c_char, c_int, c_long, c_void};
 
 use libc::{clockid_t, timespec, timeval, timex};
-use quorate_clock::programs::{NAMESPACES, NODE_PREFIX};
-use quorate_clock::reports::Fact;
+use quorate_preload_protocol::programs::{NAMESPACES, NODE_PREFIX};
+use quorate_preload_protocol::reports::Fact;
 
 use super::addresses;
 use super::report::report_refusal;

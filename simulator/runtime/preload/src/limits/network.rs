@@ -9,7 +9,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use libc::{addrinfo, hostent, sockaddr, socklen_t};
-use quorate_clock::reports::{Fact, Protocol, Socket, is_group};
+use quorate_preload_protocol::reports::{Fact, Protocol, Socket, is_group};
 
 use super::addresses;
 use super::report::{period, report, report_refusal};

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
 
-use quorate_clock::reports::Fact;
+use quorate_preload_protocol::reports::Fact;
 
 use super::polling;
 use super::report::{period, report};

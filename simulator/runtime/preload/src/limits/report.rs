@@ -1,6 +1,6 @@
 //! Tells the cluster what a process has done.
 
-use quorate_clock::reports::{Fact, Report};
+use quorate_preload_protocol::reports::{Fact, Report};
 
 use super::cluster_file::{REPORTS, write_line};
 use crate::processes::environment::node;

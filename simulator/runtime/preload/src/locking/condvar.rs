@@ -8,7 +8,7 @@ use std::cell::Cell;
 use std::ffi::c_void;
 
 use libc::{c_int, clockid_t, pthread_cond_t, pthread_mutex_t, timespec};
-use quorate_clock::waits::Kind;
+use quorate_preload_protocol::waits::Kind;
 
 use crate::locking::locks::{lock_mutex, unlock_mutex};
 use crate::locking::shared_condition::SharedCondition;

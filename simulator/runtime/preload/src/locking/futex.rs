@@ -4,8 +4,8 @@ use std::cell::Cell;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use libc::{c_int, c_long, clockid_t, timespec};
-use quorate_clock::NEVER;
-use quorate_clock::waits::Kind;
+use quorate_preload_protocol::NEVER;
+use quorate_preload_protocol::waits::Kind;
 
 use crate::locking::objects::{self, Object, time_until};
 use crate::locking::parking;

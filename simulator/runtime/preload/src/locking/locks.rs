@@ -3,7 +3,7 @@
 //! The C library still keeps their state. This library only waits in its place: with a timeout, and in turns.
 
 use libc::{c_int, clockid_t, pthread_mutex_t, pthread_rwlock_t, pthread_spinlock_t, timespec};
-use quorate_clock::waits::Kind;
+use quorate_preload_protocol::waits::Kind;
 
 use crate::locking::objects::{self, Object};
 use crate::locking::parking;

@@ -3,8 +3,8 @@
 use std::cell::Cell;
 
 use libc::{c_int, timespec};
-use quorate_clock::NEVER;
-use quorate_clock::waits::Kind;
+use quorate_preload_protocol::NEVER;
+use quorate_preload_protocol::waits::Kind;
 
 use crate::locking::parking;
 use crate::scheduling::turns;

@@ -1,10 +1,10 @@
 //! Keeps a program in virtual time after it has changed its user or its root directory.
 //!
 //! Such a program can no longer reach the cluster's directory. So before the change it maps the clock and opens a
-//! [broker connection](quorate_clock::BROKER), through which it passes its later connections.
+//! [broker connection](quorate_preload_protocol::BROKER), through which it passes its later connections.
 
 use libc::{c_char, c_int, uid_t};
-use quorate_clock::BROKER;
+use quorate_preload_protocol::BROKER;
 
 use crate::descriptors::private::Private;
 use crate::scheduling::connection;

@@ -9,7 +9,7 @@
 use std::ffi::{CStr, c_char};
 use std::sync::atomic::{AtomicPtr, Ordering};
 
-use quorate_clock::programs::{self, LIBRARY, NODE_PREFIX, ONLY_CONNECTING};
+use quorate_preload_protocol::programs::{self, LIBRARY, NODE_PREFIX, ONLY_CONNECTING};
 
 use crate::support::scratch::with_words;
 

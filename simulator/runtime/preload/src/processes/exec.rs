@@ -3,7 +3,7 @@
 //! The C library calls its own `execve` directly, so every function is interposed.
 
 use libc::{FILE, c_char, c_int, c_void, pid_t};
-use quorate_clock::waits::Kind;
+use quorate_preload_protocol::waits::Kind;
 
 use crate::processes::argument_list::with_list;
 use crate::processes::environment::{self, Strings, current};

@@ -2,7 +2,7 @@
 
 use std::ffi::CStr;
 
-use quorate_clock::programs::{self, UNKNOWN_PROCESS};
+use quorate_preload_protocol::programs::{self, UNKNOWN_PROCESS};
 
 use super::environment::{FIRST_PROCESS, variable};
 use crate::sockets::node_socket;

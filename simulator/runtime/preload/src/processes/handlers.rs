@@ -7,7 +7,7 @@ use std::ffi::c_void;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use libc::{c_int, pid_t, pthread_t, sighandler_t, siginfo_t, sigval};
-use quorate_clock::waits::Kind;
+use quorate_preload_protocol::waits::Kind;
 
 use crate::limits::crashes;
 use crate::scheduling::connection::Connection;

@@ -3,7 +3,7 @@
 use std::ffi::CStr;
 
 use libc::{c_char, c_int};
-use quorate_clock::programs::{HEAD_LEN, NOT_PRELOADED, Obstacle};
+use quorate_preload_protocol::programs::{HEAD_LEN, NOT_PRELOADED, Obstacle};
 
 use crate::processes::environment::run_dir;
 use crate::sockets::node_socket::{close, open_in_cluster};

@@ -12,7 +12,7 @@ use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-use quorate_clock::programs::{
+use quorate_preload_protocol::programs::{
     CLIENT_LIBRARIES, COMMAND_PLACES, LIBRARY, PRELOADED, STARTING_SUBCOMMANDS,
 };
 

@@ -3,7 +3,7 @@
 use std::ffi::c_void;
 
 use libc::{c_int, pid_t, pthread_attr_t, pthread_t};
-use quorate_clock::waits::Kind;
+use quorate_preload_protocol::waits::Kind;
 
 use crate::randomness::random_stream;
 use crate::scheduling::{connection, turns};

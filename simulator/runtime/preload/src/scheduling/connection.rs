@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU32, AtomicU64, AtomicUsize};
 
 use libc::c_int;
-use quorate_clock::waits::{Call, Kind, Reply, Request};
-use quorate_clock::{NEVER, SOCKET};
+use quorate_preload_protocol::waits::{Call, Kind, Reply, Request};
+use quorate_preload_protocol::{NEVER, SOCKET};
 
 use crate::descriptors::awaited::Awaited;
 use crate::descriptors::private::Private;

@@ -6,7 +6,7 @@
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering::Relaxed};
 
 use libc::{EPOLL_CTL_ADD, EPOLL_CTL_MOD, c_int, c_short, epoll_event, sigset_t};
-use quorate_clock::waits::Kind;
+use quorate_preload_protocol::waits::Kind;
 
 use crate::descriptors::private::move_high;
 use crate::scheduling::connection::{Connection, request};

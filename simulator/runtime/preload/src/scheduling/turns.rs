@@ -8,8 +8,8 @@
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-use quorate_clock::waits::{Kind, Reply};
-use quorate_clock::{ANY_TURN, NEVER, NO_TURNS};
+use quorate_preload_protocol::waits::{Kind, Reply};
+use quorate_preload_protocol::{ANY_TURN, NEVER, NO_TURNS};
 
 use crate::scheduling::connection::{self, Connection};
 use crate::scheduling::wait::{self, Wait};

@@ -1,14 +1,14 @@
 //! Blocks a thread until a deadline in virtual time, and in turns until it is released.
 //!
-//! Every wait is a loop: an attempt that does not block, then a wait that [is announced](quorate_clock::waits) and takes
+//! Every wait is a loop: an attempt that does not block, then a wait that [is announced](quorate_preload_protocol::waits) and takes
 //! nothing. So a result is taken only by a thread whose turn it is.
 
 use std::cell::Cell;
 use std::ffi::c_void;
 
 use libc::{c_int, c_short, pollfd, sigset_t, timespec};
-use quorate_clock::NEVER;
-use quorate_clock::waits::{Call, Kind, Request, slice_ns};
+use quorate_preload_protocol::NEVER;
+use quorate_preload_protocol::waits::{Call, Kind, Request, slice_ns};
 
 use crate::descriptors::awaited;
 use crate::processes::{environment, handlers};

@@ -5,7 +5,7 @@
 use std::ffi::CStr;
 
 use libc::{c_int, sockaddr, sockaddr_un, socklen_t};
-use quorate_clock::programs::{CONNECTOR, SERVICES, SOCKET_DIRECTORIES, SYSLOG};
+use quorate_preload_protocol::programs::{CONNECTOR, SERVICES, SOCKET_DIRECTORIES, SYSLOG};
 
 use crate::limits::{network, polling, refusals};
 use crate::processes::environment::run_dir;

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use libc::{c_int, sockaddr, sockaddr_in, sockaddr_in6, socklen_t};
-use quorate_clock::reports::Protocol;
+use quorate_preload_protocol::reports::Protocol;
 
 use super::node_socket::close;
 use super::socket_timeouts::option;

@@ -10,7 +10,7 @@ use std::ffi::{CStr, c_char, c_int, c_void};
 use std::ptr::null_mut;
 use std::sync::atomic::{AtomicI32, AtomicPtr, Ordering::Relaxed};
 
-use quorate_clock::programs::SYSLOG;
+use quorate_preload_protocol::programs::SYSLOG;
 
 use crate::processes::environment::run_dir;
 use crate::sockets::node_socket::{self, close};

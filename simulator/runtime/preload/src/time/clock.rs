@@ -4,7 +4,7 @@ use std::ffi::CStr;
 use std::sync::atomic::{AtomicPtr, AtomicU64, Ordering};
 
 use libc::{c_int, clockid_t, timespec, timeval};
-use quorate_clock::{ClockPage, MachinePage, NEVER, PAGE};
+use quorate_preload_protocol::{ClockPage, MachinePage, NEVER, PAGE};
 
 use crate::processes::environment;
 use crate::scheduling::turns;

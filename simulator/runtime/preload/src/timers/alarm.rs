@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicI32, Ordering};
 
 use libc::{c_int, c_uint, itimerval, timespec, timeval, useconds_t};
-use quorate_clock::timers::{Action, Reply, TimerId};
+use quorate_preload_protocol::timers::{Action, Reply, TimerId};
 
 use crate::processes::environment::run_dir;
 use crate::support::errno::fail;

@@ -7,7 +7,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use libc::{c_int, c_void, siginfo_t, signalfd_siginfo, sigset_t};
-use quorate_clock::timers::{Action, Reply, TimerId};
+use quorate_preload_protocol::timers::{Action, Reply, TimerId};
 
 use crate::processes::handlers::sigaction;
 use crate::support::errno::fail;

@@ -5,7 +5,7 @@
 use std::sync::atomic::{AtomicI32, Ordering};
 
 use libc::{c_int, clockid_t, itimerspec, sigevent, timer_t};
-use quorate_clock::timers::{Action, Notification, Request, TimerId};
+use quorate_preload_protocol::timers::{Action, Notification, Request, TimerId};
 
 use crate::sockets::node_socket;
 use crate::support::errno::fail;

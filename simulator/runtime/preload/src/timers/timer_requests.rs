@@ -1,10 +1,10 @@
-//! Sends [requests about timers](quorate_clock::timers) to the simulation.
+//! Sends [requests about timers](quorate_preload_protocol::timers) to the simulation.
 
 use std::mem::MaybeUninit;
 
 use libc::{c_int, itimerspec};
-use quorate_clock::NEVER;
-use quorate_clock::timers::{Action, LEN, Reply, Request, TimerId};
+use quorate_preload_protocol::NEVER;
+use quorate_preload_protocol::timers::{Action, LEN, Reply, Request, TimerId};
 
 use crate::processes::environment;
 use crate::scheduling::{connection, turns};

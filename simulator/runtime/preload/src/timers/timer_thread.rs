@@ -8,7 +8,7 @@ use std::mem::MaybeUninit;
 use std::sync::atomic::{AtomicI32, Ordering};
 
 use libc::{c_int, itimerspec, siginfo_t, timer_t};
-use quorate_clock::timers::{Action, Notification, TimerId};
+use quorate_preload_protocol::timers::{Action, Notification, TimerId};
 
 use crate::syscall::yield_processor;
 use crate::time::clock::timespec_of;

@@ -5,7 +5,7 @@
 //! `read` adds those that followed it.
 
 use libc::{c_int, c_void, clockid_t, itimerspec, socklen_t};
-use quorate_clock::timers::{Action, Notification, Request, TimerId};
+use quorate_preload_protocol::timers::{Action, Notification, Request, TimerId};
 
 use crate::sockets::node_socket::inode;
 use crate::sockets::socket_timeouts::option;

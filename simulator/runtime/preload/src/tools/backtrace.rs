@@ -11,7 +11,7 @@ use std::ptr::{null, null_mut};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use libc::{sighandler_t, siginfo_t};
-use quorate_clock::programs::{BACKTRACE, BacktraceFile, DEBUG_SOCKET};
+use quorate_preload_protocol::programs::{BACKTRACE, BacktraceFile, DEBUG_SOCKET};
 
 use crate::limits::{crashes, endings};
 use crate::processes::environment::{any_run_dir, node, variable};

@@ -1,6 +1,6 @@
 //! With `quorate run --debug`, holds a new program before its `main`, so that a debugger can attach to it.
 
-use quorate_clock::programs::DEBUG_SOCKET;
+use quorate_preload_protocol::programs::DEBUG_SOCKET;
 
 use crate::processes::environment::{run_dir, variable};
 use crate::scheduling::wait::{kernel_poll, readable};

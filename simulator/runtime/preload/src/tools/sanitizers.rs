@@ -6,8 +6,8 @@
 
 use std::ffi::{CStr, c_char, c_void};
 
-use quorate_clock::programs::SANITIZER_LOG;
-use quorate_clock::reports::Cause;
+use quorate_preload_protocol::programs::SANITIZER_LOG;
+use quorate_preload_protocol::reports::Cause;
 
 use crate::limits::endings;
 use crate::processes::environment::variable;

@@ -3,7 +3,7 @@
 use libc::{
     c_char, c_int, c_uint, c_void, clockid_t, mqd_t, pthread_t, sembuf, size_t, ssize_t, timespec,
 };
-use quorate_clock::waits::Kind;
+use quorate_preload_protocol::waits::Kind;
 
 use crate::locking::objects::{self, Object, time_until};
 use crate::scheduling::wait::Wait;

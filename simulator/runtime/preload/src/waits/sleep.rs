@@ -1,7 +1,7 @@
 //! `sleep`, `nanosleep` and their variants.
 
 use libc::{c_int, c_uint, clockid_t, timespec, useconds_t};
-use quorate_clock::waits::Kind;
+use quorate_preload_protocol::waits::Kind;
 
 use crate::scheduling::wait::Wait;
 use crate::support::errno::{fail, result_of};

@@ -14,7 +14,7 @@ use std::time::Duration;
 use std::{env, fs, io};
 
 use anyhow::{Context as _, bail};
-use quorate_run::Testbed;
+use quorate_event_loop::Testbed;
 use quorate_scenario::NodeId;
 use quorate_schedule::Influence;
 use quorate_schedule::process::{self, is_at_breakpoint, is_zombie, tracer, with_descendants};

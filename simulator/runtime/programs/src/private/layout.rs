@@ -8,7 +8,7 @@ use quorate_real::{Disk, Machine};
 use quorate_scenario::Private;
 
 use super::{ADDRESS, SYSLOG};
-use quorate_clock::programs::LIBRARY;
+use quorate_preload_protocol::programs::LIBRARY;
 use quorate_spawn::{cache, preload};
 
 /// The path of Quorate's fence agent on a node. Pacemaker looks for fence agents only in

@@ -6,9 +6,9 @@
 
 use std::collections::BTreeSet;
 
+use quorate_event_loop::Testbed;
+use quorate_event_loop::evidence::is_crash;
 use quorate_real::id_on_node;
-use quorate_run::Testbed;
-use quorate_run::evidence::is_crash;
 use quorate_scenario::{Allowed, Check};
 use quorate_schedule::process::{children, with_descendants};
 

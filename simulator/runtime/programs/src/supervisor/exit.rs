@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use quorate_run::Testbed;
-use quorate_run::evidence::{Backtrace, CoreFile, is_crash};
+use quorate_event_loop::Testbed;
+use quorate_event_loop::evidence::{Backtrace, CoreFile, is_crash};
 use quorate_scenario::Allowed;
 use quorate_scenario::log::LogEvent;
 

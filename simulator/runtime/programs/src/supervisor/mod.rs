@@ -27,10 +27,10 @@ use nix::sys::signal::Signal;
 use processes::{kill_descendants, send};
 pub use program::Spec;
 pub(crate) use program::{Ended, Program};
-use quorate_clock::programs::BACKTRACE;
+use quorate_event_loop::evidence::{crash_of, is_sanitizer_summary};
+use quorate_event_loop::{NodeProgram, Testbed, findings};
+use quorate_preload_protocol::programs::BACKTRACE;
 use quorate_random::Rng;
-use quorate_run::evidence::{crash_of, is_sanitizer_summary};
-use quorate_run::{NodeProgram, Testbed, findings};
 use quorate_scenario::NodeId;
 use quorate_scenario::log::LogEvent;
 use quorate_scenario::{

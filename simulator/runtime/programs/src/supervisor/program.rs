@@ -5,9 +5,9 @@ use std::ffi::OsString;
 use std::time::{Duration, SystemTime};
 
 use nix::sys::signal::Signal;
+use quorate_event_loop::Testbed;
+use quorate_event_loop::evidence::{Backtrace, CoreFile, crash_of};
 use quorate_real::Child;
-use quorate_run::Testbed;
-use quorate_run::evidence::{Backtrace, CoreFile, crash_of};
 use quorate_scenario::NodeId;
 use quorate_scenario::{Check, Failure, ProgramEnd};
 

@@ -8,8 +8,8 @@
 use std::path::Path;
 use std::{env, fs};
 
-use quorate_clock::programs::SANITIZER_LOG;
-use quorate_run::evidence::is_sanitizer_summary;
+use quorate_event_loop::evidence::is_sanitizer_summary;
+use quorate_preload_protocol::programs::SANITIZER_LOG;
 use quorate_spawn::environment::Variable;
 
 const SUMMARY: &str = "SUMMARY: ";

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
-use quorate_run::Testbed;
+use quorate_event_loop::Testbed;
 use quorate_scenario::{Check, DaemonState};
 use quorate_schedule::process::{ancestors_in_run, with_descendants};
 

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quorate_cluster::daemon::ClientProcess;
-use quorate_run::judge::first_misuse;
-use quorate_run::{Testbed, findings};
+use quorate_event_loop::judge::first_misuse;
+use quorate_event_loop::{Testbed, findings};
 use quorate_scenario::{Allowed, Check, DaemonState, Failure, Misuse, NodeId, Scenario};
 use quorate_schedule::process::is_running;
 

@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_clock::waits::LONGEST_SLICE_NS;
+use quorate_preload_protocol::waits::LONGEST_SLICE_NS;
 
 use super::BlockDetector;
 use crate::thread_state::Call;

@@ -1,7 +1,7 @@
 //! Implements the programs' alarms, POSIX timers and timerfds in virtual time, in place of the
 //! kernel.
 //!
-//! [`quorate_clock::timers`] describes the protocol. Times are virtual nanoseconds.
+//! [`quorate_preload_protocol::timers`] describes the protocol. Times are virtual nanoseconds.
 
 mod table;
 mod timer;
@@ -11,7 +11,7 @@ use std::io;
 use std::os::fd::{AsFd as _, BorrowedFd, OwnedFd};
 use std::sync::Arc;
 
-use quorate_clock::timers::{Action, Notification, Reply, Request, TimerId};
+use quorate_preload_protocol::timers::{Action, Notification, Reply, Request, TimerId};
 use quorate_random::Rng;
 use rustix::event::epoll::{self, CreateFlags};
 use rustix::net::{RecvFlags, SendFlags, recv, send};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_clock::timers::TimerId;
+use quorate_preload_protocol::timers::TimerId;
 
 use super::timer::Timer;
 use crate::process::start_order;

@@ -7,8 +7,8 @@
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::sync::Arc;
 
-use quorate_clock::NEVER;
-use quorate_clock::timers::{Notification, Reply, TimerId};
+use quorate_preload_protocol::NEVER;
+use quorate_preload_protocol::timers::{Notification, Reply, TimerId};
 use rustix::net::{SendFlags, send};
 use rustix::process::Signal;
 

@@ -14,8 +14,8 @@ use std::ops::Range;
 use std::os::fd::OwnedFd;
 use std::time::Duration;
 
-use quorate_clock::waits::{Kind, Reply, Request};
-use quorate_clock::{NEVER, NO_TURNS};
+use quorate_preload_protocol::waits::{Kind, Reply, Request};
+use quorate_preload_protocol::{NEVER, NO_TURNS};
 use rustix::net::{SendFlags, send};
 
 use crate::descriptors::Descriptors;

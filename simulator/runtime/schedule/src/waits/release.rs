@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_clock::{NEVER, NO_TURNS};
+use quorate_preload_protocol::{NEVER, NO_TURNS};
 
 use super::{Phase, Position, Waits};
 use crate::descriptors::ReadyWait;

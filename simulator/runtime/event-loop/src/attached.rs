@@ -1,0 +1,239 @@
+//! Tracks *attached* programs: those that a test in Python or Rust has started itself, and has
+//! announced on the control socket.
+//!
+//! Such a program has no launcher, because the test must be the parent of its first process. So the
+//! cluster does the launcher's work for both languages: it follows the program into the background,
+//! and stops it from the top down. The [judge](crate::judge) decides what its end means.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::os::fd::OwnedFd;
+use std::path::PathBuf;
+
+use quorate_control_protocol::Note;
+use quorate_scenario::NodeId;
+use quorate_schedule::process::{
+    self, ancestors, children, exit_descriptor, freeze_all, run_dir_after_exec, run_dir_of, send,
+    with_descendants, zombie_status,
+};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::process::Signal;
+
+use crate::node_processes::NodeProcesses;
+
+/// The id of the process that adopts orphans, unless one of their ancestors does.
+const INIT: u32 = 1;
+
+/// The processes that tests have started on the nodes. Dropping this value kills them.
+#[derive(Debug, Default)]
+pub(crate) struct Attached {
+    /// For each first process and daemon, the node and a descriptor that is readable after its exit.
+    running: BTreeMap<u32, (NodeId, OwnedFd)>,
+    /// The socket directory of each node on which a test has started a process.
+    run_dirs: BTreeMap<NodeId, PathBuf>,
+    /// The control clients and their ancestors, which a power cut must never kill.
+    clients: BTreeSet<u32>,
+    /// The processes that the last search for daemons has examined.
+    examined: BTreeSet<u32>,
+    pub(crate) is_stopping: bool,
+    /// Every attached program, by the id of its first process.
+    pub(crate) spawned: BTreeMap<u32, Spawned>,
+}
+
+/// A program that a test has attached.
+#[derive(Debug)]
+pub(crate) struct Spawned {
+    pub(crate) node: NodeId,
+    /// The test's process.
+    pub(crate) parent: u32,
+    /// The status of the first process, if the cluster has seen it before the test collected it.
+    pub(crate) status: Option<i32>,
+    pub(crate) note: Note,
+}
+
+impl Attached {
+    pub(crate) fn add(
+        &mut self,
+        node: NodeId,
+        run_dir: PathBuf,
+        process: u32,
+        client: u32,
+    ) -> io::Result<()> {
+        let exit = exit_descriptor(process as i32)?;
+        if ancestors(process).get(1) != Some(&client) {
+            return Err(io::Error::other("not a child of the requesting process"));
+        }
+        self.running.insert(process, (node, exit));
+        let spawned = Spawned {
+            node,
+            parent: client,
+            status: None,
+            note: Note::default(),
+        };
+        self.spawned.insert(process, spawned);
+        self.run_dirs.insert(node, run_dir);
+        self.clients.extend(ancestors(client));
+        Ok(())
+    }
+
+    pub(crate) fn processes(&self) -> impl Iterator<Item = u32> {
+        self.running.keys().copied()
+    }
+
+    /// Returns each first process and daemon that still runs, with its node.
+    pub(crate) fn survivors(&self) -> impl Iterator<Item = (NodeId, u32)> {
+        self.running.iter().map(|(&id, &(node, _))| (node, id))
+    }
+
+    /// Keeps what a test says about its programs.
+    pub(crate) fn annotate(&mut self, notes: Vec<Note>) {
+        for note in notes {
+            if let Some(spawned) = self.spawned.get_mut(&note.process) {
+                spawned.note = note;
+            }
+        }
+    }
+
+    /// Replaces the processes that have exited by the daemons that they have left, and returns
+    /// whether any has exited.
+    pub(crate) fn remove_exited(&mut self) -> bool {
+        let before = self.running.len();
+        self.running.retain(|&id, (_, exit)| {
+            let mut fds = [PollFd::new(exit, PollFlags::IN)];
+            let has_exited = poll(&mut fds, Some(&Timespec::default())) == Ok(1);
+            if let (true, Some(spawned)) = (has_exited, self.spawned.get_mut(&id)) {
+                spawned.status = zombie_status(id);
+            }
+            !has_exited
+        });
+        let has_exited = self.running.len() < before;
+        if has_exited {
+            self.follow_daemons();
+        }
+        has_exited
+    }
+
+    /// Adds the orphans that run on the nodes. The search repeats until it meets no new process,
+    /// because a daemon may fork a second time meanwhile.
+    fn follow_daemons(&mut self) {
+        let mut adopters =
+            BTreeMap::from_iter(self.clients.iter().chain([&INIT]).map(|&id| (id, None)));
+        for (&node, run_dir) in &self.run_dirs {
+            adopters.extend(
+                NodeProcesses::of(run_dir)
+                    .init
+                    .map(|init| (init, Some(node))),
+            );
+        }
+        loop {
+            let before = std::mem::take(&mut self.examined);
+            for (&adopter, &private_node) in &adopters {
+                for process in children(adopter) {
+                    self.examined.insert(process);
+                    if !before.contains(&process) {
+                        self.follow(process, private_node);
+                    }
+                }
+            }
+            if self.examined.is_subset(&before) {
+                return;
+            }
+        }
+    }
+
+    fn follow(&mut self, process: u32, private_node: Option<NodeId>) {
+        if self.clients.contains(&process) || self.running.contains_key(&process) {
+            return;
+        }
+        let Ok(exit) = exit_descriptor(process as i32) else {
+            return;
+        };
+        if let Some(node) = private_node.or_else(|| self.node_of(run_dir_after_exec(process))) {
+            self.running.insert(process, (node, exit));
+            if self.is_stopping {
+                terminate(process);
+            }
+        }
+    }
+
+    fn node_of(&self, run_dir: Option<PathBuf>) -> Option<NodeId> {
+        let own = run_dir?;
+        self.run_dirs
+            .iter()
+            .find(|(_, dir)| **dir == own)
+            .map(|(node, _)| *node)
+    }
+
+    /// Sends SIGTERM to the programs, and from now on to each process that they leave behind.
+    pub(crate) fn stop(&mut self) {
+        if self.run_dirs.is_empty() || self.is_stopping {
+            return;
+        }
+        self.remove_exited();
+        self.follow_daemons();
+        self.is_stopping = true;
+        self.processes().for_each(terminate);
+    }
+
+    /// Returns whether a process with this parent is a daemon of a test. A daemon can crash just
+    /// before its parent exits, so a parent that has exited since counts too.
+    pub(crate) fn is_orphaned(&self, node: NodeId, parent: u32) -> bool {
+        let has_exited = |run_dir: &PathBuf| !NodeProcesses::of(run_dir).is_alive(parent);
+        self.is_adopter(node, parent) || self.run_dirs.get(&node).is_some_and(has_exited)
+    }
+
+    /// Returns whether a process adopts the orphans of the attached programs on a node.
+    pub(crate) fn is_adopter(&self, node: NodeId, process: u32) -> bool {
+        self.run_dirs.get(&node).is_some_and(|run_dir| {
+            let is_shared = NodeProcesses::of(run_dir).init.is_none();
+            process == INIT || (is_shared && self.clients.contains(&process))
+        })
+    }
+
+    /// Stops all processes of these nodes (SIGSTOP), so that none reacts to the end of another.
+    pub(crate) fn freeze(&mut self, nodes: &[NodeId]) -> Frozen {
+        self.remove_exited();
+        Frozen(freeze_all(|| with_descendants(self.roots(nodes))))
+    }
+
+    /// Returns the attached processes of these nodes, and the daemons that have forked away from
+    /// those processes.
+    fn roots(&self, nodes: &[NodeId]) -> Vec<u32> {
+        if self.run_dirs.is_empty() {
+            return Vec::new();
+        }
+        // Leave out the programs that this server has started, because its supervisor ends them.
+        let own = with_descendants([std::process::id()]);
+        let forked = process::all()
+            .filter(|process| !own.contains(process) && !self.clients.contains(process))
+            .filter(|&process| {
+                self.node_of(run_dir_of(process))
+                    .is_some_and(|node| nodes.contains(&node))
+            });
+        let attached = self.running.iter();
+        let attached = attached.filter(|(_, (node, _))| nodes.contains(node));
+        attached.map(|(&id, _)| id).chain(forked).collect()
+    }
+}
+
+fn terminate(process: u32) {
+    send(&[process], Signal::TERM);
+    send(&[process], Signal::CONT);
+}
+
+impl Drop for Attached {
+    fn drop(&mut self) {
+        let nodes: Vec<_> = self.run_dirs.keys().copied().collect();
+        drop(self.freeze(&nodes));
+    }
+}
+
+/// Processes that have received SIGSTOP. Dropping this value kills them.
+#[derive(Debug)]
+pub(crate) struct Frozen(Vec<u32>);
+
+impl Drop for Frozen {
+    fn drop(&mut self) {
+        send(&self.0, Signal::KILL);
+    }
+}

@@ -1,0 +1,121 @@
+//! Connects the programs of a served cluster to each other's abstract sockets.
+//!
+//! Each `quorate exec` confines its program by itself, and the kernel keeps separately confined
+//! processes apart. The preload library then passes its socket to the server, which is not
+//! confined. The listener sees the server's process in `SO_PEERCRED`, so only programs of the
+//! server's user are served.
+
+use std::io::{self, IoSliceMut};
+use std::mem::MaybeUninit;
+use std::os::fd::{AsFd as _, AsRawFd as _, OwnedFd};
+use std::path::{Path, PathBuf};
+
+use quorate_ipc::peer_credentials;
+use quorate_preload_protocol::programs::{CONNECTOR, SERVICES};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::Errno;
+use rustix::net::sockopt::socket_type;
+use rustix::net::{
+    AddressFamily, RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendFlags, Shutdown,
+    SocketAddrUnix, SocketFlags, SocketType, accept_with, bind, connect, listen, recvmsg, send,
+    shutdown, socket_with,
+};
+use rustix::process::geteuid;
+
+use quorate_schedule::process::{ancestors, run_dir_of};
+
+/// The longest time that an exiting process takes from losing its environment in `/proc` to closing
+/// its sockets.
+const EXIT_TIME: Timespec = Timespec {
+    tv_sec: 0,
+    tv_nsec: 500_000_000,
+};
+
+/// Listens in a cluster's directory for programs that want a socket connected. The threads last as
+/// long as the process.
+///
+/// # Errors
+///
+/// If the system refuses the socket or the thread.
+pub fn start_connector(cluster: &Path) -> io::Result<()> {
+    let listener = socket_with(
+        AddressFamily::UNIX,
+        SocketType::SEQPACKET,
+        SocketFlags::CLOEXEC,
+        None,
+    )?;
+    // Reach the directory through its descriptor, because a socket's path is limited to 108 bytes.
+    let handle = std::fs::File::open(cluster)?;
+    let path = format!("/proc/self/fd/{}/{CONNECTOR}", handle.as_raw_fd());
+    bind(&listener, &SocketAddrUnix::new(path)?)?;
+    listen(&listener, 128)?;
+    let cluster = PathBuf::from(cluster);
+    let accept = move || {
+        loop {
+            let Ok(client) = accept_with(&listener, SocketFlags::CLOEXEC) else {
+                std::thread::sleep(quorate_control_protocol::CONNECT_INTERVAL);
+                continue;
+            };
+            if peer_credentials(client.as_fd()).is_ok_and(|peer| peer.uid == geteuid().as_raw()) {
+                // Use a thread for each request, because connecting blocks while the listener's
+                // backlog is full.
+                let cluster = cluster.clone();
+                let _ = std::thread::Builder::new().spawn(move || {
+                    let errno = serve(&client, &cluster).map_or_else(Errno::raw_os_error, |()| 0);
+                    send(&client, &errno.to_ne_bytes(), SendFlags::NOSIGNAL)
+                });
+            }
+        }
+    };
+    std::thread::Builder::new().spawn(accept).map(drop)
+}
+
+fn serve(client: &OwnedFd, cluster: &Path) -> Result<(), Errno> {
+    let (mut name, mut space) = (
+        [0; 108],
+        [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))],
+    );
+    let mut control = RecvAncillaryBuffer::new(&mut space);
+    let received = recvmsg(
+        client,
+        &mut [IoSliceMut::new(&mut name)],
+        &mut control,
+        RecvFlags::CMSG_CLOEXEC,
+    )?;
+    let name = &name[..received.bytes];
+    let Some(RecvAncillaryMessage::ScmRights(mut sockets)) = control.drain().next() else {
+        return Err(Errno::PERM);
+    };
+    let socket = sockets.next().ok_or(Errno::PERM)?;
+    let unpadded = name.split(|byte| *byte == 0).next();
+    if SERVICES
+        .iter()
+        .any(|service| unpadded == Some(service.as_bytes()))
+    {
+        return Err(Errno::PERM);
+    }
+    connect(&socket, &SocketAddrUnix::new_abstract_name(name)?)?;
+    // The peer of a datagram socket cannot be identified. That is safe, because corosync's datagram
+    // sockets only exist for a connected client.
+    if socket_type(&socket)? == SocketType::DGRAM {
+        return Ok(());
+    }
+    let family = ancestors(
+        peer_credentials(socket.as_fd()).map_or(0, |listener| listener.pid.unsigned_abs()),
+    );
+    if family
+        .into_iter()
+        .filter_map(run_dir_of)
+        .any(|dir| dir.starts_with(cluster))
+    {
+        return Ok(());
+    }
+    // A listener that has exited right after accepting cannot be identified. Permit the connection
+    // if it is closed, since it then reaches nobody.
+    let mut closed = [PollFd::new(&socket, PollFlags::empty())];
+    if poll(&mut closed, Some(&EXIT_TIME))? > 0 {
+        return Ok(());
+    }
+    shutdown(&socket, Shutdown::Both)?;
+    Err(Errno::PERM)
+}

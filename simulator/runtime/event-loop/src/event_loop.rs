@@ -1,0 +1,347 @@
+//! Contains the event loop, which runs every test cluster.
+//!
+//! Each pass serves the programs' requests, and then lets one thing happen that can wake a program.
+//! With a seeded schedule, the loop runs *in lockstep*: it first waits until all threads are
+//! blocked. It then takes the first of these that there is:
+//!
+//! 1. a reply that a node holds for a program;
+//! 2. a thread of a check, which takes no virtual time;
+//! 3. a notification that a node holds, if it is due;
+//! 4. a reply to a control client, or an action of the caller, such as the start of a program;
+//! 5. whatever is due first in virtual time. At equal times, an event of the cluster precedes a
+//!    step, and a step precedes a thread.
+//!
+//! The seed chooses among held replies and notifications. A thread is due when it was woken, plus a
+//! delay from the seed; see `waits/release.rs` in `quorate-schedule`.
+
+use std::time::Duration;
+
+use quorate_control_protocol::{ClusterName, Summary};
+use quorate_scenario::Verdict;
+use quorate_schedule::{Agenda, FIRST_POLL, Influence, Next, Output, Pace, State, TimeRequest};
+
+use crate::control_server::Control;
+use crate::error::Result;
+use crate::test_process::Watchdog;
+use crate::testbed::Testbed;
+use crate::{advance, examine, judge, lockstep};
+
+/// The most cluster events that run in a row before programs and control clients are served again.
+const BATCH: usize = 1000;
+
+/// While time follows the wall clock, the preload library's reports are read at least this often.
+const REPORT_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The real time until the next pass of the loop, unless a descriptor becomes readable earlier.
+type Timeout = Option<Duration>;
+
+const AT_ONCE: Timeout = Some(Duration::ZERO);
+
+/// The reason for which the event loop has returned. The caller may run the loop again.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Stop {
+    /// The caller's programs have ended, or the scenario has.
+    Ended,
+    /// A control client, a signal or the exit of the cluster's owner has asked the cluster to stop.
+    Requested,
+}
+
+/// The hooks through which the event loop lets its caller manage the processes on the nodes.
+pub trait Programs {
+    /// Collects output, exits and signals at the start of each pass, if a watched descriptor
+    /// `is_readable`. Returns a reason if the loop has to stop.
+    fn collect(&mut self, testbed: &mut Testbed<'_>, is_readable: bool) -> Result<Option<Stop>>;
+
+    /// Starts and signals programs as the steps and control clients of this pass have asked.
+    /// Returns the real time until the next pass is needed.
+    fn follow(&mut self, testbed: &mut Testbed<'_>) -> Result<Option<Duration>>;
+
+    /// Returns the processes of running checks and properties. Virtual time waits for them as it
+    /// waits for programs.
+    fn commands(&self) -> Vec<u32> {
+        Vec::new()
+    }
+
+    /// Returns the virtual time of the caller's next action, such as a restart. Time does not pass
+    /// it before [`Self::act`] has been called.
+    fn next_action(&self, _testbed: &Testbed<'_>) -> Option<Duration> {
+        None
+    }
+
+    /// Returns the virtual time that the caller needs the cluster to reach, even at the manual
+    /// pace.
+    fn needed_time(&self) -> Option<Duration> {
+        None
+    }
+
+    /// Returns whether the caller has something to do as soon as the programs have settled.
+    fn awaits_settling(&self, _driver: &Testbed<'_>) -> bool {
+        false
+    }
+
+    /// Announces that virtual time is about to reach `at`. Returns true if the caller needs another
+    /// pass first, as for attaching a debugger. This must not change the course of the run.
+    fn intervenes(&mut self, _at: Duration) -> bool {
+        false
+    }
+
+    /// Starts, signals or examines one program, if that is due. Returns the real time for which the
+    /// programs are then left alone, or `None` if nothing was due.
+    ///
+    /// Unless the pace is real, the loop calls this only while all programs are blocked, so the
+    /// action happens at the same point in every run.
+    fn act(&mut self, testbed: &mut Testbed<'_>, is_settled: bool) -> Result<Option<Duration>>;
+}
+
+/// Moves a [`Testbed`] forward: serves its programs and control clients, and carries out the
+/// scheduler's decisions.
+#[derive(Debug)]
+pub struct EventLoop<'a> {
+    /// The testbed is dropped before the control connections, because their end tells clients that
+    /// no file is left.
+    pub testbed: Testbed<'a>,
+    control: Control,
+    watchdog: Watchdog,
+}
+
+impl<'a> EventLoop<'a> {
+    /// Opens the control socket in the cluster's directory. Clients can only stop a cluster that
+    /// has a name.
+    ///
+    /// # Errors
+    ///
+    /// If the socket cannot be created.
+    pub fn new(mut testbed: Testbed<'a>, name: Option<ClusterName>) -> Result<Self> {
+        testbed.observed.is_served = name.is_some();
+        let control = Control::open(&testbed, name)?;
+        Ok(Self {
+            testbed,
+            control,
+            watchdog: Watchdog::new(),
+        })
+    }
+
+    /// Names the thread that runs the test, if the cluster is served from within the test's
+    /// process.
+    pub fn set_test_thread(&mut self, thread: Option<u32>) {
+        self.testbed.tests.test_thread = thread;
+    }
+
+    /// Names the process that has started a served cluster, and with which the cluster ends.
+    pub fn set_owner(&mut self, owner: Option<u32>) {
+        self.testbed.observed.owner = owner;
+    }
+
+    /// Makes a served cluster stop as if a control client had asked for that.
+    pub fn begin_stop(&mut self) {
+        self.control.begin_stop(&mut self.testbed, 0);
+    }
+
+    /// Sends a verdict to the control clients that have asked the cluster to stop, and returns what
+    /// they have got.
+    pub fn announce(&mut self, verdict: &Verdict) -> Summary {
+        let summary = judge::summary(verdict, &self.testbed);
+        self.control.reply_to_stop(&self.testbed, &summary);
+        summary
+    }
+
+    /// Runs the scenario, and serves programs and control clients, until there is a reason to stop.
+    ///
+    /// # Errors
+    ///
+    /// If the system refuses something that the cluster or its programs need.
+    pub fn run(&mut self, programs: &mut dyn Programs) -> Result<Stop> {
+        let mut is_readable = true;
+        loop {
+            let stop = programs.collect(&mut self.testbed, is_readable)?;
+            self.testbed.validate_hardware(stop.is_some())?;
+            if let Some(stop) = stop {
+                return Ok(stop);
+            }
+            let timeouts = [
+                self.pass(programs)?,
+                self.control.serve(&mut self.testbed, is_readable)?,
+                programs.follow(&mut self.testbed)?,
+                self.explain_hangs(),
+            ];
+            if self.control.continue_stop(&mut self.testbed) {
+                judge::observe(&mut self.testbed)?;
+                self.testbed.validate_hardware(true)?;
+                return Ok(Stop::Requested);
+            }
+            is_readable = self.wait(timeouts.into_iter().flatten().min())?;
+        }
+    }
+
+    /// Blocks until a program sends something, a watched descriptor is readable, or the timeout
+    /// expires. Returns whether a watched descriptor may be readable.
+    fn wait(&mut self, timeout: Option<Duration>) -> Result<bool> {
+        // A report of the preload library does not wake the loop, and is logged with the time at
+        // which it is read. So the wait must be short.
+        let limit = self
+            .testbed
+            .scheduler()
+            .follows_wall_clock()
+            .then_some(REPORT_INTERVAL);
+        self.testbed
+            .backend
+            .wait(timeout.into_iter().chain(limit).min())
+    }
+
+    /// Tells the tests that control a served cluster why they hang. Returns the real time until the
+    /// next look.
+    fn explain_hangs(&mut self) -> Timeout {
+        if self.control.is_of_run() {
+            return None;
+        }
+        let testbed = &mut self.testbed;
+        let is_time_stopped = testbed.scheduler().pace() == Pace::Manual
+            && !self.control.has_waits()
+            && !advance::agenda(testbed, Agenda::default()).has_programs;
+        let daemons = testbed.backend.daemons()?;
+        Some(
+            self.watchdog
+                .look(daemons, testbed.tests.test_thread, is_time_stopped),
+        )
+    }
+
+    /// Serves the programs' requests, and advances the cluster unless a program is still running.
+    fn pass(&mut self, programs: &mut dyn Programs) -> Result<Timeout> {
+        let scheduler = self.testbed.scheduler();
+        let pace = scheduler.pace();
+        let is_in_lockstep = scheduler.is_in_lockstep();
+        // Catch up with the wall clock first, so that a request is served at the virtual time of
+        // its arrival.
+        if matches!(pace, Pace::Real(_)) && self.catch_up(programs)? {
+            return Ok(AT_ONCE);
+        }
+        if !is_in_lockstep && self.testbed.serve()? {
+            if pace == Pace::Idle {
+                // Wait briefly before examining threads, because the program's next request often
+                // arrives sooner.
+                return Ok(Some(FIRST_POLL));
+            }
+            programs.follow(&mut self.testbed)?;
+        }
+        if !self.control.is_of_run() {
+            if let Some(daemons) = self.testbed.backend.daemons() {
+                self.testbed.tests.update(daemons);
+            }
+            self.testbed.observe_clients();
+        }
+
+        let agenda = self.agenda(programs);
+        let mut state = examine::programs(
+            &mut self.testbed,
+            &agenda,
+            &programs.commands(),
+            &self.control,
+        )?;
+        if state == State::Blocked {
+            if is_in_lockstep {
+                if let Some(timeout) = lockstep::serve(&mut self.testbed)? {
+                    return Ok(Some(timeout));
+                }
+            }
+            state = self.testbed.state.scheduler.examine_deadlines(&agenda);
+            examine::count_stalls(&mut self.testbed)?;
+        }
+        match state {
+            State::Running => return Ok(Some(self.testbed.state.scheduler.next_poll())),
+            // While a program waits by the wall clock, it can wake at any moment, so waking one
+            // program at a time is pointless.
+            State::WallClock if is_in_lockstep => lockstep::release_all(&mut self.testbed)?,
+            State::Blocked | State::WallClock | State::Busy => {}
+        }
+        judge::observe(&mut self.testbed)?;
+        self.advance(programs, state)
+    }
+
+    /// Runs events, steps and the caller's actions in the order of virtual time, until one of them
+    /// may have woken a program.
+    fn advance(&mut self, programs: &mut dyn Programs, state: State) -> Result<Timeout> {
+        advance::take_activity(&mut self.testbed);
+        if let Some(timeout) = self.testbed.state.scheduler.wake_urgent() {
+            return Ok(Some(timeout));
+        }
+        for _ in 0..BATCH {
+            if state == State::Blocked {
+                examine::observe_traffic(&mut self.testbed);
+            }
+            if lockstep::release(&mut self.testbed, Output::Event)? {
+                return Ok(AT_ONCE);
+            }
+
+            let agenda = self.agenda(programs);
+            let is_settled = agenda.is_settled && state != State::Busy;
+            if self.control.reply(&self.testbed, is_settled) {
+                return Ok(AT_ONCE);
+            }
+            if let Some(timeout) = programs.act(&mut self.testbed, is_settled)? {
+                self.testbed.note(Influence::Acted);
+                return Ok(Some(timeout));
+            }
+            assert!(
+                agenda.action.is_none_or(|at| at > agenda.now),
+                "an action that is due precedes the advance of time"
+            );
+
+            let next = self.testbed.state.scheduler.next(state, &agenda);
+            if programs.intervenes(agenda.time_of(next)) {
+                return Ok(AT_ONCE);
+            }
+            advance::perform(&mut self.testbed, next, state)?;
+            match next {
+                Next::Event | Next::Time(_) if !advance::take_activity(&mut self.testbed) => {}
+                Next::Event | Next::Time(_) | Next::Step | Next::WholeStep => break,
+                Next::Deadline(_) => return Ok(Some(self.testbed.state.scheduler.next_poll())),
+                Next::Wait { timeout, .. } => return Ok(timeout),
+            }
+        }
+        Ok(AT_ONCE)
+    }
+
+    /// Runs the events that have become due by the wall clock. Returns true if it has stopped after
+    /// a step, whose signals the caller must deliver first.
+    fn catch_up(&mut self, programs: &dyn Programs) -> Result<bool> {
+        for _ in 0..BATCH {
+            let agenda = self.agenda(programs);
+            let next = self.testbed.state.scheduler.next(State::Busy, &agenda);
+            advance::perform(&mut self.testbed, next, State::Busy)?;
+            if next != Next::Event {
+                return Ok(next == Next::WholeStep);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Collects for the scheduler what is due, and what the caller, the control clients and the
+    /// tests wait for.
+    fn agenda(&self, programs: &dyn Programs) -> Agenda {
+        let mut wishes = Agenda {
+            action: programs.next_action(&self.testbed),
+            awaits_settling: programs.awaits_settling(&self.testbed),
+            ..Agenda::default()
+        };
+        self.control.add_wishes(&self.testbed, &mut wishes);
+        if let (Some(time), Pace::Manual) =
+            (programs.needed_time(), self.testbed.scheduler().pace())
+        {
+            wishes.time_request = TimeRequest::Time(time);
+        }
+        let mut agenda = advance::agenda(&self.testbed, wishes);
+        let scheduler = self.testbed.scheduler();
+        if scheduler.pace() == Pace::Manual && !self.control.has_waits_that_end() {
+            match self
+                .testbed
+                .tests
+                .time_request(&agenda, scheduler.next_wake_up(&agenda))
+            {
+                TimeRequest::None => {}
+                TimeRequest::Settled if agenda.is_settled => {}
+                request => agenda.time_request = request,
+            }
+        }
+        agenda
+    }
+}

@@ -1,0 +1,220 @@
+//! Reads from a testbed what it has found out about the programs: the limits of the simulation that
+//! they have met, messages for the user, and how the programs have used corosync.
+
+use std::time::Duration;
+
+use quorate_cluster::daemon::{ClientProcess, NewProcess, Overflow, SimDaemons};
+use quorate_control_protocol::WARNINGS;
+use quorate_ipc::server::Shortage;
+use quorate_scenario::fault::{Call, Fault};
+use quorate_scenario::{Allowed, Check};
+use quorate_schedule::{Activity, Deed, Findings as _, process};
+
+use crate::error::Result;
+use crate::node_processes::NodeProcesses;
+use crate::testbed::Testbed;
+
+/// Warns of each process that has not followed Novell's rule to register again after
+/// `Members == 0`, although its node has quorum. Call it before the programs are stopped.
+pub fn warn_of_evicted(testbed: &mut Testbed<'_>) {
+    if testbed
+        .state
+        .scenario
+        .allow
+        .contains(&Allowed::LostConnection)
+    {
+        return;
+    }
+    let all = testbed
+        .backend
+        .daemons()
+        .into_iter()
+        .flat_map(|it| it.ncs_processes());
+    let evicted =
+        Vec::from_iter(all.filter_map(|(key, process)| Some((*key, process.evicted_at?))));
+    for ((node, id), at) in evicted {
+        let is_quorate = testbed
+            .nodes()
+            .votequorum(node)
+            .is_some_and(|it| it.quorate);
+        if !is_quorate || testbed.observed.is_test(id) {
+            continue;
+        }
+        let Some(name) = NodeProcesses::of(&testbed.run_dir(node)).name_if_active(id) else {
+            continue;
+        };
+        testbed.add_check(Check::limit(
+            format!("{name} after Members == 0"),
+            at,
+            format!("on node {node}, at {at:?}"),
+            "the node has quorum, but the program has not registered again; call NCS_Deregister, and \
+             poll NCS_Register; raise `settle` if it polls slowly, or add \
+             `allow = [\"lost-connection\"]` to `[expect]`",
+        ));
+    }
+}
+
+/// Returns whether a `[[fault]]` has applied to any call.
+pub fn has_fault_applied(testbed: &mut Testbed<'_>) -> bool {
+    testbed
+        .backend
+        .daemons()
+        .is_some_and(|it| it.cluster().has_fault_applied())
+}
+
+/// Returns the resource that the machine lacks, if programs could not connect or could not be
+/// examined for that reason.
+#[must_use]
+pub fn shortage<'a>(testbed: &'a Testbed<'_>) -> Option<&'a Shortage> {
+    let of_threads = testbed.scheduler().findings().shortage();
+    testbed.backend.server().shortage().or(of_threads)
+}
+
+/// Returns the first connection that a simulated node has closed because its queue of events was
+/// full.
+pub fn overflow(testbed: &mut Testbed<'_>) -> Option<Overflow> {
+    testbed.backend.daemons()?.overflow()
+}
+
+/// Takes the new messages for the user, such as that a program waits in real time or that its
+/// queue of events has overflowed.
+pub fn take_notices(testbed: &mut Testbed<'_>) -> Vec<String> {
+    let mut notices = std::mem::take(&mut testbed.state.scheduler.notices.messages);
+    notices.extend(
+        testbed
+            .state
+            .scheduler
+            .findings_mut()
+            .take_warning()
+            .map(str::to_owned),
+    );
+    if let (Some(overflow), false) = (overflow(testbed), testbed.state.is_overflow_reported) {
+        notices.push(overflow.to_string());
+        testbed.state.is_overflow_reported = true;
+    }
+    notices
+}
+
+/// Takes the scheduler's record of what programs have done, by which `--check-determinism` explains
+/// a difference.
+pub fn take_activities(testbed: &mut Testbed<'_>) -> Vec<Activity> {
+    let activities = testbed.state.scheduler.findings_mut().activities();
+    activities.and_then(Option::take).unwrap_or_default()
+}
+
+/// Takes the processes that have connected to a simulated node since the last call.
+pub fn take_new_processes(testbed: &mut Testbed<'_>) -> Vec<NewProcess> {
+    let daemons = testbed.backend.daemons();
+    let new = daemons.map_or(Vec::new(), SimDaemons::take_new_processes);
+    let at = testbed.now();
+    if let Some(Some(activities)) = testbed.state.scheduler.findings_mut().activities() {
+        activities.extend(new.iter().map(|process| Activity {
+            at,
+            program: process::name(process.id),
+            deed: Deed::Connects,
+        }));
+    }
+    new
+}
+
+/// Returns how each process has used each service of corosync. Real daemons do not tell, and give
+/// `None`.
+pub fn client_processes(testbed: &mut Testbed<'_>) -> Option<Vec<ClientProcess>> {
+    // A program that will wake up by a timer may still read the events since the last change, so
+    // those do not count as unread.
+    let since = if testbed.scheduler().has_deadline() {
+        testbed.state.settling.changed_at()
+    } else {
+        Duration::MAX
+    };
+    Some(testbed.backend.daemons()?.client_processes(since))
+}
+
+/// Begins to record the calls, events and behaviours from which a search derives further histories.
+pub fn begin_observations(testbed: &mut Testbed<'_>) {
+    if let Some(daemons) = testbed.backend.daemons() {
+        daemons.record_behaviours();
+        testbed.state.player.record_points();
+    }
+}
+
+/// Writes the warnings about limits of the simulation to a file, for the clients of releases whose
+/// reply to `stop` had no verdict.
+pub(crate) fn publish_warnings(testbed: &mut Testbed<'_>) -> Result<()> {
+    let lines = String::from_iter(
+        unsimulated(testbed)
+            .iter()
+            .map(|check| check.warning() + "\n"),
+    );
+    let file = testbed.directory().join(WARNINGS);
+    if std::fs::read_to_string(&file).unwrap_or_default() != lines {
+        std::fs::write(file, lines)?;
+    }
+    Ok(())
+}
+
+/// Returns a skipped check for each limit of the simulation that the programs have met so far.
+pub(crate) fn unsimulated(testbed: &mut Testbed<'_>) -> Vec<Check> {
+    let now = testbed.now();
+    let error = testbed.read_reports().err();
+    let mut checks = testbed.state.limits.checks(testbed.state.scenario);
+    checks.extend(
+        error.map(|error| Check::skipped("the limits of the simulation", now, error.to_string())),
+    );
+    if let Some(daemons) = testbed.backend.daemons() {
+        checks.extend(
+            daemons
+                .cluster()
+                .oversized_groups()
+                .map(|group| oversized_group(group, now)),
+        );
+        checks.extend(daemons.unmeasured_key().map(|key| unmeasured_key(key, now)));
+        checks.extend(
+            daemons
+                .unused_sdk_faults()
+                .map(|fault| unused_sdk_fault(fault, now)),
+        );
+        checks.extend(
+            daemons
+                .missed_sdk_calls()
+                .map(|call| missed_sdk_call(call, now)),
+        );
+    }
+    checks
+}
+
+/// Warns that a CPG group is so large that a real corosync would have crashed.
+fn oversized_group(group: &[u8], now: Duration) -> Check {
+    // Programs often count the terminating NUL as a part of the group's name.
+    let group = group.strip_suffix(b"\0").unwrap_or(group).escape_ascii();
+    Check::skipped(
+        format!("corosync's crash with more than 128 members in the CPG group \"{group}\""),
+        now,
+        "a real corosync corrupts its heap when its node joins a cluster with such a group; \
+         let at most 128 processes join one group",
+    )
+}
+
+fn missed_sdk_call(Call { node, function }: Call, now: Duration) -> Check {
+    Check::skipped(
+        format!("faults and on_call for {} on node {node}", function.name),
+        now,
+        "the program has the libncssdk of an earlier release, which does not wait for them; run \
+         'quorate export' again, or link the program again",
+    )
+}
+
+fn unused_sdk_fault(fault: &Fault, now: Duration) -> Check {
+    let function = fault.function.map_or("a function of the SDK", |it| it.name);
+    Check::skipped(
+        format!("{function} {}", fault.action),
+        now,
+        "this fault has applied to no call; check its keys, and that the program makes the call",
+    )
+}
+
+fn unmeasured_key(key: &str, now: Duration) -> Check {
+    let reason =
+        "a simulated node has no packets or latencies, and answers 0; pass --real to measure them";
+    Check::limit("the network's counters in the map stats", now, key, reason)
+}

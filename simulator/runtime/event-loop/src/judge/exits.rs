@@ -1,0 +1,378 @@
+//! Decides what it means that an unsupervised program has crashed, has a sanitizer's report, or has
+//! exited with an error.
+//!
+//! A test may expect any of these, and then asks for the exit status. So the verdict depends on who
+//! has that status:
+//!
+//! | | nobody | the test, without asking | the test |
+//! |---|---|---|---|
+//! | a crash | failure | warning | – |
+//! | a sanitizer's report | failure | warning | warning, unless the status shows it |
+//! | an error of a client of corosync | warning | – | – |
+//!
+//! A report also fails a program that has exited with 0.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{BufRead as _, BufReader};
+use std::path::Path;
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use quorate_preload_protocol::programs::BacktraceFile;
+use quorate_preload_protocol::reports::Kinship;
+use quorate_scenario::{Allowed, Check, Failure, NodeId, ProgramEnd, Verdict};
+use quorate_schedule::process::{self, parent_of, zombie_status};
+
+use super::observations::{End, Fault, is_tool};
+use crate::attached::Spawned;
+use crate::evidence::{Backtrace, CoreFile, crash_of, is_sanitizer_summary};
+use crate::findings;
+use crate::node_processes::NodeProcesses;
+use crate::testbed::Testbed;
+
+/// Says who has the exit status of a process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Collection {
+    /// The process still runs, is a zombie, or was adopted.
+    Uncollected,
+    /// The status was collected without a question, as by Python's `terminate` or by a shell.
+    Unseen,
+    /// The parent has waited for the process.
+    Asked,
+}
+
+/// An attached program, or any other process that has reported its end.
+#[derive(Debug)]
+struct Subject {
+    node: NodeId,
+    /// The process that identifies the subject.
+    process: u32,
+    /// The id that the ending process has on its node, which names the file with its backtrace.
+    id_on_node: u32,
+    name: String,
+    at: Duration,
+    collection: Collection,
+    /// The exit status as a shell shows it, if it is known.
+    status: Option<i32>,
+    report: Option<String>,
+    /// Whether an exit with an error would be a fault of a client of corosync.
+    must_succeed: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Severity {
+    Failure,
+    /// A warning, which this word in `allow` turns off.
+    Warning(Allowed),
+}
+
+impl Subject {
+    fn judge(&self) -> Option<(ProgramEnd, Severity)> {
+        use Collection::{Asked, Uncollected, Unseen};
+        let warning = Severity::Warning(Allowed::WorkerCrash);
+        if let Some(report) = &self.report {
+            let has_failed = |status| status < 128 || crash_of(status).is_some();
+            let severity = match (self.collection, self.status) {
+                (Uncollected, _) | (_, Some(0)) => Severity::Failure,
+                (Asked, Some(status)) if has_failed(status) => return None,
+                (Asked | Unseen, _) => warning,
+            };
+            return Some((ProgramEnd::Sanitizer(report.clone()), severity));
+        }
+        let status = self.status?;
+        let crash = crash_of(status);
+        let severity = match (crash, self.collection) {
+            (Some(_), Uncollected) => Severity::Failure,
+            (Some(_), Unseen) => warning,
+            (None, Uncollected) if self.must_succeed && (1..128).contains(&status) => {
+                Severity::Warning(Allowed::Restart)
+            }
+            _ => return None,
+        };
+        let signal = crash.map(|signal| signal.to_string());
+        Some((ProgramEnd::Status(status, signal), severity))
+    }
+}
+
+/// Adds the warnings to a verdict, and the failures that no test has been told of.
+pub(super) fn add_new(verdict: &mut Verdict, testbed: &mut Testbed<'_>) {
+    // The verdict has its own check for an error of reading.
+    let _ = testbed.read_reports();
+    let scenario = testbed.state.scenario;
+    for subject in subjects(testbed) {
+        let Some((end, severity)) = subject.judge() else {
+            continue;
+        };
+        let title = format!("node {}: {}", subject.node, subject.name);
+        let words = match &end {
+            ProgramEnd::Status(_, Some(signal)) => format!("was killed by {signal}"),
+            _ => end.to_string(),
+        };
+        let is_expected = scenario.exit_code.is_some() && scenario.exit_code == subject.status;
+        match severity {
+            _ if testbed
+                .observed
+                .told
+                .contains(&(subject.node, subject.process)) => {}
+            Severity::Failure => {
+                testbed
+                    .observed
+                    .told
+                    .insert((subject.node, subject.process));
+                verdict.evidence += &evidence(testbed, subject.node, subject.id_on_node, &end);
+                fail(
+                    verdict,
+                    format!("{title} {words}"),
+                    subject.at,
+                    subject.name,
+                    end,
+                );
+            }
+            Severity::Warning(allowed) if is_expected || scenario.allow.contains(&allowed) => {}
+            Severity::Warning(allowed) => {
+                let is_spawned = testbed.attached.spawned.contains_key(&subject.process);
+                let wait = if is_spawned {
+                    "call `wait` for it, or "
+                } else {
+                    ""
+                };
+                let advice = format!(
+                    "it {words}; if that is intended, {wait}{}",
+                    allowed.advice()
+                );
+                let check = Check::new(title, subject.at, Some(advice));
+                verdict.tolerated.push(check);
+            }
+        }
+    }
+    for (death, text) in std::mem::take(&mut testbed.observed.daemon_crashes) {
+        let signal = Signal::try_from(death.signal).ok().map(|it| it.to_string());
+        let end = ProgramEnd::Status(128 + death.signal, signal);
+        verdict.evidence += &evidence(testbed, death.node, death.process as u32, &end);
+        fail(verdict, text, testbed.now(), "a daemon".to_owned(), end);
+    }
+}
+
+fn fail(verdict: &mut Verdict, message: String, at: Duration, name: String, end: ProgramEnd) {
+    verdict.checks.push(Check {
+        is_of_exit: true,
+        cause: Some(Failure::Program { name, end }),
+        ..Check::new("no program crashes", at, Some(message.clone()))
+    });
+    verdict.messages.push(message);
+}
+
+/// Describes where a process has crashed, and where its core file is.
+fn evidence(testbed: &Testbed<'_>, node: NodeId, process: u32, end: &ProgramEnd) -> String {
+    if matches!(end, ProgramEnd::Sanitizer(_)) {
+        return String::new();
+    }
+    let file = BacktraceFile {
+        node: node.0,
+        process,
+    }
+    .to_string();
+    let backtrace = Backtrace::take(&testbed.directory().join(file)).with_names();
+    let core_file = CoreFile::since(testbed.observed.began, &testbed.run_dir(node));
+    format!("the crash on node {node}: {core_file}\n{backtrace}")
+}
+
+fn subjects(testbed: &mut Testbed<'_>) -> Vec<Subject> {
+    let lost = clients_without_corosync(testbed);
+    let testbed = &*testbed;
+    let mut programs = BTreeMap::from_iter(
+        testbed
+            .attached
+            .spawned
+            .iter()
+            .map(|(&id, spawned)| (id, of_attached(testbed, id, spawned, &lost))),
+    );
+    let mut others = BTreeMap::new();
+    for end in &testbed.observed.ends {
+        let program = programs.get(&end.program);
+        // A daemon may tell its starting process that it has failed, which the test then sees. And
+        // an exit after a sanitizer's report is no second finding.
+        let has_program_failed = program
+            .is_some_and(|it| it.report.is_some() || it.status.is_some_and(|code| code != 0));
+        let is_attached = program.is_some();
+        let is_of_program =
+            end.kinship == Kinship::First || matches!(end.fault, Fault::Sanitizer(_));
+        let subject = match programs.get_mut(&end.program) {
+            Some(program) if is_of_program => program,
+            _ => others
+                .entry((end.node, end.process))
+                .or_insert_with(|| Subject {
+                    must_succeed: end.is_client
+                        && !has_program_failed
+                        && !lost.contains(&end.process),
+                    ..Subject::new(
+                        end.node,
+                        end.process,
+                        collection_of(testbed, end, is_attached),
+                    )
+                }),
+        };
+        subject.add(end);
+    }
+    // A child of a test may have no preload library, or may have crashed beyond its reach.
+    let test = testbed.observed.test_lineage.first().copied();
+    for (&id, client) in &testbed.observed.clients {
+        let is_child_of_test = test.is_some() && parent_of(id) == test;
+        let status = zombie_status(id);
+        if is_child_of_test && status.is_some() && !programs.contains_key(&id) {
+            others.entry((client.node, id)).or_insert_with(|| Subject {
+                name: client.name.clone(),
+                status,
+                ..Subject::new(client.node, id, Collection::Uncollected)
+            });
+        }
+    }
+    programs.into_values().chain(others.into_values()).collect()
+}
+
+impl Subject {
+    fn new(node: NodeId, process: u32, collection: Collection) -> Self {
+        Self {
+            node,
+            process,
+            id_on_node: process,
+            name: String::new(),
+            at: Duration::ZERO,
+            collection,
+            status: None,
+            report: None,
+            must_succeed: false,
+        }
+    }
+
+    fn add(&mut self, end: &End) {
+        self.at = end.at;
+        if self.name.is_empty() {
+            self.name.clone_from(&end.name);
+        }
+        match &end.fault {
+            Fault::Status(status) => {
+                self.status.get_or_insert(*status);
+                self.id_on_node = end.process;
+                self.must_succeed &= !end.is_excused;
+            }
+            // A sanitizer announces its report, and gives the summary only at the end.
+            Fault::Sanitizer(line) => {
+                let has_summary = self.report.as_deref().is_some_and(is_sanitizer_summary);
+                if self.report.is_none() || (!has_summary && is_sanitizer_summary(line)) {
+                    self.report = Some(line.clone());
+                }
+            }
+        }
+    }
+}
+
+fn of_attached(testbed: &Testbed<'_>, id: u32, spawned: &Spawned, lost: &[u32]) -> Subject {
+    let (note, observed) = (&spawned.note, &testbed.observed);
+    let is_uncollected = parent_of(id) == Some(spawned.parent);
+    let collection = match (is_uncollected, note.is_unseen) {
+        (true, _) => Collection::Uncollected,
+        (false, true) => Collection::Unseen,
+        (false, false) => Collection::Asked,
+    };
+    let clients = Vec::from_iter(observed.clients.iter().filter(|(_, client)| {
+        client.family.as_ref().is_some_and(|it| it.program == id) && !is_tool(&client.name)
+    }));
+    let ends = || observed.ends.iter().filter(|end| end.program == id);
+    let is_client = !clients.is_empty() || ends().any(|end| end.is_client);
+    // Only a report tells when the process has ended, and so whether it had corosync.
+    let has_reported = ends().any(|end| end.kinship == Kinship::First);
+    let has_lost_corosync = clients.iter().any(|(id, _)| lost.contains(id));
+    let (status, report) = if is_uncollected {
+        (
+            zombie_status(id),
+            note.output.as_deref().and_then(printed_report),
+        )
+    } else {
+        (spawned.status.or(note.status), None)
+    };
+    let name = is_uncollected.then(|| process::name(id));
+    Subject {
+        name: note.title.clone().or(name).unwrap_or_default(),
+        at: testbed.now(),
+        status,
+        report,
+        must_succeed: is_client && has_reported && !has_lost_corosync && !note.is_signalled,
+        ..Subject::new(spawned.node, id, collection)
+    }
+}
+
+/// Finds a report in the output of a program. A sanitizer that is linked statically, as by clang,
+/// tells the preload library only of fatal reports.
+fn printed_report(output: &Path) -> Option<String> {
+    let file = File::open(Some(output).filter(|it| it.is_file())?).ok()?;
+    let lines = BufReader::new(file).split(b'\n').map_while(Result::ok);
+    let mut lines = lines.map(|line| String::from_utf8_lossy(&line).into_owned());
+    lines.find(|line| is_sanitizer_summary(line))
+}
+
+/// Returns who has the status of a process that is not the first one of an attached program.
+fn collection_of(testbed: &Testbed<'_>, end: &End, is_attached: bool) -> Collection {
+    let (test, adopters) = match testbed.observed.test_lineage.split_first() {
+        Some((test, ancestors)) => (Some(*test), ancestors),
+        None => (None, &[][..]),
+    };
+    let is_running = matches!(end.fault, Fault::Sanitizer(_))
+        && NodeProcesses::of(&testbed.run_dir(end.node)).is_alive(end.process);
+    let is_adopted = end.kinship == Kinship::Detached
+        || adopters.contains(&end.parent)
+        || (is_attached && testbed.attached.is_adopter(end.node, end.parent));
+    if is_running || is_adopted {
+        Collection::Uncollected
+    } else if test != Some(end.parent) {
+        Collection::Unseen
+    } else if parent_of(end.process) == test {
+        Collection::Uncollected
+    } else {
+        Collection::Asked
+    }
+}
+
+/// Returns the processes that have not connected again since their corosync was last gone.
+fn clients_without_corosync(testbed: &mut Testbed<'_>) -> Vec<u32> {
+    let all = findings::client_processes(testbed).unwrap_or_default();
+    let lost = all.iter().filter(|it| it.lost >= Some(it.connected));
+    lost.map(|it| it.id).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use Collection::{Asked, Uncollected, Unseen};
+
+    #[test]
+    #[rustfmt::skip]
+    fn severity_depends_on_who_has_the_status() {
+        let fails = Some(Severity::Failure);
+        let warns = |allowed| Some(Severity::Warning(allowed));
+        let (crash, error) = (warns(Allowed::WorkerCrash), warns(Allowed::Restart));
+        for (status, has_report, expected) in [
+            (None,      false, [None,  None,  None]),
+            (Some(0),   false, [None,  None,  None]),
+            (Some(3),   false, [error, None,  None]),
+            (Some(134), false, [fails, crash, None]),
+            (Some(143), false, [None,  None,  None]),
+            (None,      true,  [fails, crash, crash]),
+            (Some(0),   true,  [fails, fails, fails]),
+            (Some(1),   true,  [fails, crash, None]),
+            (Some(137), true,  [fails, crash, crash]),
+        ] {
+            let found = [Uncollected, Unseen, Asked].map(|collection| {
+                let subject = Subject {
+                    status,
+                    report: has_report.then(String::new),
+                    must_succeed: true,
+                    ..Subject::new(NodeId(1), 1, collection)
+                };
+                subject.judge().map(|(_, severity)| severity)
+            });
+            assert_eq!(found, expected, "{status:?} {has_report}");
+        }
+    }
+}

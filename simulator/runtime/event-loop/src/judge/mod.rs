@@ -1,0 +1,96 @@
+//! Judges the end of every test cluster, whoever has started it.
+//!
+//! `quorate run`, `quorate serve` and `TestCluster` all call [`conclude`]. A test in Python or C, and
+//! `quorate ctl stop`, get the [`summary`] of that verdict as the reply to their request to stop.
+//! They only display it.
+//!
+//! The programs of a run, and the `[[program]]`s of a served cluster, have a supervisor, which adds
+//! their exits to the verdict. For all other processes, `observations` collects the facts, and
+//! `exits` and `usage` apply the rules.
+
+mod exits;
+mod observations;
+mod usage;
+
+use quorate_cluster::daemon::SimDaemons;
+use quorate_control_protocol::Summary;
+use quorate_scenario::{Check, Failure, Libraries, OriginalUses, ProgramEnd, Scenario, Verdict};
+
+use crate::evidence::crash_of;
+use crate::findings;
+use crate::testbed::Testbed;
+pub(crate) use observations::{Observations, is_client, observe};
+pub use usage::first_misuse;
+pub(crate) use usage::{misuses, warn_of_evicted_if_settled};
+
+/// Adds to a verdict all that the cluster knows at its end: the scenario's expectations, the faults
+/// of unsupervised programs, what the simulation could not examine, and the statistics for a
+/// search. `exit_code` is compared with the scenario's key of that name.
+pub fn conclude(verdict: &mut Verdict, testbed: &mut Testbed<'_>, exit_code: Option<i32>) {
+    let now = testbed.now();
+    let trace = testbed.backend.daemons().map(SimDaemons::client_trace);
+    let player = testbed.player().clone();
+    exits::add_new(verdict, testbed);
+    verdict.tolerated.append(&mut testbed.observed.tolerated);
+    let checks = &mut verdict.checks;
+    checks.extend(player.finish(testbed.nodes(), &trace.unwrap_or_default(), exit_code));
+    let state = &mut testbed.state;
+    checks.extend(state.hardware_faults.unexamined(now, &mut state.scheduler));
+    checks.extend(findings::unsimulated(testbed));
+    if testbed.state.scenario.libraries == Libraries::Quorate {
+        for warning in OriginalUses::of(testbed.directory()).warnings() {
+            checks.push(Check::skipped("Quorate's libraries", now, warning));
+        }
+    }
+
+    let Testbed { backend, state, .. } = testbed;
+    let daemons = backend.daemons();
+    verdict.is_log_incomplete = state.log.error().is_some();
+    verdict.observations = state
+        .player
+        .observations(daemons.iter().flat_map(|daemons| daemons.behaviours()));
+    verdict.coverage = state.hardware_faults.coverage.clone();
+    if let Some(daemons) = daemons {
+        verdict.coverage.merge(daemons.coverage());
+    }
+    verdict.coverage.triggers = state.player.triggers().clone();
+}
+
+/// Returns the crashes and sanitizers' reports that no test has been told of. pytest asks after
+/// each test, because a cluster may serve many.
+pub(crate) fn take_new_failures(testbed: &mut Testbed<'_>) -> Summary {
+    let mut verdict = Verdict::default();
+    exits::add_new(&mut verdict, testbed);
+    Summary {
+        failures: verdict.messages,
+        evidence: verdict.evidence,
+        ..Summary::default()
+    }
+}
+
+/// Puts a verdict into words for a control client.
+#[must_use]
+pub fn summary(verdict: &Verdict, testbed: &Testbed<'_>) -> Summary {
+    let shortage = findings::shortage(testbed).map(ToString::to_string);
+    let scenario = testbed.state.scenario;
+    Summary {
+        failures: Vec::from_iter(shortage.into_iter().chain(verdict.failure_messages())),
+        warnings: verdict.warnings().collect(),
+        evidence: verdict.evidence.clone(),
+        is_decisive: verdict.failures().any(|it| is_decisive(it, scenario)),
+    }
+}
+
+/// Returns whether a failure is a crash, a sanitizer's report, or an expectation that the user has
+/// written. A script may provoke the other failures on purpose, such as two quorate partitions.
+fn is_decisive(check: &Check, scenario: &Scenario) -> bool {
+    match &check.cause {
+        Some(Failure::Program { end, .. }) => match end {
+            ProgramEnd::Status(status, _) => crash_of(*status).is_some(),
+            ProgramEnd::Sanitizer(_) => true,
+        },
+        Some(Failure::ExitStatus { .. }) => true,
+        Some(Failure::ClusterInvariant) => scenario.names_violations,
+        _ => check.place.is_some(),
+    }
+}

@@ -1,0 +1,225 @@
+//! Collects what a served cluster can learn about the processes that it has not started.
+//!
+//! There are three sources. The daemons know who connects. The preload library reports how a
+//! process ends. And `/proc` shows whether a test has collected a status, because its child is a
+//! zombie until then.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::PathBuf;
+use std::time::{Duration, SystemTime};
+
+use quorate_preload_protocol::programs::{
+    ATTACHED, FIRST_PROCESS, LIBRARY, ONLY_CONNECTING, program_id,
+};
+use quorate_preload_protocol::reports::{Cause, Ending, Kinship};
+use quorate_scenario::{Check, DaemonState, NodeId};
+use quorate_schedule::process::{self, ancestors, has_client_library, run_dir_of, variable};
+
+use crate::error::Result;
+use crate::limits::Death;
+use crate::testbed::Testbed;
+use rustix::process::Signal;
+
+/// The facts about the unsupervised processes of a served cluster.
+#[derive(Debug)]
+pub(crate) struct Observations {
+    /// The cluster of a run observes nothing, because all its programs have a supervisor.
+    pub(crate) is_served: bool,
+    /// The process that has started the cluster, if the cluster ends with that process.
+    pub(crate) owner: Option<u32>,
+    /// The test, followed by its ancestors. An owner is a test if it asks for the verdict itself,
+    /// which a shell cannot.
+    pub(super) test_lineage: Vec<u32>,
+    /// The virtual and the real time at which the nodes had formed a cluster.
+    began_at: Duration,
+    pub(super) began: SystemTime,
+    /// Each process that has connected to a simulated node, by its id.
+    pub(super) clients: BTreeMap<u32, Client>,
+    pub(super) ends: Vec<End>,
+    /// The crashes of the daemons that attached programs have left, with their descriptions.
+    pub(super) daemon_crashes: Vec<(Death, String)>,
+    /// The processes whose failure a test has already been told of.
+    pub(super) told: BTreeSet<(NodeId, u32)>,
+    /// The warnings that have arisen while the cluster was stopping.
+    pub(crate) tolerated: Vec<Check>,
+}
+
+/// A process that has connected to corosync.
+#[derive(Debug)]
+pub(super) struct Client {
+    pub(super) name: String,
+    /// `None` for a test, which selects its node while it runs.
+    pub(super) family: Option<Family>,
+    pub(super) node: NodeId,
+    /// Whether the process lacks virtual time, as the children of a plain test in C do.
+    pub(super) waits_in_real_time: bool,
+}
+
+/// The processes that may take over each other's connections, as a daemon does from its parent, or
+/// a worker from another one. The tools that a script runs are each a family of their own.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Family {
+    run_dir: PathBuf,
+    /// The first process of their program, or 0 if Quorate has not started that.
+    pub(super) program: u32,
+    executable: PathBuf,
+}
+
+/// An [`Ending`] that a process has reported, with its circumstances.
+#[derive(Debug)]
+pub(super) struct End {
+    pub(super) node: NodeId,
+    pub(super) at: Duration,
+    pub(super) process: u32,
+    pub(super) parent: u32,
+    pub(super) program: u32,
+    pub(super) kinship: Kinship,
+    pub(super) name: String,
+    pub(super) fault: Fault,
+    /// Whether the process uses corosync, and is none of corosync's own tools.
+    pub(super) is_client: bool,
+    /// Whether corosync was gone, or the cluster was stopping, so that an error is to be expected.
+    pub(super) is_excused: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Fault {
+    /// The process has ended with this status, as a shell shows it.
+    Status(i32),
+    /// A sanitizer has printed this line.
+    Sanitizer(String),
+}
+
+impl Observations {
+    pub(crate) fn new(began_at: Duration) -> Self {
+        Self {
+            is_served: false,
+            owner: None,
+            test_lineage: Vec::new(),
+            began_at,
+            began: SystemTime::now(),
+            clients: BTreeMap::new(),
+            ends: Vec::new(),
+            daemon_crashes: Vec::new(),
+            told: BTreeSet::new(),
+            tolerated: Vec::new(),
+        }
+    }
+
+    /// Returns whether a client is a test, as opposed to a program under test.
+    pub(crate) fn is_test(&self, process: u32) -> bool {
+        self.clients
+            .get(&process)
+            .is_some_and(|it| it.family.is_none())
+    }
+
+    /// Records which process asks for a verdict.
+    pub(crate) fn note_asker(&mut self, process: u32) {
+        if self.owner == Some(process) {
+            self.test_lineage = ancestors(process);
+        }
+    }
+}
+
+impl Family {
+    /// Returns `None` for a process that has ended, or that was not started on a node.
+    pub(super) fn of(process: u32) -> Option<Self> {
+        let run_dir = run_dir_of(process)?;
+        let [attached, first] = [ATTACHED, FIRST_PROCESS]
+            .map(|name| variable(process, name.to_str().unwrap_or_default()));
+        let [attached, first] = [&attached, &first].map(|it| it.as_deref().map(|it| it.as_bytes()));
+        Some(Self {
+            run_dir,
+            program: program_id(attached, first),
+            executable: fs::read_link(format!("/proc/{process}/exe")).ok()?,
+        })
+    }
+}
+
+/// Returns whether a process is one of corosync's tools, whose exit statuses are answers.
+pub(super) fn is_tool(name: &str) -> bool {
+    name.starts_with("corosync-")
+}
+
+/// Returns whether a living process uses corosync.
+pub(crate) fn is_client(testbed: &Testbed<'_>, process: u32) -> bool {
+    testbed.observed.clients.contains_key(&process) || has_client_library(process)
+}
+
+/// Records the new crashes of the tests' daemons. Call it while the programs
+/// are blocked, so that each parent has had the time to wait for its child, or to exit.
+pub(crate) fn observe(testbed: &mut Testbed<'_>) -> Result<()> {
+    if !testbed.observed.is_served {
+        return Ok(());
+    }
+    testbed.read_reports()?;
+    let attached = &testbed.attached;
+    let counts = |death: Death, parent| {
+        // A process dies of its breakpoint when the final SIGTERM has ended its debugger.
+        let has_lost_debugger = attached.is_stopping && death.signal == Signal::TRAP.as_raw();
+        !has_lost_debugger && attached.is_orphaned(death.node, parent)
+    };
+    let crashes = testbed.state.limits.crashes.take_of_daemons(counts);
+    testbed.observed.daemon_crashes.extend(crashes);
+    Ok(())
+}
+
+impl Testbed<'_> {
+    /// Records the processes that have newly connected, before they can exit.
+    pub(crate) fn observe_clients(&mut self) {
+        let cluster = self.directory().to_owned();
+        let connections = self.backend.daemons().map(|it| it.clients());
+        for connection in connections.unwrap_or_default() {
+            let id = connection.pid;
+            self.observed.clients.entry(id).or_insert_with(|| {
+                let preloads = variable(id, "LD_PRELOAD").unwrap_or_default();
+                let preloads = preloads.to_string_lossy();
+                Client {
+                    name: process::name(id),
+                    family: Family::of(id).filter(|it| it.run_dir.starts_with(&cluster)),
+                    node: connection.node,
+                    waits_in_real_time: !preloads.contains(LIBRARY)
+                        || preloads.contains(ONLY_CONNECTING),
+                }
+            });
+        }
+    }
+
+    /// Records the report of a process that is ending.
+    pub(crate) fn observe_ending(&mut self, node: NodeId, ending: Ending<'_>) {
+        let has_connected = self.observed.clients.contains_key(&ending.process);
+        let is_client = (ending.is_linked || has_connected) && !is_tool(ending.name);
+        let fault = match ending.cause {
+            // Scripts run many commands that fail, such as `grep`.
+            Cause::Exit(_) if !is_client && ending.kinship != Kinship::First => return,
+            Cause::Exit(status) => Fault::Status(status),
+            Cause::Crash(signal) => Fault::Status(128 + signal),
+            Cause::Sanitizer(line) => Fault::Sanitizer(line.to_owned()),
+        };
+        self.observed.ends.push(End {
+            node,
+            at: self.now(),
+            process: ending.process,
+            parent: ending.parent,
+            program: ending.program,
+            kinship: ending.kinship,
+            name: ending.name.to_owned(),
+            fault,
+            is_client,
+            is_excused: self.attached.is_stopping || self.lacks_corosync(node, has_connected),
+        });
+    }
+
+    /// Returns whether a node's corosync is not running. Unless the daemon knows the connections of
+    /// a process, that process may also just be noticing a recent restart.
+    fn lacks_corosync(&self, node: NodeId, is_known: bool) -> bool {
+        let is_recent = |since| {
+            let is_restart = since > self.observed.began_at;
+            !is_known && is_restart && self.now() < since + self.state.scenario.settle
+        };
+        self.nodes().daemon_state(node) != Some(DaemonState::Up)
+            || self.backend.serves_since(node).is_none_or(is_recent)
+    }
+}

@@ -1,0 +1,69 @@
+//! Writes the hosts of corosync.conf to a file, so that the preload library can refuse connections
+//! to a live cluster.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::net::IpAddr;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+
+use quorate_conf::ClusterConfig;
+use quorate_preload_protocol::reports::ADDRESSES;
+
+use super::report_file::create_shared;
+
+#[derive(Debug)]
+pub(super) struct Addresses {
+    file: File,
+    hosts: BTreeSet<String>,
+    /// Lines that could not be written yet.
+    unwritten: String,
+}
+
+impl Addresses {
+    pub(super) fn create(cluster: &Path, config: &ClusterConfig) -> io::Result<Self> {
+        let namespace = fs::metadata("/proc/self/ns/pid").map_or(0, |it| it.ino());
+        let mut addresses = Self {
+            file: create_shared(&cluster.join(ADDRESSES))?,
+            hosts: BTreeSet::new(),
+            unwritten: format!("machine {namespace}\n"),
+        };
+        addresses.add(config);
+        addresses.flush()?;
+        Ok(addresses)
+    }
+
+    /// Adds the names and addresses of a configuration's nodes and of its corosync-qnetd to the
+    /// forbidden hosts.
+    pub(super) fn add(&mut self, config: &ClusterConfig) {
+        let keys = config.keys();
+        let mut hosts = Vec::from_iter(keys.str("quorum.device.net.host").map(str::to_owned));
+        for node in config.nodes() {
+            hosts.push(node.name.clone());
+            for (link, address) in node.links() {
+                let key = format!("nodelist.node.{}.ring{link}_addr", node.position);
+                hosts.extend(keys.str(&key).map(str::to_owned));
+                hosts.push(address.to_string());
+            }
+        }
+        for host in hosts {
+            // The preload library compares hosts as text, so an address must have its canonical
+            // spelling.
+            let host = host
+                .parse()
+                .map_or(host, |it: IpAddr| it.to_canonical().to_string());
+            if self.hosts.insert(host.clone()) {
+                self.unwritten += &format!("host {host}\n");
+            }
+        }
+        // An error can be ignored here, because the next `flush` returns it and ends the run.
+        let _ = self.flush();
+    }
+
+    pub(super) fn flush(&mut self) -> io::Result<()> {
+        self.file.write_all(self.unwritten.as_bytes())?;
+        self.unwritten.clear();
+        Ok(())
+    }
+}

@@ -1,0 +1,249 @@
+//! Warns when programs meet a limit of the simulation, so that such a run does not pass silently.
+//!
+//! The preload library [reports](quorate_preload_protocol::reports) what programs do. The reports are read
+//! before each change of the cluster, so each is judged by the network as it was at its time.
+
+mod addresses;
+mod crashes;
+mod kernel_sockets;
+mod network;
+mod report_file;
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::IpAddr;
+use std::path::Path;
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use quorate_preload_protocol::programs::DEBTS;
+use quorate_preload_protocol::reports::{Fact, PORTS};
+use quorate_proto::CsError;
+use quorate_scenario::fault::{Function, service_named};
+use quorate_scenario::log::{LogEvent, Record};
+use quorate_scenario::{Allowed, Check, NodeId, Nodes, Scenario};
+use quorate_schedule::Pace;
+
+use addresses::Addresses;
+use crashes::Crashes;
+pub(crate) use crashes::Death;
+use network::ProgramNetwork;
+use report_file::{ReportFile, create_shared};
+
+/// Something that programs may need and that the simulation cannot do. A run warns of each limit
+/// once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Limit {
+    UncutTraffic,
+    NodeAddress,
+    SharedPorts,
+    Machine,
+    OutsideServer,
+}
+
+impl Limit {
+    /// Returns the two parts of the warning about a limit: what was not examined, and the reason
+    /// with a remedy.
+    fn words(self) -> [&'static str; 2] {
+        match self {
+            Self::UncutTraffic => [
+                "the programs' own network under a fault",
+                "the simulation cuts only corosync's traffic, so the programs' TCP or UDP has escaped \
+                 the fault; pass --real to cut that too",
+            ],
+            Self::NodeAddress => [
+                "connections to the addresses of corosync.conf",
+                "simulated nodes have no addresses, and connections to a live cluster are refused; \
+                 pass --real to give the nodes a private network with these addresses",
+            ],
+            Self::SharedPorts => [
+                "a network for each node",
+                "simulated nodes and the jobs of a search share this machine's ports, which outlast a \
+                 power cut; pass --real, or give each node its own port and search with --jobs 1",
+            ],
+            Self::OutsideServer => [
+                "answers from a server outside the run",
+                "virtual time does not wait for that server, so a client's timeout can expire at \
+                 once; start the server as a [[program]], or pass --pace real to quorate run",
+            ],
+            Self::Machine => [
+                "setting the clock or resetting the node",
+                "the call was refused, because it would act on this machine; use the step clock_step \
+                 for the clock, and a private node or --real for a program that reboots its node",
+            ],
+        }
+    }
+}
+
+/// Records which limits of the simulation the programs of a cluster have met.
+#[derive(Debug)]
+pub(crate) struct Limits {
+    reports: ReportFile,
+    addresses: Addresses,
+    network: ProgramNetwork,
+    /// Whether virtual time skips ahead as soon as all programs are blocked.
+    skips_time: bool,
+    pub(crate) crashes: Crashes,
+    /// For each node, the last port that a program found in use by something outside the cluster.
+    /// The program may only be looking for a free port, so the run warns only if the program fails.
+    ports_in_use: BTreeMap<NodeId, (Duration, String)>,
+    /// For each limit of the simulation, when a program first met it, and what the program did.
+    met: BTreeMap<Limit, (Duration, String)>,
+}
+
+impl Limits {
+    /// Creates the files that the preload library uses in the cluster's directory.
+    pub(crate) fn new(cluster: &Path, scenario: &Scenario, pace: Pace) -> io::Result<Self> {
+        create_shared(&cluster.join(DEBTS))?;
+        create_shared(&cluster.join(PORTS))?;
+        Ok(Self {
+            reports: ReportFile::create(cluster)?,
+            addresses: Addresses::create(cluster, &scenario.config)?,
+            network: ProgramNetwork::new(cluster),
+            skips_time: pace == Pace::Idle,
+            crashes: Crashes::default(),
+            ports_in_use: BTreeMap::new(),
+            met: BTreeMap::new(),
+        })
+    }
+
+    /// Returns the lines of the preload library's new reports.
+    pub(crate) fn read_reports(&mut self) -> io::Result<String> {
+        self.addresses.flush()?;
+        self.reports.read()
+    }
+
+    /// Records the limit of the simulation that a process has met, if a fact shows one.
+    pub(crate) fn note(&mut self, node: NodeId, fact: Fact<'_>, nodes: &dyn Nodes) {
+        let now = nodes.now();
+        match fact {
+            Fact::Listens(socket) => self.network.add_listener(node, socket),
+            Fact::Sends(socket) => {
+                if let Some(occasion) = self.network.add_sender(node, socket, nodes) {
+                    self.meet(Limit::UncutTraffic, now, occasion);
+                }
+                if self.skips_time {
+                    if let Some(occasion) = self.network.look_for_outside_server(node, socket) {
+                        self.meet(Limit::OutsideServer, now, occasion);
+                    }
+                }
+            }
+            // Many programs look up their own host name, and do without the result.
+            Fact::Unreachable(host)
+                if nodes
+                    .config()
+                    .node(node)
+                    .is_some_and(|own| own.name == host && host.parse::<IpAddr>().is_err()) => {}
+            Fact::Unreachable(host) => self.meet(
+                Limit::NodeAddress,
+                now,
+                format!("node {node} could not reach {host}"),
+            ),
+            Fact::NoAddress(host) => self.meet(
+                Limit::NodeAddress,
+                now,
+                format!("node {node} could not bind to {host}"),
+            ),
+            Fact::Forbidden(what) => {
+                self.meet(Limit::Machine, now, format!("{what} on node {node}"))
+            }
+            Fact::PortInUse(socket) if !self.network.is_private(node) => {
+                let occasion = format!("node {node} found port {} in use", socket.address.port());
+                if self.network.has_other_listener(node, socket) {
+                    self.meet(Limit::SharedPorts, now, occasion);
+                } else {
+                    self.ports_in_use.insert(node, (now, occasion));
+                }
+            }
+            Fact::Crash {
+                process,
+                signal,
+                name,
+                parent,
+            } => self.crashes.add(
+                Death {
+                    node,
+                    process,
+                    signal,
+                },
+                name,
+                parent,
+                now,
+            ),
+            Fact::Sent { process, signal } => self.crashes.excuse(Death {
+                node,
+                process,
+                signal,
+            }),
+            Fact::PortInUse(_) | Fact::NoDaemon(_) | Fact::MulticastRefused | Fact::Ends(_) => {}
+        }
+    }
+
+    /// Looks for connections between programs that survive a new partition or power cut. Must be
+    /// called before the programs of a node without power are killed.
+    pub(crate) fn follow(&mut self, records: &[Record], nodes: &dyn Nodes) {
+        let mut files = Vec::new();
+        for record in records {
+            let occasion = match (&record.event, record.node) {
+                (LogEvent::Started | LogEvent::Reload, Some(node)) => {
+                    self.network.power_on(node);
+                    files.push(nodes.file_of(node));
+                    None
+                }
+                _ if self.met.contains_key(&Limit::UncutTraffic) => None,
+                (LogEvent::Partitioned { .. } | LogEvent::LinkDown { .. }, _) => {
+                    self.network.connection_across_fault(nodes)
+                }
+                (LogEvent::PoweredOff, Some(node)) => self.network.power_off(node),
+                _ => None,
+            };
+            if let Some(occasion) = occasion {
+                self.meet(Limit::UncutTraffic, record.at, occasion);
+            }
+        }
+        files.dedup_by(|one, other| std::ptr::eq(*one, *other));
+        files.into_iter().for_each(|file| self.addresses.add(file));
+    }
+
+    /// Records a program's exit status, which may explain a worker's crash or show that a port in
+    /// use has mattered.
+    pub(crate) fn program_ended(&mut self, node: NodeId, status: i32) {
+        self.crashes.forget(node, status - 128);
+        let has_failed = (1..128).contains(&status) || status == 128 + Signal::SIGABRT as i32;
+        if let (Some((at, occasion)), true) = (self.ports_in_use.remove(&node), has_failed) {
+            self.meet(Limit::SharedPorts, at, occasion);
+        }
+    }
+
+    fn meet(&mut self, limit: Limit, at: Duration, occasion: String) {
+        self.met.entry(limit).or_insert((at, occasion));
+    }
+
+    /// Returns a skipped check for each limit of the simulation that a program has met.
+    pub(crate) fn checks(&self, scenario: &Scenario) -> Vec<Check> {
+        let mut checks = Vec::from_iter(self.met.iter().map(|(limit, (at, occasion))| {
+            let [name, reason] = limit.words();
+            Check::limit(name, *at, occasion, reason)
+        }));
+        if !scenario.allow.contains(&Allowed::WorkerCrash) {
+            checks.extend(self.crashes.check());
+        }
+        checks
+    }
+}
+
+/// Returns the log event for a report of the preload library, if the report is about a refused
+/// call.
+pub(crate) fn refusal(fact: Fact<'_>) -> Option<LogEvent> {
+    match fact {
+        Fact::NoDaemon(service) => {
+            let function = Function::connecting(service_named(service)?);
+            Some(LogEvent::refusal(function.name, CsError::CS_ERR_LIBRARY))
+        }
+        Fact::MulticastRefused => Some(LogEvent::refusal(
+            "cpg_mcast_joined",
+            CsError::CS_ERR_TRY_AGAIN,
+        )),
+        _ => None,
+    }
+}

@@ -1,0 +1,247 @@
+//! Finds the programs' own TCP and UDP between two nodes that a simulated fault has separated.
+//!
+//! The nodes share the machine's network, so a port identifies the node that listens there. Traffic
+//! escapes a fault if it begins during the fault, or if its connection is open when the fault
+//! begins. A private node has a network of its own, and takes no part.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::path::{Path, PathBuf};
+
+use quorate_cluster::daemon::run_dir;
+use quorate_preload_protocol::programs::{NAMESPACES, NOT_PRELOADED};
+use quorate_preload_protocol::reports::{Protocol, Socket, is_group};
+use quorate_scenario::{NodeId, Nodes};
+
+use super::kernel_sockets;
+
+/// The most addresses at which a run looks for a server outside itself. Each look reads the
+/// kernel's tables of sockets.
+const MAX_LOOKUPS: usize = 32;
+
+#[derive(Debug)]
+pub(super) struct ProgramNetwork {
+    cluster: PathBuf,
+    /// For each port, the addresses and nodes that have listened there, with the latest listener
+    /// last.
+    listeners: BTreeMap<(Protocol, u16), Vec<(IpAddr, NodeId)>>,
+    /// The node of each socket that has connected or sent a datagram, by the socket's inode.
+    senders: BTreeMap<u32, NodeId>,
+    powered_off: BTreeSet<NodeId>,
+    /// The addresses at which the run has looked for a server outside itself.
+    looked_up: BTreeSet<SocketAddr>,
+}
+
+/// An open connection from one node to another.
+struct Connection {
+    from: NodeId,
+    to: NodeId,
+    protocol: Protocol,
+    port: u16,
+}
+
+impl ProgramNetwork {
+    pub(super) fn new(cluster: &Path) -> Self {
+        Self {
+            cluster: cluster.to_owned(),
+            listeners: BTreeMap::new(),
+            senders: BTreeMap::new(),
+            powered_off: BTreeSet::new(),
+            looked_up: BTreeSet::new(),
+        }
+    }
+
+    pub(super) fn add_listener(&mut self, node: NodeId, socket: Socket) {
+        if !self.is_private(node) {
+            let listener = (socket.address.ip(), node);
+            let all = self
+                .listeners
+                .entry((socket.protocol, socket.address.port()))
+                .or_default();
+            all.retain(|other| *other != listener);
+            all.push(listener);
+        }
+    }
+
+    /// Records that a program connects or sends to an address. Returns a description if that
+    /// traffic crosses a simulated fault.
+    pub(super) fn add_sender(
+        &mut self,
+        from: NodeId,
+        socket: Socket,
+        nodes: &dyn Nodes,
+    ) -> Option<String> {
+        if self.is_private(from) {
+            return None;
+        }
+        self.senders.insert(socket.inode, from);
+        let mut receivers = self.receivers(socket.protocol, socket.address).into_iter();
+        // A call to a node without power also escapes the fault: the kernel refuses it at once,
+        // whereas a real machine would not answer.
+        let is_dead = |to: &NodeId| {
+            socket.protocol == Protocol::Tcp && *to != from && self.powered_off.contains(to)
+        };
+        let to = receivers.find(|to| nodes.are_cut_apart(from, *to) || is_dead(to))?;
+        Some(format!(
+            "node {from} called node {to} at port {}/{}",
+            socket.address.port(),
+            socket.protocol.name()
+        ))
+    }
+
+    /// Describes a program's call if it goes to another machine, or to a process of this machine
+    /// that is on no node.
+    pub(super) fn look_for_outside_server(
+        &mut self,
+        from: NodeId,
+        socket: Socket,
+    ) -> Option<String> {
+        let Socket {
+            protocol, address, ..
+        } = socket;
+        if self.looked_up.len() >= MAX_LOOKUPS
+            || self.looked_up.contains(&address)
+            || !self.receivers(protocol, address).is_empty()
+            || self.is_private(from)
+        {
+            return None;
+        }
+        self.looked_up.insert(address);
+        if is_local(address.ip()) {
+            let server = kernel_sockets::all().into_iter().find(|it| {
+                it.peer.is_none()
+                    && it.own.protocol == protocol
+                    && it.own.address.port() == address.port()
+            })?;
+            if kernel_sockets::owners(&self.cluster).contains_key(&server.own.inode) {
+                return None;
+            }
+        } else if protocol == Protocol::Udp {
+            // Programs connect a UDP socket to a remote address just to learn their own address.
+            return None;
+        }
+        Some(format!(
+            "node {from} called {} at port {}/{}",
+            address.ip(),
+            address.port(),
+            protocol.name()
+        ))
+    }
+
+    /// Describes an open connection between two nodes that a fault has just separated.
+    pub(super) fn connection_across_fault(&mut self, nodes: &dyn Nodes) -> Option<String> {
+        let mut open = self.connections().into_iter();
+        let Connection {
+            from,
+            to,
+            protocol,
+            port,
+        } = open.find(|it| nodes.are_cut_apart(it.from, it.to))?;
+        Some(format!(
+            "node {from} stayed connected to node {to} at port {port}/{}",
+            protocol.name()
+        ))
+    }
+
+    /// Describes a TCP connection of a node that is losing its power. The kernel will close that
+    /// connection, where a real peer would get no answer for minutes.
+    pub(super) fn power_off(&mut self, node: NodeId) -> Option<String> {
+        self.powered_off.insert(node);
+        let mut open = self
+            .connections()
+            .into_iter()
+            .filter(|it| it.protocol == Protocol::Tcp);
+        let Connection { from, to, .. } = open.find(|it| it.from == node || it.to == node)?;
+        let peer = if from == node { to } else { from };
+        Some(format!(
+            "node {node} closed its connection with node {peer} although it had lost power"
+        ))
+    }
+
+    pub(super) fn power_on(&mut self, node: NodeId) {
+        self.powered_off.remove(&node);
+    }
+
+    /// Returns whether another node has listened at the port of this socket.
+    pub(super) fn has_other_listener(&self, node: NodeId, socket: Socket) -> bool {
+        let listeners = self
+            .listeners
+            .get(&(socket.protocol, socket.address.port()));
+        listeners
+            .into_iter()
+            .flatten()
+            .any(|(_, other)| *other != node)
+    }
+
+    fn connections(&mut self) -> Vec<Connection> {
+        // Static and Go programs bypass the preload library, so their sockets must be found in
+        // `/proc`.
+        let mut unreported = BTreeMap::new();
+        if self.cluster.join(NOT_PRELOADED).exists() {
+            unreported = kernel_sockets::owners(&self.cluster);
+        }
+        if self.senders.is_empty() && unreported.is_empty() {
+            return Vec::new();
+        }
+        let sockets = kernel_sockets::all();
+        for socket in &sockets {
+            // A UDP socket also receives at the port that the kernel has given it for sending.
+            let receives = socket.peer.is_none() || socket.own.protocol == Protocol::Udp;
+            let inode = socket.own.inode;
+            if let (Some(node), true) = (
+                self.senders.get(&inode).or(unreported.get(&inode)),
+                receives,
+            ) {
+                self.add_listener(*node, socket.own);
+            }
+        }
+        let mut connections = Vec::new();
+        for socket in sockets {
+            let Socket {
+                protocol, inode, ..
+            } = socket.own;
+            let owner = self.senders.get(&inode).or(unreported.get(&inode));
+            if let Some((&from, peer)) = owner.zip(socket.peer) {
+                let others = self
+                    .receivers(protocol, peer)
+                    .into_iter()
+                    .filter(|to| *to != from);
+                connections.extend(others.map(|to| Connection {
+                    from,
+                    to,
+                    protocol,
+                    port: peer.port(),
+                }));
+            }
+        }
+        connections
+    }
+
+    /// Returns the nodes whose programs would receive a packet that is sent to this address.
+    fn receivers(&self, protocol: Protocol, address: SocketAddr) -> Vec<NodeId> {
+        let Some(listeners) = self.listeners.get(&(protocol, address.port())) else {
+            return Vec::new();
+        };
+        let host = address.ip();
+        if protocol == Protocol::Udp && is_group(host) {
+            return listeners.iter().map(|(_, node)| *node).collect();
+        }
+        let exact = listeners
+            .iter()
+            .rfind(|(own, _)| *own == host || (host.is_unspecified() && own.is_loopback()));
+        let wildcard = || {
+            listeners
+                .iter()
+                .rfind(|(own, _)| own.is_unspecified() && is_local(host))
+        };
+        Vec::from_iter(exact.or_else(wildcard).map(|(_, node)| *node))
+    }
+
+    pub(super) fn is_private(&self, node: NodeId) -> bool {
+        run_dir(&self.cluster, node).join(NAMESPACES).exists()
+    }
+}
+
+fn is_local(host: IpAddr) -> bool {
+    host.is_loopback() || UdpSocket::bind((host, 0)).is_ok()
+}

@@ -1,0 +1,262 @@
+//! Defines the *testbed*: everything that the programs under test run against.
+//!
+//! The testbed decides nothing. The scheduler decides what happens next, `advance` applies that to
+//! the testbed, and the event loop's caller decides when a run ends.
+
+use std::fmt;
+use std::os::fd::BorrowedFd;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use quorate_cluster::daemon::DaemonError;
+use quorate_player::{Due, Reaction, ScenarioPlayer};
+use quorate_preload_protocol::reports::{Fact, Report};
+use quorate_proto::CsError;
+use quorate_scenario::log::{LogEvent, Record};
+use quorate_scenario::message::Refusal;
+use quorate_scenario::{
+    Check, CommandResult, NodeId, Nodes, Operation, ProgramAction, Scenario, Target,
+};
+use quorate_schedule::{Influence, Scheduler};
+
+use crate::attached::Attached;
+use crate::backend::{Backend, Change};
+use crate::error::Result;
+use crate::hardware_faults;
+use crate::judge::Observations;
+use crate::limits::{Limits, refusal};
+use crate::log::LogSink;
+use crate::run_state::RunState;
+use crate::test_process::TestProcesses;
+
+/// The nodes of a test cluster, with the state of their scenario, scheduler and log.
+pub struct Testbed<'a> {
+    /// This field comes first, so that the processes of tests are killed before the daemons end.
+    pub(crate) attached: Attached,
+    pub backend: Box<dyn Backend>,
+    pub state: RunState<'a>,
+    pub(crate) tests: TestProcesses,
+    pub(crate) observed: Observations,
+}
+
+impl fmt::Debug for Testbed<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let testbed = &mut f.debug_struct("Testbed");
+        testbed.field("now", &self.now()).finish_non_exhaustive()
+    }
+}
+
+impl<'a> Testbed<'a> {
+    /// Starts the nodes and runs the scenario's setup. Returns when the nodes have formed a
+    /// cluster.
+    pub fn start(
+        mut backend: Box<dyn Backend>,
+        scheduler: Scheduler,
+        scenario: &'a Scenario,
+        log: LogSink<'a>,
+    ) -> Result<Self> {
+        let limits = Limits::new(backend.server().runtime_dir(), scenario, scheduler.pace())?;
+        let mut state = RunState::new(scenario, scheduler, limits, log);
+        let mut operations = scenario.operations();
+        if let Some(reason) =
+            operations.find_map(|it| hardware_faults::refusal(it, &mut state.scheduler))
+        {
+            return Err(std::io::Error::other(format!("{}: {reason}", scenario.file)).into());
+        }
+        backend.start(&mut state)?;
+        state.player.begin(backend.nodes().now());
+        Ok(Self {
+            attached: Attached::default(),
+            observed: Observations::new(backend.nodes().now()),
+            backend,
+            state,
+            tests: TestProcesses::default(),
+        })
+    }
+
+    /// Returns the state of the nodes, whether they are simulated or real.
+    #[must_use]
+    pub fn nodes(&self) -> &dyn Nodes {
+        self.backend.nodes()
+    }
+
+    /// Returns the present virtual time.
+    #[must_use]
+    pub fn now(&self) -> Duration {
+        self.nodes().now()
+    }
+
+    /// Returns the date that programs see, unless `clock_step` has changed the date of their node.
+    #[must_use]
+    pub fn date(&self) -> SystemTime {
+        match self.state.scenario.date {
+            Some(start) if self.scheduler().can_skip() => start + self.now(),
+            _ => SystemTime::now(),
+        }
+    }
+
+    #[must_use]
+    pub fn player(&self) -> &ScenarioPlayer<'a> {
+        &self.state.player
+    }
+
+    #[must_use]
+    pub fn scheduler(&self) -> &Scheduler {
+        &self.state.scheduler
+    }
+
+    /// Returns the cluster's temporary directory, which contains the nodes' sockets and files.
+    #[must_use]
+    pub fn directory(&self) -> &Path {
+        self.backend.server().runtime_dir()
+    }
+
+    /// Returns the directory of a node's sockets, which programs know as `QUORATE_RUN_DIR`.
+    #[must_use]
+    pub fn run_dir(&self, node: NodeId) -> PathBuf {
+        quorate_cluster::daemon::run_dir(self.directory(), node)
+    }
+
+    /// Makes the event loop wake up whenever this descriptor is readable, until it is closed.
+    pub fn watch_fd(&self, fd: BorrowedFd<'_>) -> Result<()> {
+        Ok(self.backend.server().watch(fd).map_err(DaemonError::from)?)
+    }
+
+    /// Runs an operation that is no step of the scenario, such as a repair. If the operation is a
+    /// request to votequorum, returns votequorum's answer.
+    pub fn operate(
+        &mut self,
+        operation: &Operation,
+    ) -> Result<std::result::Result<CsError, Refusal>> {
+        self.read_reports()?;
+        if let Operation::PowerOff(_) = operation {
+            self.state.player.splits.note(Reaction::Fenced);
+        }
+        self.backend.operate(&mut self.state, operation)
+    }
+
+    /// Runs the next step at once, and skips the time that it would wait for. A step that needs a
+    /// call or a command is skipped and counts as a failure.
+    pub fn force_step(&mut self) -> Result<()> {
+        self.read_reports()?;
+        self.state.player.splits.note(Reaction::Ignored);
+        match self.player().due() {
+            Due::Call => self.state.player.skip_call(self.backend.nodes()),
+            Due::Command => self.state.player.skip_command(self.backend.nodes()),
+            _ => self.backend.change(&mut self.state, Change::WholeStep)?,
+        }
+        self.state.log_new_checks(self.backend.nodes().now());
+        Ok(())
+    }
+
+    /// Answers the requests of programs, and returns whether there were any. A step that waits for
+    /// a call runs before the call is served.
+    pub(crate) fn serve(&mut self) -> Result<bool> {
+        self.read_reports()?;
+        let has_served = self.backend.serve(&mut self.state)?;
+        if has_served {
+            self.state.scheduler.expect_activity();
+        }
+        Ok(has_served)
+    }
+
+    /// Serves the requests that programs have sent before they exited, and their disconnections.
+    pub fn drain(&mut self) -> Result<()> {
+        loop {
+            self.backend.receive_input()?;
+            if !self.serve()? {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Reads the preload library's new reports: logs the calls that client libraries have refused,
+    /// and records the limits that programs have met, and how they have ended.
+    pub(crate) fn read_reports(&mut self) -> Result<()> {
+        let lines = self.state.limits.read_reports()?;
+        let mut refusals = Vec::new();
+        for Report { node, fact } in lines.lines().filter_map(Report::parse) {
+            let (at, node) = (self.now(), NodeId(node));
+            self.state.limits.note(node, fact, self.backend.nodes());
+            if let (Fact::Ends(ending), true) = (fact, self.observed.is_served) {
+                self.observe_ending(node, ending);
+            }
+            let node = Some(node);
+            refusals.extend(refusal(fact).map(|event| Record { at, node, event }));
+        }
+        if !refusals.is_empty() {
+            self.state.log.write(&refusals);
+        }
+        Ok(())
+    }
+
+    /// Fails if a disk fault or a step of the date could not be simulated. With `is_end`, also
+    /// fails if a program has run whose syncs the simulation cannot see.
+    pub(crate) fn validate_hardware(&mut self, is_end: bool) -> Result<()> {
+        let scheduler = &mut self.state.scheduler;
+        if is_end {
+            if let Some(disks) = hardware_faults::disks(scheduler) {
+                disks.examine_programs();
+            }
+        }
+        Ok(self.state.hardware_faults.validate(scheduler)?)
+    }
+
+    /// Takes the signals, starts and power cuts that operations have requested for programs. The
+    /// caller must carry them out.
+    pub fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)> {
+        if self.state.programs.has_actions() {
+            self.note(Influence::Disturbed);
+        }
+        std::mem::take(&mut self.state.programs.actions)
+    }
+
+    /// Tells the scheduler that the caller has started, woken or held a process.
+    pub fn note(&mut self, influence: Influence) {
+        let is_start = matches!(influence, Influence::Starts(origin) if !origin.is_check);
+        if is_start && !self.state.is_step_due_at_program_start() {
+            self.state.program_started_at = Some(self.now());
+        }
+        self.state.scheduler.note(influence);
+    }
+
+    /// Logs the last refused calls of a program that has exited, and records its exit status for
+    /// the warnings about limits.
+    pub fn program_ended(&mut self, node: NodeId, status: i32) {
+        // An error can be ignored here, because the next pass of the event loop meets it again.
+        let _ = self.read_reports();
+        self.state.limits.program_ended(node, status);
+    }
+
+    /// Records the result of the command of a step's `check`, and logs it.
+    pub fn command_ended(&mut self, result: CommandResult) {
+        let now = self.now();
+        self.state.player.command_ended(now, result);
+        self.state.log_new_checks(now);
+    }
+
+    /// Adds a result of the caller, such as that of a property, to the verdict and to the log.
+    pub fn add_check(&mut self, check: Check) {
+        self.state.player.add_check(check);
+        self.state.log_new_checks(self.backend.nodes().now());
+    }
+
+    /// Writes an event of a node to the log.
+    pub fn log_event(&mut self, node: NodeId, event: LogEvent) {
+        let (at, node) = (self.now(), Some(node));
+        self.state.log.write(&[Record { at, node, event }]);
+    }
+
+    /// Writes the programs' lines of output to the event log.
+    pub fn log(&mut self, records: &[Record]) {
+        // Log disk errors first, because the output may be a program's reaction to them.
+        let errors = self
+            .state
+            .hardware_faults
+            .take_events(&mut self.state.scheduler);
+        if !errors.is_empty() {
+            self.state.log.write(&errors);
+        }
+        self.state.log.write(records);
+    }
+}

@@ -1,0 +1,217 @@
+//! Runs a shell command that examines what programs have done: a `check` or a property.
+
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::{self, ErrorKind, Read as _, Seek as _, SeekFrom};
+use std::os::fd::{AsFd as _, OwnedFd};
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::ExitStatusExt as _;
+
+use nix::fcntl::{FallocateFlags, fallocate};
+use nix::sys::memfd::{MFdFlags, memfd_create};
+use quorate_event_loop::Testbed;
+use quorate_real::Child;
+use quorate_scenario::CommandResult;
+use quorate_scenario::NodeId;
+
+use crate::launch::{self, code};
+use crate::node_environments::{NodeEnvironments, Role, Start};
+use crate::output::MAX_REPORTED;
+use crate::tail::Tail;
+
+/// How often a check is started again after its private node has lost power. The number is limited,
+/// because the check itself may cause the power cut.
+const REPETITIONS: u32 = 3;
+
+/// The environment variable that marks the processes of checks and properties.
+const CHECK: &str = "QUORATE_CHECK";
+
+/// Returns whether a process belongs to the command of a check or a property.
+pub(crate) fn is_check(process: u32) -> bool {
+    quorate_schedule::process::variable(process, CHECK).is_some()
+}
+
+fn shell_words(command: &str) -> [OsString; 3] {
+    ["sh", "-c", command].map(Into::into)
+}
+
+fn start_of<'a>(testbed: &Testbed<'_>, node: NodeId, words: &'a [OsString]) -> Start<'a> {
+    Start {
+        options: launch::Options::default(),
+        node,
+        words,
+        output: None,
+        repeat: None,
+        variables: vec![(CHECK, "1".into())],
+        role: Role::Check,
+        program_key: u64::MAX,
+        start_key: testbed.now().as_micros() as u64,
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct RunningCommand {
+    node: NodeId,
+    command: String,
+    repetitions: u32,
+    child: Child,
+    output: File,
+    /// The socket to a reusable `quorate launch`, which receives commands and sends back their exit
+    /// statuses.
+    socket: Option<UnixStream>,
+    status: Option<u8>,
+}
+
+impl RunningCommand {
+    /// Runs a shell command on a node.
+    pub(super) fn start(
+        environments: &mut NodeEnvironments,
+        testbed: &mut Testbed<'_>,
+        node: NodeId,
+        command: &str,
+    ) -> io::Result<Self> {
+        Self::launch(environments, testbed, node, command, None)
+    }
+
+    /// Runs a shell command on a node, with a launcher that can be [reused](Self::reuse). The
+    /// caller must call [`Self::receive`] whenever a watched descriptor is readable.
+    pub(super) fn start_repeatable(
+        environments: &mut NodeEnvironments,
+        testbed: &mut Testbed<'_>,
+        node: NodeId,
+        command: &str,
+    ) -> io::Result<Self> {
+        // A launcher on a private node cannot be reused, because it dies whenever the node loses
+        // power.
+        if environments.is_private(node) {
+            return Self::start(environments, testbed, node, command);
+        }
+        let (socket, other) = UnixStream::pair()?;
+        socket.set_nonblocking(true)?;
+        testbed.watch_fd(socket.as_fd()).map_err(io::Error::other)?;
+        let mut running = Self::launch(environments, testbed, node, command, Some(other.into()))?;
+        running.socket = Some(socket);
+        Ok(running)
+    }
+
+    fn launch(
+        environments: &mut NodeEnvironments,
+        testbed: &mut Testbed<'_>,
+        node: NodeId,
+        command: &str,
+        repeat: Option<OwnedFd>,
+    ) -> io::Result<Self> {
+        let output = File::from(memfd_create("output", MFdFlags::MFD_CLOEXEC)?);
+        let words = shell_words(command);
+        let start = Start {
+            output: Some([output.try_clone()?.into(), output.try_clone()?.into()]),
+            repeat,
+            ..start_of(testbed, node, &words)
+        };
+        let child = environments.spawn(testbed, start)?;
+        Ok(Self {
+            node,
+            command: command.to_owned(),
+            repetitions: 0,
+            child,
+            output,
+            socket: None,
+            status: None,
+        })
+    }
+
+    /// Runs another command with the launcher of this command, which has ended. Returns `None` if a
+    /// new launcher is needed.
+    pub(super) fn reuse(
+        mut self,
+        environments: &mut NodeEnvironments,
+        testbed: &mut Testbed<'_>,
+        node: NodeId,
+        command: &str,
+    ) -> Option<Self> {
+        if environments.is_private(node) {
+            return None;
+        }
+        self.status.take()?;
+        self.output.set_len(0).ok()?;
+        self.output.rewind().ok()?;
+        let words = shell_words(command);
+        let job = environments.prepare_job(testbed, &start_of(testbed, node, &words));
+        job.ok()?.write_to(self.socket.as_ref()?).ok()?;
+        self.node = node;
+        self.command = command.to_owned();
+        Some(self)
+    }
+
+    /// Reads the command's exit status from the launcher's socket, if it has arrived.
+    pub(super) fn receive(&mut self) {
+        let mut status = [0];
+        match self.socket.as_mut().map(|socket| socket.read(&mut status)) {
+            Some(Ok(1)) => self.status = Some(status[0]),
+            Some(Err(error)) if error.kind() == ErrorKind::WouldBlock => {}
+            _ => self.socket = None,
+        }
+    }
+
+    /// Returns the process id of the command's launcher, unless the launcher is only waiting for
+    /// another command.
+    pub(super) fn process(&self) -> Option<u32> {
+        self.status.is_none().then(|| self.child.id())
+    }
+
+    /// Returns the exit status and the output of the command, once it has ended.
+    pub(super) fn result(
+        &mut self,
+        environments: &mut NodeEnvironments,
+        testbed: &mut Testbed<'_>,
+    ) -> io::Result<Option<CommandResult>> {
+        self.receive();
+        if let Some(status) = self.status {
+            return self.result_with(status.into());
+        }
+        let Some(status) = self.child.try_wait()? else {
+            return Ok(None);
+        };
+        // `quorate launch` exits with the status of the command, unless it is killed with the node.
+        let lost_power = status.signal().is_some() && environments.is_private(self.node);
+        if lost_power && self.repetitions < REPETITIONS {
+            let repetitions = self.repetitions + 1;
+            *self = Self::start(environments, testbed, self.node, &self.command)?;
+            self.repetitions = repetitions;
+            return Ok(None);
+        }
+        self.result_with(code(status))
+    }
+
+    /// Frees all but the end of the command's output, and returns the number of bytes that are cut.
+    /// The output is a file, because a full pipe would block the command and let virtual time pass.
+    pub(super) fn trim_output(&self) -> io::Result<u64> {
+        let cut = self
+            .output
+            .metadata()?
+            .len()
+            .saturating_sub(MAX_REPORTED as u64);
+        if cut > 0 {
+            let flags = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_KEEP_SIZE;
+            fallocate(&self.output, flags, 0, cut as i64)?;
+        }
+        Ok(cut)
+    }
+
+    fn result_with(&mut self, status: i32) -> io::Result<Option<CommandResult>> {
+        let cut = self.trim_output()?;
+        let mut output = Tail::new(MAX_REPORTED, cut);
+        self.output.seek(SeekFrom::Start(cut))?;
+        io::copy(&mut (&self.output).take(MAX_REPORTED as u64), &mut output)?;
+        let output = output.to_string();
+        Ok(Some(CommandResult { status, output }))
+    }
+}
+
+impl Drop for RunningCommand {
+    fn drop(&mut self) {
+        // Closing the socket ends a launcher that waits for another command.
+        self.socket = None;
+        launch::kill_program(&mut self.child);
+    }
+}

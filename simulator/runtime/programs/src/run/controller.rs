@@ -1,0 +1,632 @@
+//! Controls a run from within the event loop: starts programs and commands when they are due, and
+//! enters the phases that [`Phase::next`] decides on.
+
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use nix::sys::signalfd::SignalFd;
+use quorate_event_loop::{DriverError, EventLoop, Programs, Standstill, Stop, Testbed, findings};
+use quorate_player::{Due, Reaction};
+use quorate_scenario::{Check, Operation, Scenario, Timeliness};
+use quorate_schedule::{Influence, POLL, Pace};
+
+use super::check_delay::Lull;
+use super::command::RunningCommand;
+use super::deadline::{Deadline, Position};
+use super::interrupt::Interrupt;
+use super::lifecycle::{AllPrograms, Facts, Goals, MainProgram, Moment, Part, Phase, Steps};
+use super::options::RunOptions;
+use super::properties::{Goal, Properties};
+use super::repairs::{repairs, revivals};
+use super::termination::Termination;
+use crate::debugger::Debugger;
+use crate::output::Console;
+use crate::signals;
+use crate::supervisor::{Program, Supervisor, usage};
+
+type Result<T> = std::result::Result<T, DriverError>;
+
+/// The real time before the threads of a property's command are examined, which costs as much as
+/// running the command. Its call, sleep or exit ends that time early. The output of commands is
+/// trimmed at the same interval.
+const COMMAND_TIME: Duration = Duration::from_millis(20);
+
+/// The interval at which a program at a breakpoint is examined.
+const DEBUGGER_POLL: Duration = Duration::from_millis(3);
+
+/// A run in progress, with its phase, programs, properties and timeout. The event loop calls it in
+/// every pass.
+pub(super) struct Run<'a, 'b> {
+    scenario: &'a Scenario,
+    pub(super) options: &'b RunOptions,
+    pub(super) programs: &'b mut Supervisor<'a>,
+    pub(super) properties: Properties<'a>,
+    signals: &'b SignalFd,
+    console: &'b dyn Console,
+    phase: Phase,
+    /// Tracks the signals that end the programs, once the scenario is over.
+    termination: Option<Termination>,
+    /// The running command of a step's `check`.
+    command: Option<RunningCommand>,
+    lull: Lull,
+    standstill: Standstill,
+    /// A failed check for each program that has misused corosync. It is `None` until the end of the
+    /// scenario.
+    pub(super) misuse: Option<Vec<Check>>,
+    pub(super) notices: Vec<String>,
+    /// The repairs that the run has made after the last step, with their virtual times.
+    pub(super) repairs: Vec<(Duration, Operation)>,
+    deadline: Option<Deadline>,
+    /// If `--timeout` has expired, the explanation of what the run was waiting for.
+    pub(super) timed_out: Option<String>,
+    pub(super) timeliness: Timeliness,
+    pub(super) interrupt: Option<Interrupt>,
+    pub(super) debugger: Option<Debugger<'b>>,
+}
+
+impl Programs for Run<'_, '_> {
+    fn collect(&mut self, testbed: &mut Testbed<'_>, is_readable: bool) -> Result<Option<Stop>> {
+        if is_readable {
+            self.read(testbed)?;
+        }
+        self.wait_for_debugger(testbed)?;
+        match self.phase {
+            Phase::Running(_) => self.note_timeout(testbed),
+            Phase::Remainder(_) => self.force_steps(testbed)?,
+            Phase::Cleanup | Phase::Over => {}
+        }
+        if self.next_phase(Moment::Pass, testbed).is_some() {
+            return Ok(Some(Stop::Ended));
+        }
+        if self.phase == Phase::Cleanup {
+            return Ok(None);
+        }
+        if let Some(shortage) = findings::shortage(testbed) {
+            return Err(std::io::Error::other(shortage.to_string()).into());
+        }
+        self.collect_command(testbed)?;
+        if !testbed.scheduler().is_in_lockstep() && !self.is_action_due(testbed) {
+            // A run without a seeded schedule does not repeat anyway, so a check need not wait for
+            // the programs to block.
+            self.start_command(testbed)?;
+        }
+        Ok(None)
+    }
+
+    fn follow(&mut self, testbed: &mut Testbed<'_>) -> Result<Option<Duration>> {
+        self.follow_steps(testbed)?;
+        self.programs.environments.phases.update(testbed)?;
+        let report = |message: &str| self.console.report(message);
+        for notice in findings::take_notices(testbed) {
+            report(&notice);
+            self.notices.push(notice);
+        }
+        let mut timeouts = Vec::new();
+        if self.programs.has_running() || !self.commands().is_empty() {
+            let is_bounded = match self.phase.part() {
+                _ if self.is_debugged() => true,
+                Part::Steps => self.awaits_settling(testbed),
+                Part::Awaiting(_) => self.properties.awaited().is_some(),
+                Part::Repaired(_) | Part::Concluding | Part::Terminating => true,
+            };
+            timeouts.extend(self.standstill.observe(testbed, is_bounded, report));
+        }
+        let has_no_caller = self.programs.have_ended() && self.programs.main().is_none();
+        if has_no_caller
+            && testbed.player().due() == Due::Call
+            && self.phase != Phase::Cleanup
+            && !self.is_action_due(testbed)
+        {
+            testbed.force_step()?;
+            timeouts.push(Duration::ZERO);
+        }
+        for command in self.running_commands() {
+            command.trim_output()?;
+            timeouts.push(COMMAND_TIME);
+        }
+        if let Some(termination) = &mut self.termination {
+            let is_cut_short = self.timed_out.is_some() || self.interrupt.is_some();
+            let is_overdue = self.deadline.as_ref().is_some_and(Deadline::has_passed);
+            if is_cut_short || !self.scenario.schedule.is_seeded() {
+                termination.hasten(self.programs, testbed);
+            }
+            if is_cut_short || is_overdue {
+                termination.kill_all_if_late(self.programs);
+            } else {
+                termination.kill_late_programs(self.programs, testbed.now());
+            }
+            timeouts.push(POLL);
+        }
+        if self.interrupt.as_ref().is_some_and(Interrupt::has_deadline) {
+            timeouts.push(POLL);
+        }
+        if let (Some(deadline), None) = (&self.deadline, &self.timed_out) {
+            timeouts.push(deadline.time_left());
+        }
+        Ok(timeouts.into_iter().min())
+    }
+
+    fn commands(&self) -> Vec<u32> {
+        self.running_commands()
+            .filter_map(RunningCommand::process)
+            .collect()
+    }
+
+    fn next_action(&self, testbed: &Testbed<'_>) -> Option<Duration> {
+        let is_over = self.is_terminating() || self.interrupt.is_some() || self.timed_out.is_some();
+        let properties = if is_over {
+            None
+        } else {
+            self.properties.due(testbed.now())
+        };
+        self.programs
+            .due(testbed)
+            .into_iter()
+            .chain(properties)
+            .min()
+    }
+
+    fn awaits_settling(&self, testbed: &Testbed<'_>) -> bool {
+        self.next_phase(Moment::Settled, testbed).is_some()
+    }
+
+    fn intervenes(&mut self, at: Duration) -> bool {
+        self.debugger.as_mut().is_some_and(|it| it.approach(at))
+    }
+
+    fn act(&mut self, testbed: &mut Testbed<'_>, is_settled: bool) -> Result<Option<Duration>> {
+        self.programs.show_syslog(testbed);
+        self.programs.follow_background(testbed);
+        if self.is_action_due(testbed) {
+            return self.run_action(testbed).map(Some);
+        }
+        if is_settled && testbed.player().splits.is_pending() && !self.is_hindered(testbed) {
+            testbed.state.player.splits.note(Reaction::Ignored);
+        }
+        let mut has_acted = false;
+        if self.phase != Phase::Cleanup {
+            has_acted = self.start_command(testbed)?;
+        }
+        if is_settled && !has_acted {
+            if let Some(phase) = self.next_phase(Moment::Settled, testbed) {
+                has_acted = self.proceed(phase, testbed)?;
+            }
+        }
+        Ok(has_acted.then_some(Duration::ZERO))
+    }
+}
+
+impl<'a, 'b> Run<'a, 'b> {
+    pub(super) fn new(
+        options: &'b RunOptions,
+        programs: &'b mut Supervisor<'a>,
+        signals: &'b SignalFd,
+        debugger: Option<Debugger<'b>>,
+        testbed: &Testbed<'a>,
+    ) -> Self {
+        let scenario = testbed.state.scenario;
+        let console = programs.output.borrow().console;
+        Self {
+            scenario,
+            options,
+            programs,
+            properties: Properties::new(scenario, options, testbed),
+            signals,
+            console,
+            phase: Phase::Running(Part::Steps),
+            termination: None,
+            command: None,
+            lull: Lull::default(),
+            standstill: Standstill::default(),
+            misuse: None,
+            notices: Vec::new(),
+            repairs: Vec::new(),
+            deadline: scenario
+                .timeout
+                .map(|limit| Deadline::new(limit, scenario.settle)),
+            timed_out: None,
+            timeliness: Timeliness::InTime,
+            interrupt: None,
+            debugger,
+        }
+    }
+
+    /// Runs the event loop to the end of the present phase, and returns the phase to
+    /// [enter](Self::enter) next.
+    pub(super) fn finish_phase(&mut self, events: &mut EventLoop<'_>) -> Result<Phase> {
+        events.run(self)?;
+        let next = self.next_phase(Moment::Pass, &events.testbed);
+        Ok(next.expect("only the end of a phase stops the loop of a run"))
+    }
+
+    fn next_phase(&self, moment: Moment, testbed: &Testbed<'_>) -> Option<Phase> {
+        self.phase.next(moment, &self.facts(testbed))
+    }
+
+    fn facts(&self, testbed: &Testbed<'_>) -> Facts {
+        Facts {
+            main: match self.programs.main() {
+                Some(main) if main.ended().is_none() => MainProgram::Running,
+                Some(main) if !self.may_return(main) => MainProgram::Ended,
+                _ => MainProgram::Absent,
+            },
+            programs: match self.programs.iter().next() {
+                None => AllPrograms::None,
+                Some(_) if self.programs.have_ended() => AllPrograms::Ended,
+                Some(_) => AllPrograms::Active,
+            },
+            steps: match testbed.player().due() {
+                Due::Finished => Steps::Finished,
+                _ if testbed.scheduler().can_skip() => Steps::InVirtualTime,
+                _ => Steps::InRealTime,
+            },
+            goals: match self.properties.awaited() {
+                None => Goals::Met,
+                Some(_) if self.properties.is_unmet() => Goals::Unmet,
+                Some(goal) => Goals::Next(goal),
+            },
+            has_properties: !self.scenario.properties.is_empty(),
+            has_invariants: !self.scenario.properties.invariants.is_empty(),
+            stops_at_end: self.options.stops_at_end,
+            is_examining: self.properties.is_busy(),
+            awaits_restart: self.programs.iter().any(Program::awaits_restart_after_step),
+            is_abandoned: self.is_abandoned(),
+            has_timed_out: self.timed_out.is_some(),
+            is_interrupted: self
+                .interrupt
+                .as_ref()
+                .is_some_and(|it| it.ends_run(self.programs)),
+        }
+    }
+
+    /// Enters a phase, and takes its first actions, such as repairing the cluster or beginning to
+    /// end the programs.
+    pub(super) fn enter(&mut self, phase: Phase, testbed: &mut Testbed<'_>) -> Result<()> {
+        let before = std::mem::replace(&mut self.phase, phase);
+        match phase.part() {
+            part if part == before.part() => {}
+            Part::Steps => {}
+            Part::Repaired(goal) => {
+                let now = testbed.now();
+                self.programs
+                    .environments
+                    .phases
+                    .begin(testbed, goal.key())?;
+                let repairs = repairs(goal, self.scenario, testbed.nodes(), self.programs);
+                self.repair(testbed, repairs)?;
+                self.properties.begin_attempts(now);
+            }
+            Part::Awaiting(goal) => {
+                self.revive(testbed, goal)?;
+                self.properties.attempt(testbed.now());
+            }
+            Part::Concluding => self.properties.examine_invariants(),
+            Part::Terminating => {
+                self.judge_usage(testbed, true);
+                self.termination = Some(Termination::begin(self.programs, testbed.now()));
+            }
+        }
+        Ok(())
+    }
+
+    /// Enters a phase now that the programs have settled, and sends the next SIGTERM if the run is
+    /// terminating. Returns false if there was nothing to do.
+    fn proceed(&mut self, phase: Phase, testbed: &mut Testbed<'_>) -> Result<bool> {
+        testbed.state.player.end_steps();
+        if matches!(phase.part(), Part::Concluding | Part::Terminating)
+            && self.may_be_fencing(testbed)
+        {
+            testbed.state.await_fencing();
+            return Ok(true);
+        }
+        let mut has_acted = phase != self.phase;
+        self.enter(phase, testbed)?;
+        if let Some(termination) = &mut self.termination {
+            has_acted |= termination.signal_next(self.programs, testbed);
+        }
+        Ok(has_acted)
+    }
+
+    /// Returns whether a program may only seem to neglect corosync, because it is waiting out the
+    /// delay before it fences a peer.
+    fn may_be_fencing(&self, testbed: &mut Testbed<'_>) -> bool {
+        self.scenario.relies_on_fencing
+            && !testbed.state.is_fencing_awaited
+            && self.misuse.is_none()
+            && !usage::failures(testbed, &self.programs.all, self.scenario, true).is_empty()
+    }
+
+    /// Returns whether the run ends at once, because the rest could only show consequences.
+    pub(super) fn is_abandoned(&self) -> bool {
+        self.properties.ends_run() || self.programs.has_failed_to_start()
+    }
+
+    pub(super) fn is_terminating(&self) -> bool {
+        self.phase.part() == Part::Terminating
+    }
+
+    /// Checks whether `--timeout` has expired, and if so, records what the run was waiting for.
+    fn note_timeout(&mut self, testbed: &Testbed<'_>) {
+        let (Some(deadline), None) = (&mut self.deadline, &self.timed_out) else {
+            return;
+        };
+        if self.options.times_out_only_at_standstill {
+            let scheduler = testbed.scheduler();
+            let is_virtual = !scheduler.follows_wall_clock();
+            deadline.extend_on_advance(Position {
+                step: testbed.player().position(),
+                part: self.phase.part(),
+                virtual_time: is_virtual.then(|| testbed.now()),
+                is_wait_bounded: self.properties.is_unmet()
+                    || self.programs.next_stop_deadline().is_some()
+                    || matches!(testbed.player().due(), Due::At(_) | Due::Command),
+                are_programs_blocked: is_virtual && scheduler.is_blocked_for_good(),
+            });
+        }
+        if deadline.has_passed() {
+            self.timeliness = if deadline.is_run_endless() && !self.programs.is_any_held() {
+                Timeliness::Endless
+            } else {
+                Timeliness::TimedOut
+            };
+            self.timed_out = Some(Standstill::explain_fully(testbed));
+        }
+    }
+
+    /// Runs the remaining steps without waiting for programs, until the phase is over or a command
+    /// has to be awaited. `--timeout` is only checked while the run waits.
+    fn force_steps(&mut self, testbed: &mut Testbed<'_>) -> Result<()> {
+        while self.interrupt.is_none() && !self.is_abandoned() {
+            self.collect_command(testbed)?;
+            if self.next_phase(Moment::Pass, testbed).is_some() {
+                break;
+            }
+            if self.facts(testbed).steps != Steps::InVirtualTime {
+                self.note_timeout(testbed);
+                break;
+            }
+            if self.command.is_some() {
+                break;
+            }
+            if self.is_action_due(testbed) || self.properties.is_busy() {
+                self.note_timeout(testbed);
+                if self.timed_out.is_none() {
+                    break;
+                }
+            }
+            let has_command = self.start_command(testbed)?;
+            if !has_command {
+                testbed.force_step()?;
+                self.follow_steps(testbed)?;
+                self.read(testbed)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether steps have ended or stopped a program, or have switched a fault on.
+    fn is_hindered(&self, testbed: &Testbed<'_>) -> bool {
+        let faults = testbed.nodes().situation().faults;
+        let mut faults = faults.iter().zip(&self.scenario.faults);
+        faults.any(|(now, at_start)| now.on && !at_start.on)
+            || self.programs.revivals().next().is_some()
+    }
+
+    fn is_debugged(&self) -> bool {
+        self.debugger.as_ref().is_some_and(Debugger::is_running)
+    }
+
+    /// Blocks until the debugger lets the run continue. Timeouts in real time do not count while a
+    /// debugger is running.
+    pub(super) fn wait_for_debugger(&mut self, testbed: &mut Testbed<'_>) -> Result<()> {
+        let mut was_debugged = self.is_debugged();
+        while let Some(debugger) = &mut self.debugger {
+            if !debugger.attend(self.programs, testbed)? {
+                break;
+            }
+            std::thread::sleep(DEBUGGER_POLL);
+            self.read(testbed)?;
+            testbed.note(Influence::Held);
+            was_debugged = true;
+        }
+        if was_debugged {
+            self.deadline.iter_mut().for_each(Deadline::restart);
+            self.termination
+                .iter_mut()
+                .for_each(Termination::restart_timeouts);
+        }
+        Ok(())
+    }
+
+    /// Forwards signals to the programs, and collects their output and exit statuses.
+    fn read(&mut self, testbed: &mut Testbed<'_>) -> std::io::Result<()> {
+        self.properties.collect();
+        while let Some(info) = self.signals.read_signal()? {
+            let Some(signal) = signals::note(&info).filter(|signal| *signal != Signal::SIGCHLD)
+            else {
+                continue;
+            };
+            let is_from_terminal = info.ssi_code == signals::FROM_TERMINAL;
+            if signal == Signal::SIGINT && is_from_terminal && self.is_debugged() {
+                continue;
+            }
+            self.debugger.iter_mut().for_each(Debugger::end);
+            let is_ctrl_c = signal == Signal::SIGINT && is_from_terminal;
+            let is_left_to_main = is_ctrl_c && self.lasts_as_long_as_main();
+            let new = Interrupt::new(signal, self.unexamined(testbed));
+            let interrupt = self.interrupt.get_or_insert(new);
+            interrupt.signal = signal;
+            if !is_left_to_main {
+                interrupt.set_deadline();
+            }
+            self.programs.begin_end(signal);
+            if !is_from_terminal || self.debugger.is_some() {
+                self.programs.signal(signal);
+            }
+            self.programs.resume();
+            testbed.note(Influence::Disturbed);
+        }
+        self.programs.collect(testbed)
+    }
+
+    fn lasts_as_long_as_main(&self) -> bool {
+        !self.options.stops_at_end && self.programs.main().is_some()
+    }
+
+    /// Describes what the run would leave unexamined if it ended now.
+    fn unexamined(&self, testbed: &Testbed<'_>) -> Option<String> {
+        let steps = testbed.player().unfinished();
+        if let Some(goal) = self.properties.awaited() {
+            return steps.or(Some(format!("{} had not held", goal.key())));
+        }
+        let examines_end = !self.lasts_as_long_as_main() || !self.scenario.properties.is_empty();
+        let rest = if self.options.has_second_run {
+            "the second run had not ended"
+        } else if self.properties.is_busy() || (examines_end && !self.is_terminating()) {
+            "the end of the scenario was not examined"
+        } else {
+            return steps;
+        };
+        steps.or(Some(rest.to_owned()))
+    }
+
+    /// Describes what an interrupt has kept the run from examining. Only a lone main program that
+    /// outlives the signal lets the run catch up, because the signal ends the other programs and the
+    /// properties.
+    pub(super) fn left_unexamined(&self, testbed: &Testbed<'_>) -> Option<String> {
+        let at_signal = self.interrupt.as_ref()?.unexamined.clone();
+        let can_catch_up = self.lasts_as_long_as_main()
+            && self.programs.all.len() == 1
+            && self.scenario.properties.is_empty();
+        if can_catch_up {
+            return self.unexamined(testbed);
+        }
+        at_signal
+    }
+
+    /// Returns whether a step has ended the main program in a run that may start it again, or that
+    /// does not wait for its status. The run then continues.
+    fn may_return(&self, main: &Program) -> bool {
+        let acts = |operation: &Operation| {
+            operation.target().is_some() || matches!(operation, Operation::PowerOn(_))
+        };
+        main.was_ended_by_step()
+            && (self.scenario.schedule.is_seeded()
+                || (self.options.stops_at_end && matches!(self.scenario.exit_code, None | Some(0)))
+                || self.scenario.properties.follow_repairs()
+                || self.scenario.operations().any(acts))
+    }
+
+    /// Delivers the signals and starts that the latest steps have requested, and schedules the
+    /// invariants.
+    fn follow_steps(&mut self, testbed: &mut Testbed<'_>) -> Result<()> {
+        self.programs.follow(testbed)?;
+        if self.scenario.progress_while_ended
+            && testbed.player().due() == Due::Finished
+            && self.properties.awaited() == Some(Goal::Progress)
+        {
+            self.programs.cancel_restarts_after_steps();
+        }
+        self.properties.observe(testbed);
+        Ok(())
+    }
+
+    fn is_action_due(&self, testbed: &Testbed<'_>) -> bool {
+        let now = testbed.now();
+        self.next_action(testbed).is_some_and(|at| at <= now)
+    }
+
+    /// Starts or signals one program, or else works on a property. Returns the real time for which
+    /// the loop need not examine the processes.
+    fn run_action(&mut self, testbed: &mut Testbed<'_>) -> Result<Duration> {
+        if self.programs.wake_next(testbed)? {
+            return Ok(Duration::ZERO);
+        }
+        self.properties.act(self.programs, testbed)?;
+        let is_retried = self.properties.is_unmet() && !self.properties.is_busy();
+        match self.phase.part() {
+            Part::Awaiting(goal) if is_retried => self.revive(testbed, goal)?,
+            _ => {}
+        }
+        let command = self.properties.command().and_then(RunningCommand::process);
+        let is_awaited = command.is_some() && testbed.scheduler().pace() == Pace::Idle;
+        Ok(if is_awaited {
+            COMMAND_TIME
+        } else {
+            Duration::ZERO
+        })
+    }
+
+    /// Restarts the programs that steps have ended. This is repeated, because a stopped or slow
+    /// program may obey a step's SIGTERM only after the first repair.
+    fn revive(&mut self, testbed: &mut Testbed<'_>, goal: Goal) -> Result<()> {
+        self.repair(testbed, revivals(goal, testbed.nodes(), self.programs))
+    }
+
+    fn repair(&mut self, testbed: &mut Testbed<'_>, repairs: Vec<Operation>) -> Result<()> {
+        for repair in repairs {
+            // A refused repair is no error of the run: the log says why a node does not start, and
+            // the property shows the consequence.
+            drop(testbed.operate(&repair)?);
+            self.repairs.push((testbed.now(), repair));
+        }
+        self.follow_steps(testbed)
+    }
+
+    /// Checks once, at the end of the scenario, whether the programs have connected to corosync and
+    /// read their events. A run that an interrupt has left incomplete fails without that check.
+    pub(super) fn judge_usage(&mut self, testbed: &mut Testbed<'_>, have_settled: bool) {
+        if self.misuse.is_some() || self.left_unexamined(testbed).is_some() || self.is_abandoned() {
+            return;
+        }
+        let failures = usage::failures(testbed, &self.programs.all, self.scenario, have_settled);
+        let now = testbed.now();
+        testbed.state.log.write_checks(now, &failures);
+        self.misuse = Some(failures);
+        if have_settled {
+            findings::warn_of_evicted(testbed);
+        }
+    }
+
+    /// Starts the command of a step's `check` if it is due, and returns whether it has started.
+    fn start_command(&mut self, testbed: &mut Testbed<'_>) -> Result<bool> {
+        if testbed.player().due() == Due::Command && self.command.is_none() {
+            let later = self.lull.postpone(testbed);
+            if later.is_some() {
+                return Ok(false);
+            }
+        }
+        let now = testbed.now();
+        let Some(check) = testbed.state.player.start_command(now) else {
+            return Ok(false);
+        };
+        let environments = &mut self.programs.environments;
+        let node = check.node.unwrap_or(self.options.node);
+        self.command = Some(RunningCommand::start(
+            environments,
+            testbed,
+            node,
+            &check.command,
+        )?);
+        Ok(true)
+    }
+
+    /// Passes the result of a step's `check` to the player, or kills the command if its time is
+    /// over.
+    fn collect_command(&mut self, testbed: &mut Testbed<'_>) -> Result<()> {
+        if !testbed.player().expects_command() {
+            self.command = None;
+        } else if let Some(command) = &mut self.command {
+            if let Some(result) = command.result(&mut self.programs.environments, testbed)? {
+                self.command = None;
+                testbed.command_ended(result);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the running commands: at most one of a step's `check`, and one of a property.
+    fn running_commands(&self) -> impl Iterator<Item = &RunningCommand> {
+        self.command.iter().chain(self.properties.command())
+    }
+}

@@ -1,0 +1,139 @@
+//! Decides when a run has exceeded `--timeout`.
+//!
+//! For `quorate run`, the timeout limits the whole run. A search must tell a hang from a slow
+//! machine, so its runs get the whole timeout again whenever they advance. A run advances when it
+//! reaches its next step, and with each second of virtual time until that time is ample.
+
+use std::time::{Duration, Instant};
+
+use super::lifecycle::Part;
+use crate::launch::TERMINATION_TIMEOUT;
+
+const LEAST_ADVANCE: Duration = Duration::from_secs(1);
+
+/// A run that stays at one step for this much virtual time, in addition to `settle`, is taken to be
+/// endless.
+const AMPLE_TIME: Duration = Duration::from_secs(120);
+
+/// Programs are deadlocked if they stay blocked after SIGTERM for this many passes of the loop.
+/// Unlike real time, passes do not add up while the machine gives the run no processor.
+const DEADLOCK_PASSES: u32 = 200;
+
+/// The progress of a run at one pass of the event loop.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Position {
+    pub(super) step: usize,
+    pub(super) part: Part,
+    /// The virtual time, or `None` if it follows the wall clock and so says nothing about the
+    /// programs' progress.
+    pub(super) virtual_time: Option<Duration>,
+    /// Whether the scenario limits the present wait, as `after` and `within` do.
+    pub(super) is_wait_bounded: bool,
+    /// Whether all programs are blocked, and nothing is due that would wake one of them.
+    pub(super) are_programs_blocked: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct Deadline {
+    timeout: Duration,
+    end: Instant,
+    ample_time: Duration,
+    step: usize,
+    part: Part,
+    /// The virtual time since which the run has waited at its present step without a time limit.
+    waiting_since: Duration,
+    /// The virtual time at which the timeout was last restarted.
+    advanced_at: Duration,
+    has_waited_amply: bool,
+    blocked_passes: u32,
+}
+
+impl Deadline {
+    pub(super) fn new(timeout: Duration, settle: Duration) -> Self {
+        Self {
+            timeout,
+            end: Instant::now() + timeout,
+            ample_time: AMPLE_TIME.saturating_add(settle),
+            step: 0,
+            part: Part::Steps,
+            waiting_since: Duration::ZERO,
+            advanced_at: Duration::ZERO,
+            has_waited_amply: false,
+            blocked_passes: 0,
+        }
+    }
+
+    pub(super) fn time_left(&self) -> Duration {
+        self.end.saturating_duration_since(Instant::now())
+    }
+
+    pub(super) fn has_passed(&self) -> bool {
+        self.time_left().is_zero()
+    }
+
+    pub(super) fn restart(&mut self) {
+        self.end = Instant::now() + self.timeout;
+    }
+
+    /// Restarts the timeout if the run has reached a new step, or has gained a second of virtual
+    /// time and is not overdue.
+    pub(super) fn extend_on_advance(&mut self, position: Position) {
+        let now = position.virtual_time.unwrap_or_default();
+        let is_new_step = position.step != self.step || position.part != self.part;
+        self.step = position.step;
+        self.part = position.part;
+        if is_new_step || position.is_wait_bounded {
+            self.waiting_since = now;
+        }
+        let waited = now.saturating_sub(self.waiting_since);
+        self.has_waited_amply = waited >= self.ample_time;
+
+        let is_terminating = position.part == Part::Terminating;
+        if is_terminating && position.are_programs_blocked {
+            self.blocked_passes = self.blocked_passes.saturating_add(1);
+        } else {
+            self.blocked_passes = 0;
+        }
+
+        let is_overdue = self.has_waited_amply || (is_terminating && waited > TERMINATION_TIMEOUT);
+        if is_new_step || (now >= self.advanced_at + LEAST_ADVANCE && !is_overdue) {
+            self.advanced_at = now;
+            self.restart();
+        }
+    }
+
+    /// Returns whether a run that has timed out would not have ended on a faster machine either.
+    pub(super) fn is_run_endless(&self) -> bool {
+        self.has_waited_amply || self.blocked_passes >= DEADLOCK_PASSES
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn deadline_moves_with_steps_and_with_virtual_time_until_that_is_ample() {
+        let mut deadline = Deadline::new(Duration::from_secs(3600), Duration::ZERO);
+        for (step, seconds, is_wait_bounded, advances, is_endless) in [
+            (0, 0, false, false, false),
+            (1, 0, false, true, false),
+            (1, 5, false, true, false),
+            (1, 5, false, false, false),
+            (1, 500, false, false, true),
+            (2, 500, true, true, false),
+            (2, 9000, true, true, false),
+        ] {
+            deadline.end = Instant::now();
+            deadline.extend_on_advance(Position {
+                step,
+                part: Part::Steps,
+                virtual_time: Some(Duration::from_secs(seconds)),
+                is_wait_bounded,
+                are_programs_blocked: false,
+            });
+            assert_eq!(!deadline.has_passed(), advances, "{step} at {seconds}");
+            assert_eq!(deadline.is_run_endless(), is_endless, "{step} at {seconds}");
+        }
+    }
+}

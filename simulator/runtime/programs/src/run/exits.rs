@@ -1,0 +1,370 @@
+//! Decides which programs fail a run, and with which exit status.
+//!
+//! The scenario's `exit_code` is compared with the status of the main program, or without one, with
+//! the status of the first program that has failed. A program that the run itself has stopped
+//! counts as 0. Any other failure of a program fails the run.
+
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use quorate_event_loop::evidence::is_crash;
+use quorate_scenario::{Check, FailedProgram, Failure, Verdict};
+
+use crate::node_environments::Role;
+use crate::supervisor::{Ended, Program};
+
+/// The circumstances in which a run has ended, by which the exits of its programs are judged.
+#[derive(Debug, Default)]
+pub(super) struct RunEnd {
+    /// The virtual time at which the run has ended.
+    pub(super) at: Duration,
+    /// The [exit of the main program](exit_of_main), if that has run to its end.
+    pub(super) main_exit: Option<Ended>,
+    /// Whether a timeout or a failed property has ended the run before the programs had ended.
+    pub(super) is_cut_short: bool,
+    /// The signal with which the user has interrupted `quorate run`.
+    pub(super) interrupted: Option<Signal>,
+    /// What the run had yet to examine, as text for the user.
+    pub(super) unexamined: Option<String>,
+    /// Whether the main program should have lasted until the scenario was over.
+    pub(super) is_main_to_last: bool,
+    /// The exit status that the scenario expects with its key `exit_code`.
+    pub(super) expected_code: Option<i32>,
+}
+
+/// The exit of one program, and whether it fails the run.
+struct JudgedExit<'a> {
+    program: &'a Program,
+    failure: Option<Ended>,
+    /// Says how many steps ran without the program.
+    missed_steps: Option<String>,
+}
+
+/// Returns the exit that has ended a run's main program. `has_stopped_programs` says that the run
+/// has lasted until the scenario was over, and has then sent SIGTERM.
+pub(super) fn exit_of_main(main: &Program, has_stopped_programs: bool) -> Option<Ended> {
+    let mut ended = main.failure.or(main.ended())?;
+    if has_stopped_programs && main.failure.is_none() {
+        ended.code = 0;
+    }
+    if main.was_ended_by_step() {
+        ended.steps_left = 0;
+    }
+    Some(ended)
+}
+
+impl RunEnd {
+    /// Adds a check for the exit of each program to the verdict, with the earliest failure first.
+    pub(super) fn judge(&self, programs: &[Program], verdict: &mut Verdict) {
+        let main = Program::main_of(programs);
+        let mut exits = Vec::new();
+        if let Some(main) = main {
+            exits.extend(self.judge_main(main));
+            verdict.failed_status = exits.iter().find_map(|exit| Some(exit.failure?.code));
+        }
+        for program in &programs[main.is_some().into()..] {
+            let is_expected = main.is_none() && program.has_failed_as(self.expected_code);
+            exits.push(JudgedExit {
+                program,
+                failure: if is_expected { None } else { program.failure },
+                missed_steps: None,
+            });
+        }
+        exits.sort_by_key(|exit| exit.failure.map_or(Duration::MAX, |ended| ended.at));
+        for exit in exits {
+            self.record(verdict, exit);
+        }
+        if let Some(signal) = self.interrupted {
+            self.judge_interrupt(signal, verdict);
+        }
+    }
+
+    /// Fails the run for each `[[program]]` that has crashed in the cleanup, or whose sanitizer's
+    /// report has come to light there. `had_passed` says which programs had not failed before.
+    pub(super) fn judge_cleanup(
+        &self,
+        programs: &[Program],
+        had_passed: &[bool],
+        verdict: &mut Verdict,
+    ) {
+        for (program, &had_passed) in programs.iter().zip(had_passed) {
+            if had_passed && program.spec.role == Role::Service && program.has_crashed() {
+                let passed = program.check(None, self.at).name;
+                verdict
+                    .checks
+                    .retain(|check| check.name != passed || check.failure.is_some());
+                let exit = JudgedExit {
+                    program,
+                    failure: program.failure,
+                    missed_steps: None,
+                };
+                self.record(verdict, exit);
+            }
+        }
+    }
+
+    /// Returns the status to compare with the scenario's `exit_code`, or `None` if no program has
+    /// run to its end.
+    pub(super) fn exit_code(&self, programs: &[Program]) -> Option<i32> {
+        if Program::main_of(programs).is_some() {
+            return self.main_exit.map(|ended| ended.code);
+        }
+        if programs.is_empty() || self.interrupted.is_some() {
+            return None;
+        }
+        match Program::first_failed_status(programs.iter()) {
+            Some(status) => Some(status),
+            None if self.is_cut_short => None,
+            None => Some(0),
+        }
+    }
+
+    /// Corrects the scenario's check of `exit_code`, which knows only a status, if that status comes
+    /// from a process that the main program has left behind.
+    pub(super) fn correct_subject(&self, checks: &mut [Check]) {
+        let Some(subject) = self.main_exit.and_then(|ended| ended.subject()) else {
+            return;
+        };
+        for check in checks.iter_mut().filter(|check| check.failure.is_some()) {
+            if let Some(Failure::ExitStatus { found, .. }) = check.cause {
+                check.failure = Some(format!("{subject} ended with {found}"));
+            }
+        }
+    }
+
+    /// Returns a failed expectation if the main program has exited with 0 before the scenario was
+    /// over, so that the remaining steps have tested nothing.
+    pub(super) fn early_exit(&self, programs: &[Program]) -> Option<Check> {
+        let main = Program::main_of(programs)?;
+        let ended = self.main_exit?;
+        let missed = self.describe_missed_steps()?;
+        if ended.code != 0 {
+            return None;
+        }
+        let name = format!("{}: runs until the scenario is over", main.title());
+        let failure = format!(
+            "it ended with 0, and {missed}; if that is intended, add `exit_code = 0` to `[expect]`"
+        );
+        Some(Check::new(name, ended.at, Some(failure)))
+    }
+
+    /// Returns `None` if the main program has not ended, or if its status is left to the scenario
+    /// player, which compares it with `exit_code`.
+    fn judge_main<'a>(&self, main: &'a Program) -> Option<JudgedExit<'a>> {
+        let ended = self.main_exit.or(main.failure)?;
+        let is_judged_here = match self.expected_code {
+            // A sanitizer's report fails the program even if it exits with the expected status.
+            _ if main.report.is_some() => true,
+            Some(0) => ended.code != 0,
+            Some(expected) => self.is_cut_short && ended.code != expected,
+            None => true,
+        };
+        is_judged_here.then(|| JudgedExit {
+            program: main,
+            failure: (ended.code != 0).then_some(ended),
+            missed_steps: self.describe_missed_steps(),
+        })
+    }
+
+    /// Fails a run that a signal has left incomplete. A main program that has ended by itself still
+    /// decides the exit status, unless that would make the run look successful.
+    fn judge_interrupt(&self, signal: Signal, verdict: &mut Verdict) {
+        let has_main_ended = self.main_exit.is_some();
+        let rest = match &self.unexamined {
+            Some(rest) => rest,
+            None if has_main_ended => return,
+            None => "the programs had not ended",
+        };
+        if !has_main_ended || verdict.failed_status.is_none() {
+            verdict.failed_status = Some(128 + signal as i32);
+        }
+        let failure = format!("{signal} has ended it: {rest}");
+        verdict
+            .messages
+            .push(format!("the run is incomplete: {failure}"));
+        verdict.checks.push(Check {
+            is_of_exit: true,
+            ..Check::new("the run is complete", self.at, Some(failure))
+        });
+    }
+
+    /// Adds the check for one program's exit, and a message if the program has failed.
+    fn record(&self, verdict: &mut Verdict, exit: JudgedExit<'_>) {
+        let program = exit.program;
+        verdict.checks.push(Check {
+            is_of_exit: true,
+            ..program.check(exit.failure, self.at)
+        });
+        let Some(ended) = exit.failure else {
+            return;
+        };
+        let subject = ended.subject().map(|it| format!("{it} "));
+        let mut message = format!(
+            "{}: {}{} at {:?}",
+            program.title(),
+            subject.unwrap_or_default(),
+            program.describe(ended),
+            ended.at
+        );
+        message.extend(
+            exit.missed_steps
+                .map(|steps| format!(", before the scenario was over: {steps}")),
+        );
+        message.extend(program.core_file.as_ref().map(|core| format!("; {core}")));
+        message.extend(program.stop_advice());
+        if ended.is_of_orphan && ended.signal().is_none_or(|signal| !is_crash(signal)) {
+            message +=
+                "; a script that leaves such a process behind can `kill` it and `wait` for it";
+        }
+        if verdict.failed_program.is_none() {
+            let evidence = evidence(program, ended);
+            message += format!("\n{}", evidence.backtrace).trim_end();
+            verdict.failed_status.get_or_insert(ended.code);
+            verdict.failed_program = Some(evidence);
+        }
+        verdict.messages.push(message);
+    }
+
+    fn describe_missed_steps(&self) -> Option<String> {
+        if !self.is_main_to_last || self.expected_code.is_some() {
+            return None;
+        }
+        match self.main_exit?.steps_left {
+            0 => None,
+            1 => Some("1 step ran without it".to_owned()),
+            steps => Some(format!("{steps} steps ran without it")),
+        }
+    }
+}
+
+fn evidence(program: &Program, ended: Ended) -> FailedProgram {
+    let backtrace = program.backtrace.clone().with_names();
+    let has_said_why =
+        program.report.is_none() && matches!(ended.signal(), None | Some(Signal::SIGABRT));
+    FailedProgram {
+        steps_run: ended.steps,
+        last_line: if has_said_why {
+            program.last_line.clone()
+        } else {
+            String::new()
+        },
+        sanitizer_report: program
+            .report
+            .as_ref()
+            .map(|report| report.text.clone())
+            .unwrap_or_default(),
+        has_outlasted_stop: program.stop_advice().is_some(),
+        crash_site: backtrace.place(),
+        backtrace: backtrace.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::node_environments::Role::{Foreground, Service};
+    use crate::supervisor::sanitizers::SanitizerReport;
+
+    /// Returns the status with which the programs fail a run that has ended in this way.
+    fn failed_status(end: &RunEnd, programs: &[Program]) -> Option<i32> {
+        let end = RunEnd {
+            main_exit: Program::main_of(programs).and_then(|main| exit_of_main(main, false)),
+            unexamined: end.unexamined.clone(),
+            ..*end
+        };
+        let mut verdict = Verdict::default();
+        end.judge(programs, &mut verdict);
+        assert_eq!(verdict.is_success(), verdict.failed_status.is_none());
+        assert_eq!(verdict.failed_expectations().next(), None);
+        verdict.failed_status
+    }
+
+    #[test]
+    fn status_is_that_of_main_program_or_else_of_earliest_failure() {
+        for (role, code, expected) in [(Foreground, 3, 3), (Foreground, 0, 4), (Service, 3, 4)] {
+            let programs = [
+                Program::exited(role, code, 9),
+                Program::exited(Service, 4, 1),
+            ];
+            assert_eq!(failed_status(&RunEnd::default(), &programs), Some(expected));
+        }
+    }
+
+    #[test]
+    fn expected_status_excuses_no_other_status() {
+        let end = RunEnd {
+            expected_code: Some(3),
+            ..RunEnd::default()
+        };
+        let programs = [
+            Program::exited(Service, 3, 1),
+            Program::exited(Service, 139, 2),
+        ];
+        assert_eq!(failed_status(&end, &programs[..1]), None);
+        assert_eq!(failed_status(&end, &programs), Some(139));
+        assert_eq!(end.exit_code(&programs), Some(3));
+    }
+
+    #[test]
+    fn sanitizer_report_fails_despite_expected_status() {
+        let end = RunEnd {
+            expected_code: Some(1),
+            ..RunEnd::default()
+        };
+        for role in [Foreground, Service] {
+            let mut program = Program::exited(role, 1, 1);
+            program.report = Some(SanitizerReport {
+                summary: "LeakSanitizer: memory leak".to_owned(),
+                text: String::new(),
+            });
+            assert_eq!(failed_status(&end, &[program]), Some(1));
+        }
+    }
+
+    #[test]
+    fn main_program_that_run_has_stopped_counts_as_zero() {
+        let mut main = Program::exited(Foreground, 143, 1);
+        assert_eq!(exit_of_main(&main, true).unwrap().code, 143);
+        main.failure = None;
+        assert_eq!(exit_of_main(&main, true).unwrap().code, 0);
+    }
+
+    #[test]
+    fn success_before_last_step_fails_unless_expected() {
+        for (steps_left, expected_code, fails) in
+            [(2, None, true), (2, Some(0), false), (0, None, false)]
+        {
+            let end = RunEnd {
+                main_exit: Some(Ended {
+                    steps_left,
+                    ..Ended::default()
+                }),
+                is_main_to_last: true,
+                expected_code,
+                ..RunEnd::default()
+            };
+            let check = end.early_exit(&[Program::exited(Foreground, 0, 1)]);
+            assert_eq!(check.is_some(), fails);
+        }
+    }
+
+    #[test]
+    fn interrupted_run_succeeds_only_if_complete() {
+        for (role, code, is_complete, expected) in [
+            (Foreground, 0, true, None),
+            (Foreground, 0, false, Some(130)),
+            (Foreground, 3, false, Some(3)),
+            (Service, 3, true, Some(130)),
+        ] {
+            let end = RunEnd {
+                interrupted: Some(Signal::SIGINT),
+                unexamined: (!is_complete).then(|| "1 step was not reached".to_owned()),
+                ..RunEnd::default()
+            };
+            assert_eq!(
+                failed_status(&end, &[Program::exited(role, code, 1)]),
+                expected
+            );
+        }
+    }
+}

@@ -1,0 +1,412 @@
+//! Runs the commands of the properties `invariant`, `progress` and `eventually`.
+//!
+//! A command starts while virtual time stands still and all programs are blocked, so it sees one
+//! moment of the cluster. Time passes only if the command itself waits.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io;
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use quorate_event_loop::Testbed;
+use quorate_event_loop::evidence::is_crash;
+use quorate_scenario::COMMAND_TIMEOUT;
+use quorate_scenario::{
+    Check, CommandResult, DaemonState, Failure, NodeId, Property, PropertyNodes, Scenario,
+};
+
+use super::check_delay::Lull;
+use super::command::RunningCommand;
+use super::invariant_times::Moments;
+use super::options::RunOptions;
+use crate::supervisor::Supervisor;
+
+/// The first interval between attempts of `progress` or `eventually`. Later intervals are longer.
+const FIRST_RETRY: Duration = Duration::from_millis(500);
+const FIRST_INTERVAL: Duration = Duration::from_millis(1);
+
+/// A kind of property that must come to hold after the last step. A run tries the kinds in this
+/// order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Goal {
+    Progress,
+    Eventually,
+}
+
+impl Goal {
+    pub(super) fn key(self) -> &'static str {
+        match self {
+            Self::Progress => "progress",
+            Self::Eventually => "eventually",
+        }
+    }
+}
+
+/// One property that has to be examined on one node.
+#[derive(Clone, Copy, Debug)]
+struct Task<'a> {
+    property: &'a Property,
+    /// The kind of the property, or `None` for an invariant.
+    goal: Option<Goal>,
+    node: NodeId,
+}
+
+impl Task<'_> {
+    fn is_on_main_node(&self) -> bool {
+        self.property.nodes == PropertyNodes::Default && self.goal != Some(Goal::Progress)
+    }
+
+    /// Returns whether the property has to hold on its node now. For example, a node without quorum
+    /// need not make progress.
+    fn applies(&self, programs: &Supervisor<'_>, testbed: &Testbed<'_>) -> bool {
+        let (nodes, node) = (testbed.nodes(), self.node);
+        if self.goal == Some(Goal::Progress) {
+            // Members of one ring can disagree about quorum after expected votes were changed. No
+            // program can be expected to make progress then.
+            let agrees = |member: &u32| {
+                nodes
+                    .votequorum(NodeId(*member))
+                    .is_none_or(|it| it.quorate)
+            };
+            return nodes.daemon_state(node) == Some(DaemonState::Up)
+                && !programs.stays_absent(node, nodes)
+                && nodes
+                    .votequorum(node)
+                    .is_some_and(|status| status.quorate && status.members.iter().all(agrees));
+        }
+        self.is_on_main_node()
+            || (nodes.daemon_state(node).is_some() && !programs.is_powered_off(node))
+    }
+}
+
+/// Schedules the commands of a run's properties, one at a time, and judges their results.
+#[derive(Debug)]
+pub(super) struct Properties<'a> {
+    scenario: &'a Scenario,
+    options: RunOptions,
+    moments: Moments,
+    /// The invariants that are due now.
+    due: VecDeque<Task<'a>>,
+    /// The kinds of property, `progress` and `eventually`, that the run has not begun to try.
+    goals: VecDeque<Goal>,
+    /// The `progress` or `eventually` properties that are being tried and have not held yet.
+    unmet: VecDeque<Task<'a>>,
+    attempts: Attempts,
+    running: Option<Running<'a>>,
+    /// No command of a property starts before this virtual time.
+    not_before: Duration,
+    lull: Lull,
+    /// The last command that has ended. Reusing its launcher is faster than starting one.
+    ended: Option<RunningCommand>,
+    /// For each property that has been due, by name, whether its command has run on any node.
+    examined: BTreeMap<String, bool>,
+    /// Whether the run ends early, because a property has failed or the search needs no further
+    /// property.
+    ends_run: bool,
+}
+
+#[derive(Debug, Default)]
+struct Attempts {
+    began: Duration,
+    next: Duration,
+}
+
+#[derive(Debug)]
+struct Running<'a> {
+    task: Task<'a>,
+    command: RunningCommand,
+    since: Duration,
+    /// The virtual time at which the run next looks whether the command has ended.
+    poll: Duration,
+}
+
+impl<'a> Properties<'a> {
+    pub(super) fn new(scenario: &'a Scenario, options: &RunOptions, testbed: &Testbed<'_>) -> Self {
+        let all = &scenario.properties;
+        let goals = [
+            (!all.progress.is_empty()).then_some(Goal::Progress),
+            all.follow_repairs().then_some(Goal::Eventually),
+        ];
+        Self {
+            scenario,
+            options: *options,
+            moments: Moments::new(scenario, testbed),
+            due: VecDeque::new(),
+            goals: goals.into_iter().flatten().collect(),
+            unmet: VecDeque::new(),
+            attempts: Attempts::default(),
+            running: None,
+            not_before: testbed.now(),
+            lull: Lull::default(),
+            ended: None,
+            examined: BTreeMap::new(),
+            ends_run: false,
+        }
+    }
+
+    pub(super) fn ends_run(&self) -> bool {
+        self.ends_run
+    }
+
+    /// Returns whether the command of any property has run.
+    pub(super) fn has_examined(&self) -> bool {
+        self.examined.values().any(|has_run| *has_run)
+    }
+
+    /// Returns the command of the property that is being examined.
+    pub(super) fn command(&self) -> Option<&RunningCommand> {
+        Some(&self.running.as_ref()?.command)
+    }
+
+    /// Reads the exit statuses that the launchers of properties have sent.
+    pub(super) fn collect(&mut self) {
+        let running = self.running.iter_mut().map(|running| &mut running.command);
+        running
+            .chain(&mut self.ended)
+            .for_each(RunningCommand::receive);
+    }
+
+    /// Returns whether the command of a property is running, or an invariant is due.
+    pub(super) fn is_busy(&self) -> bool {
+        self.running.is_some() || !self.due.is_empty()
+    }
+
+    /// Returns whether a `progress` or `eventually` property is being tried and has not held yet.
+    pub(super) fn is_unmet(&self) -> bool {
+        !self.unmet.is_empty()
+    }
+
+    /// Returns the first of `progress` and `eventually` that has yet to hold.
+    pub(super) fn awaited(&self) -> Option<Goal> {
+        let present = self.unmet.front().and_then(|task| task.goal);
+        present.or(self.goals.front().copied())
+    }
+
+    /// Schedules the invariants after new steps and memberships.
+    pub(super) fn observe(&mut self, testbed: &Testbed<'_>) {
+        if !self.scenario.properties.invariants.is_empty() {
+            self.moments.observe(self.scenario, testbed);
+        }
+    }
+
+    fn list(&self, goal: Option<Goal>) -> &'a [Property] {
+        let all = &self.scenario.properties;
+        match goal {
+            None => &all.invariants,
+            Some(Goal::Progress) => &all.progress,
+            Some(Goal::Eventually) => &all.eventually,
+        }
+    }
+
+    fn tasks(&self, goal: Option<Goal>) -> VecDeque<Task<'a>> {
+        let of_property = |property: &'a Property| {
+            let nodes = match &property.nodes {
+                PropertyNodes::Default if goal != Some(Goal::Progress) => vec![self.options.node],
+                PropertyNodes::Default | PropertyNodes::All => self.scenario.nodes(),
+                PropertyNodes::Listed(nodes) => nodes.clone(),
+            };
+            nodes.into_iter().map(move |node| Task {
+                property,
+                goal,
+                node,
+            })
+        };
+        self.list(goal).iter().flat_map(of_property).collect()
+    }
+
+    /// Queues every invariant to be examined now.
+    pub(super) fn examine_invariants(&mut self) {
+        self.due = self.tasks(None);
+    }
+
+    /// Starts the time `within` which the next of `progress` and `eventually` must hold. The first
+    /// attempt is at the end of that time, unless [`Self::attempt`] brings it forward.
+    pub(super) fn begin_attempts(&mut self, now: Duration) {
+        if let Some(goal) = self.goals.pop_front() {
+            let next = now + self.scenario.properties.within;
+            (self.unmet, self.attempts) = (self.tasks(Some(goal)), Attempts { began: now, next });
+        }
+    }
+
+    /// Makes the first attempt of `progress` or `eventually` due now, because the programs have
+    /// settled.
+    pub(super) fn attempt(&mut self, now: Duration) {
+        self.attempts.next = self.attempts.next.min(now);
+    }
+
+    /// Returns the virtual time at which a property's command next has to be started or polled.
+    pub(super) fn due(&self, now: Duration) -> Option<Duration> {
+        let attempt = self.is_unmet().then_some(self.attempts.next);
+        let next = match &self.running {
+            _ if self.ends_run => return None,
+            Some(running) => return Some(running.poll),
+            None if !self.due.is_empty() => now,
+            None => self.moments.next.into_iter().chain(attempt).min()?,
+        };
+        Some(next.max(self.not_before))
+    }
+
+    /// Collects the result of a property's command, or starts the next command. All programs must
+    /// be blocked.
+    pub(super) fn act(
+        &mut self,
+        programs: &mut Supervisor<'_>,
+        testbed: &mut Testbed<'_>,
+    ) -> io::Result<()> {
+        let now = testbed.now();
+        if let Some(mut running) = self.running.take() {
+            let result = running
+                .command
+                .result(&mut programs.environments, testbed)?;
+            if result.is_none() && now < running.since + COMMAND_TIMEOUT {
+                let next = now + FIRST_INTERVAL.max(now - running.since);
+                running.poll = next.min(running.since + COMMAND_TIMEOUT);
+                self.running = Some(running);
+                return Ok(());
+            }
+            let task = running.task;
+            if result.is_some() {
+                self.ended = Some(running.command);
+            }
+            self.judge(testbed, task, result);
+            return Ok(());
+        }
+        if let Some(later) = self.lull.postpone(testbed) {
+            self.not_before = later;
+            return Ok(());
+        }
+        if self.due.is_empty() && self.moments.next.is_some_and(|next| next <= now) {
+            self.examine_invariants();
+            self.moments.choose(now);
+        }
+        let task = match (self.due.pop_front(), self.unmet.front()) {
+            (Some(task), _) => task,
+            (None, Some(task)) if self.attempts.next <= now => *task,
+            (None, _) => return Ok(()),
+        };
+        if task.goal.is_none() && testbed.player().position() < self.options.invariants_from {
+            return Ok(());
+        }
+        let applies = task.applies(programs, testbed);
+        *self
+            .examined
+            .entry(name(task.property, task.goal))
+            .or_default() |= applies;
+        if !applies {
+            if task.goal.is_some() {
+                self.unmet.pop_front();
+                self.ends_run = self.was_last(task);
+            }
+            return Ok(());
+        }
+        let (node, text) = (task.node, task.property.command.as_str());
+        let ended = self.ended.take();
+        let environments = &mut programs.environments;
+        let command = match ended.and_then(|ended| ended.reuse(environments, testbed, node, text)) {
+            Some(command) => command,
+            None => RunningCommand::start_repeatable(environments, testbed, node, text)?,
+        };
+        let (since, poll) = (now, now);
+        self.running = Some(Running {
+            task,
+            command,
+            since,
+            poll,
+        });
+        Ok(())
+    }
+
+    /// Returns whether the run can end after this property, because a search has asked only for
+    /// `progress`.
+    fn was_last(&self, task: Task<'_>) -> bool {
+        self.options.ends_after_progress
+            && task.goal == Some(Goal::Progress)
+            && self.unmet.is_empty()
+    }
+
+    /// Records a property as held or failed, or schedules its next attempt. `result` is `None` if
+    /// the command has timed out.
+    fn judge(&mut self, testbed: &mut Testbed<'_>, task: Task<'_>, result: Option<CommandResult>) {
+        let (now, within) = (testbed.now(), self.scenario.properties.within);
+        let mut failure = match &result {
+            Some(result) if result.status == 0 => None,
+            Some(CommandResult { status, .. }) => Some(match Signal::try_from(status - 128) {
+                Ok(signal) if is_crash(signal) => format!("it ended with {status} ({signal})"),
+                _ => format!("it ended with {status}"),
+            }),
+            None => Some(format!("it was still running after {COMMAND_TIMEOUT:?}")),
+        };
+        let Attempts { began, next } = &mut self.attempts;
+        match (task.goal, &mut failure) {
+            (None, None) => return,
+            (None, Some(_)) => {}
+            (Some(_), None) => _ = self.unmet.pop_front(),
+            (Some(_), Some(_)) if now < *began + within => {
+                *next = (*began + within).min(now + FIRST_RETRY.max((now - *began) / 4));
+                return;
+            }
+            (Some(Goal::Progress), Some(text)) => {
+                *text += &format!(", {within:?} after the faults had ended");
+            }
+            (Some(Goal::Eventually), Some(text)) => {
+                *text += &format!(", {within:?} after the cluster was whole again");
+            }
+        }
+        self.ends_run = failure.is_some() || self.was_last(task);
+        let mut name = name(task.property, task.goal);
+        let cause = Some(Failure::Property {
+            key: task.goal.map_or("invariant", Goal::key).to_owned(),
+            command: task.property.command.clone(),
+        });
+        if !task.is_on_main_node() {
+            name = format!("node {}: {name}", task.node);
+        }
+        testbed.add_check(Check {
+            place: task.property.place.clone(),
+            command: result,
+            cause,
+            ..Check::new(name, now, failure)
+        });
+    }
+
+    /// Returns a passed check for each invariant that has held, and a skipped check for each
+    /// property that no node could run. Returns nothing if a property has ended the run.
+    pub(super) fn checks(&self, now: Duration) -> Vec<Check> {
+        let mut checks = Vec::new();
+        for goal in [None, Some(Goal::Progress), Some(Goal::Eventually)] {
+            for property in self.list(goal) {
+                let name = name(property, goal);
+                let check = match (self.examined.get(&name), goal) {
+                    _ if self.ends_run => continue,
+                    (Some(true), None) => Check::new(name, now, None),
+                    (Some(false), Some(Goal::Progress)) if self.scenario.progress_while_ended => {
+                        Check::skipped(name, now, "each of its nodes lacked quorum or a program")
+                    }
+                    (Some(false), Some(Goal::Progress)) if self.scenario.progress_while_stopped => {
+                        Check::skipped(
+                            name,
+                            now,
+                            "each of its nodes lacked quorum or had a stopped program",
+                        )
+                    }
+                    (Some(false), Some(Goal::Progress)) => {
+                        Check::skipped(name, now, "none of its nodes was quorate")
+                    }
+                    (Some(false), _) => Check::skipped(name, now, "none of its nodes had power"),
+                    (Some(true) | None, _) => continue,
+                };
+                let place = property.place.clone();
+                checks.push(Check { place, ..check });
+            }
+        }
+        checks
+    }
+}
+
+fn name(property: &Property, goal: Option<Goal>) -> String {
+    format!(
+        "{} {}",
+        goal.map_or("invariant", Goal::key),
+        property.command
+    )
+}

@@ -1,0 +1,83 @@
+//! Ends the programs of a run: SIGTERM for one process after another, so that their last requests
+//! have the same order in every run, and SIGKILL for those that outlast it.
+
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::Signal;
+use quorate_event_loop::Testbed;
+
+use crate::launch::TERMINATION_TIMEOUT;
+use crate::supervisor::{Supervisor, Timestamp};
+
+/// The real time for which a busy program may delay the next program's SIGTERM, unless the run has
+/// to be deterministic.
+const BUSY_TIMEOUT: Duration = Duration::from_secs(1);
+
+#[derive(Debug)]
+pub(super) struct Termination {
+    began: Timestamp,
+    /// The moment at which virtual time has last advanced.
+    clock: Timestamp,
+    last_signal: Option<Instant>,
+}
+
+impl Termination {
+    /// Begins the end of the run, after which no program is started or restarted.
+    pub(super) fn begin(programs: &mut Supervisor<'_>, now: Duration) -> Self {
+        programs.begin_end(Signal::SIGTERM);
+        Self {
+            began: Timestamp::at(now),
+            clock: Timestamp::at(now),
+            last_signal: None,
+        }
+    }
+
+    /// Sends SIGTERM to the next process. Returns false if every process has had its signal.
+    pub(super) fn signal_next(
+        &mut self,
+        programs: &mut Supervisor<'_>,
+        testbed: &Testbed<'_>,
+    ) -> bool {
+        self.last_signal = Some(Instant::now());
+        programs.terminate_next(testbed)
+    }
+
+    /// Sends the next SIGTERM although the programs have not settled, if the previous signal was
+    /// long enough ago.
+    pub(super) fn hasten(&mut self, programs: &mut Supervisor<'_>, testbed: &Testbed<'_>) {
+        if self
+            .last_signal
+            .is_none_or(|last| last.elapsed() > BUSY_TIMEOUT)
+        {
+            self.signal_next(programs, testbed);
+        }
+    }
+
+    /// Kills the programs whose time to stop has passed in real time. They are spared while virtual
+    /// time advances and is not over, because on a busy machine it can pass more slowly.
+    pub(super) fn kill_late_programs(&mut self, programs: &mut Supervisor<'_>, now: Duration) {
+        if now != self.clock.virtual_time {
+            self.clock = Timestamp::at(now);
+        }
+        programs.kill_late_programs(self.began, |since, limit| {
+            let has_virtual_time =
+                now < since.virtual_time + limit && self.clock.real.elapsed() <= limit;
+            since.real.max(self.began.real).elapsed() > limit && !has_virtual_time
+        });
+    }
+
+    /// Kills all programs once the default time to stop has passed, whatever their `stop_timeout`.
+    /// This is for runs that have timed out or were interrupted.
+    pub(super) fn kill_all_if_late(&self, programs: &mut Supervisor<'_>) {
+        programs.kill_late_programs(self.began, |_, _| {
+            self.began.real.elapsed() > TERMINATION_TIMEOUT
+        });
+    }
+
+    /// Restarts the programs' time to stop, because time in a debugger does not count.
+    pub(super) fn restart_timeouts(&mut self) {
+        self.began.real = Instant::now();
+        self.clock.real = self.began.real;
+        self.last_signal = self.last_signal.and(Some(self.began.real));
+    }
+}
