@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use quorate_cluster::Cluster;
+use quorate_cluster::player::{Due, ScenarioPlayer};
 use quorate_conf::ClusterConfig;
-use quorate_player::{Due, ScenarioPlayer};
 use quorate_scenario::Scenario;
 
 const FILE: &str = "fuzz";
@@ -49,7 +49,7 @@ fn play(scenario: &Scenario) {
     if scenario.config.nodes().len() > 6 {
         return;
     }
-    let Ok(mut cluster) = quorate_player::start(scenario) else {
+    let Ok(mut cluster) = quorate_cluster::player::start(scenario) else {
         return;
     };
     let mut player = ScenarioPlayer::new(scenario);

@@ -62,7 +62,7 @@ fn survived(file: &File, lacks_device: bool, is_link: bool, at_once: bool) -> u3
     "};
     let scenario = Scenario::parse("base", base, &|_| Ok(text.clone().into_bytes()))
         .expect("the file is valid");
-    let mut whole = quorate_player::start(&scenario).expect("the cluster starts");
+    let mut whole = quorate_cluster::player::start(&scenario).expect("the cluster starts");
     if lacks_device {
         whole
             .operate(&Operation::QnetdDown)

@@ -237,7 +237,7 @@ fn random_scenario(directory: &Shell, seed: u64) -> String {
     files.retain(|key, _| key == "files");
     text += &files.to_string();
     let history = Scenario::parse("history", &history, &read).expect("it is valid");
-    let mut cluster = quorate_player::start(&history).expect("it starts");
+    let mut cluster = quorate_cluster::player::start(&history).expect("it starts");
     text += indoc! {"
         [expect]
         violations = 'any'

@@ -37,6 +37,7 @@ mod log_text;
 mod membership;
 mod network;
 mod node;
+pub mod player;
 mod qdevice;
 pub mod replay;
 mod scenario_nodes;

@@ -1,7 +1,7 @@
 //! Moves a testbed forward in virtual time: tells the scheduler what is due, and carries out the
 //! scheduler's decision.
 
-use quorate_player::Due;
+use quorate_cluster::player::Due;
 use quorate_schedule::{Agenda, Next, State, StepDue};
 
 use crate::backend::Change;

@@ -5,7 +5,7 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
-use quorate_disk::{Disks, Event};
+use quorate_schedule::disk::{Disks, Event};
 use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::{Check, Coverage, Errno, Losses, NodeId, Operation, Private, Scenario};
 use quorate_schedule::Scheduler;

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_player::{Due, ScenarioPlayer};
+use quorate_cluster::player::{Due, ScenarioPlayer};
 use quorate_scenario::{NodeId, Nodes, Scenario};
 use quorate_schedule::Scheduler;
 

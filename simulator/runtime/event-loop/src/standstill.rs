@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_player::Due;
+use quorate_cluster::player::Due;
 use quorate_schedule::{Agenda, Findings as _, Pace};
 
 use crate::advance;

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use quorate_cluster::daemon::DaemonError;
-use quorate_player::{Due, Reaction, ScenarioPlayer};
+use quorate_cluster::player::{Due, Reaction, ScenarioPlayer};
 use quorate_preload_protocol::reports::{Fact, Report};
 use quorate_proto::CsError;
 use quorate_scenario::log::{LogEvent, Record};

@@ -14,6 +14,7 @@ mod block_detector;
 mod broker;
 mod chosen_threads;
 mod descriptors;
+pub mod disk;
 mod findings;
 mod ids;
 mod kernel_timers;

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::atomic::Ordering::{Acquire, Release};
 use std::time::Duration;
 
-use quorate_disk::Disks;
+use crate::disk::Disks;
 use quorate_random::Rng;
 
 use crate::page::nanoseconds;

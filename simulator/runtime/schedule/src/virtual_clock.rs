@@ -11,7 +11,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::SystemTime;
 
-use quorate_disk::Disks;
+use crate::disk::Disks;
 use quorate_preload_protocol::waits::{Kind, Request};
 use quorate_preload_protocol::{BROKER, SOCKET, disks, timers};
 use quorate_random::Rng;

@@ -52,7 +52,7 @@ fn generated_histories_are_valid_scenarios() {
             assert!((1..=12).contains(&history.len()), "{}", history.len());
             let scenario = scenario(&history);
             assert!(scenario.steps.len() > history.len());
-            let (report, _) = quorate_player::run(&scenario).unwrap();
+            let (report, _) = quorate_cluster::player::run(&scenario).unwrap();
             let failed: Vec<_> = report.failures().collect();
             assert!(failed.is_empty(), "{failed:?}\n{}", history.to_toml());
         }
@@ -77,7 +77,7 @@ fn histories_of_programs_have_few_kinds_and_end_whole() {
     let (mut all, mut texts, mut uniform) = (BTreeSet::new(), String::new(), 0);
     for seed in 0..if is_long() { 5000 } else { 300 } {
         let history = generator.history(seed);
-        let (report, mut cluster) = quorate_player::run(&scenario(&history)).unwrap();
+        let (report, mut cluster) = quorate_cluster::player::run(&scenario(&history)).unwrap();
         assert!(report.is_success(), "{report:?}\n{}", history.to_toml());
         cluster.run_until_idle();
         for node in cluster.nodes() {
@@ -158,7 +158,7 @@ fn generator_uses_only_given_kinds() {
 /// Runs a history, and returns whether node 1 ends without quorum while at least three nodes are
 /// down.
 fn lost_by_failures(history: &History) -> bool {
-    let (_, mut cluster) = quorate_player::run(&scenario(history)).unwrap();
+    let (_, mut cluster) = quorate_cluster::player::run(&scenario(history)).unwrap();
     cluster.run_until_idle();
     let down = cluster
         .nodes()
@@ -254,7 +254,7 @@ fn safe_votes_never_make_disjoint_sets_quorate() {
                 .filter(|name| name.starts_with("set_"))
                 .count();
             let scenario = scenario(&history);
-            let mut cluster = quorate_player::start(&scenario).unwrap();
+            let mut cluster = quorate_cluster::player::start(&scenario).unwrap();
             let mut quorate: BTreeSet<BTreeSet<u32>> = BTreeSet::new();
             for operation in scenario.operations() {
                 cluster.operate(operation).unwrap();
@@ -374,7 +374,7 @@ fn histories_with_progress_often_end_with_minority_down() {
     let (mut minorities, mut without_start) = (0, 0);
     for seed in 0..200 {
         let scenario = scenario(&generator.history(seed));
-        let (_, mut cluster) = quorate_player::run(&scenario).unwrap();
+        let (_, mut cluster) = quorate_cluster::player::run(&scenario).unwrap();
         cluster.run_until_idle();
         let quorate = cluster
             .nodes()
@@ -408,10 +408,10 @@ fn administer(cluster: &str, kinds: &[StepKind]) -> [usize; 3] {
     let mut counts = [0; 3];
     for history in (0..rounds(100) as u64).map(|seed| generator.history(seed)) {
         let scenario = scenario(&history);
-        let (report, _) = quorate_player::run(&scenario).unwrap();
+        let (report, _) = quorate_cluster::player::run(&scenario).unwrap();
         assert!(report.is_success(), "{report:?}\n{}", history.to_toml());
         let (mut cluster, mut seen, mut was_quorate) =
-            (quorate_player::start(&scenario).unwrap(), [false; 3], true);
+            (quorate_cluster::player::start(&scenario).unwrap(), [false; 3], true);
         for operation in scenario.operations() {
             cluster.operate(operation).unwrap();
             cluster.run_until_idle();

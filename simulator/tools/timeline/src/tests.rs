@@ -33,7 +33,7 @@ fn build<'a>(title: &str, records: impl Iterator<Item = &'a Record>) -> Timeline
 fn simulated(nodes: u32, steps: &str) -> Timeline {
     let text = format!("[cluster]\nnodes = {nodes}\n{steps}");
     let scenario = Scenario::parse("test", &text, &|_| Err(String::new())).unwrap();
-    let (_, cluster) = quorate_player::run(&scenario).unwrap();
+    let (_, cluster) = quorate_cluster::player::run(&scenario).unwrap();
     build("log.jsonl", cluster.log().iter())
 }
 

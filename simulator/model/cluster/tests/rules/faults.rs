@@ -1,6 +1,6 @@
 //! Faults in scenarios: what is refused, and where the error points.
 
-use quorate_player::{Due, ScenarioPlayer};
+use quorate_cluster::player::{Due, ScenarioPlayer};
 use quorate_scenario::When;
 use quorate_scenario::fault::{Action, CallFilter, Function};
 
@@ -27,12 +27,12 @@ fn parse_fault_sets_all_fields() {
     );
     assert_eq!(second.action, Action::DropReply);
     assert!(matches!(&scenario.steps[1].when, When::Call(trigger) if trigger.nth == 2));
-    let mut cluster = quorate_player::start(&scenario).unwrap();
+    let mut cluster = quorate_cluster::player::start(&scenario).unwrap();
     let mut player = ScenarioPlayer::new(&scenario);
     player.run_step(&mut cluster);
     assert_eq!(player.due(), Due::Call);
     // No program calls the function: that is a failure.
-    let (report, _) = quorate_player::run(&scenario).unwrap();
+    let (report, _) = quorate_cluster::player::run(&scenario).unwrap();
     let failed: Vec<_> = report.failures().map(|check| &check.name[..]).collect();
     assert_eq!(failed, ["cpg_join is called, 2 times"]);
 }
@@ -184,7 +184,7 @@ fn received_without_programs_fails() {
     assert_eq!((second.expect.len(), second.received.len()), (0, 1));
     assert!(second.operation.is_none() && scenario.expects_events());
     // Without programs nothing is received: the first fails, the last holds.
-    let (report, _) = quorate_player::run(&scenario).unwrap();
+    let (report, _) = quorate_cluster::player::run(&scenario).unwrap();
     let failed: Vec<_> = report.failures().map(ToString::to_string).collect();
     assert_eq!(
         failed,

@@ -15,7 +15,7 @@ fn rings(totem: &str, [begin, end]: [&str; 2], duration: &str) -> Vec<Vec<u32>> 
          [[step]]\nat = '20s'\n{begin}\n[[step]]\nafter = '{duration}'\n{end}\n[[step]]\nexpect = {{ members = [1, 2, 3] }}"
     );
     let scenario = parse(&text).unwrap_or_else(|error| panic!("{}", error.render()));
-    let (report, cluster) = quorate_player::run(&scenario).unwrap();
+    let (report, cluster) = quorate_cluster::player::run(&scenario).unwrap();
     assert_eq!(report.failures().count(), 0);
     let later = cluster
         .log()

@@ -8,7 +8,7 @@ use quorate_cluster::Cluster;
 use quorate_cluster::replay::{Replay, replay};
 use quorate_conf::ClusterConfig;
 use quorate_engine::{ClientId, Compat, NodeId, Request};
-use quorate_player::ScenarioPlayer;
+use quorate_cluster::player::ScenarioPlayer;
 use quorate_scenario::log::{LogEvent, LogLine, Record, View};
 use quorate_scenario::{DaemonState, ExpectedVotes, Operation, Votes};
 use quorate_testkit::random::is_long;
@@ -123,7 +123,7 @@ fn check(replay: &Replay) {
     assert_eq!(replay.deviations, []);
     assert_eq!(replay.node, HERE);
     let scenario = &replay.scenario;
-    let mut cluster = quorate_player::start(scenario).unwrap();
+    let mut cluster = quorate_cluster::player::start(scenario).unwrap();
     let mut player = ScenarioPlayer::new(scenario);
     for _ in &scenario.steps {
         player.run_step(&mut cluster);

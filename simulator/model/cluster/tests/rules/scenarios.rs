@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use quorate_engine::NodeId;
-use quorate_player::{Due, ScenarioPlayer};
+use quorate_cluster::player::{Due, ScenarioPlayer};
 use quorate_scenario::{Scenario, ScenarioError};
 
 use crate::ms;
@@ -45,7 +45,7 @@ pub(crate) fn parse(text: &str) -> Result<Scenario, ScenarioError> {
 
 fn failures(text: &str) -> Vec<String> {
     let scenario = parse(text).unwrap_or_else(|error| panic!("{}", error.render()));
-    let (report, _) = quorate_player::run(&scenario).expect("a valid configuration");
+    let (report, _) = quorate_cluster::player::run(&scenario).expect("a valid configuration");
     let line = |check: &quorate_scenario::Check| {
         format!(
             "{:?} {}: {}",
@@ -279,7 +279,7 @@ fn scenario_setup_runs_before_steps() {
         [[step]]\npace = \"idle\"\nexpect = { members = [1, 2], votes = 6, expected = 7 }\n\
         [[step]]\npace = \"idle\"\nup = 3\nexpect = { members = [1, 2, 3] }\n";
     assert_eq!(failures(text), Vec::<String>::new());
-    let (_, cluster) = quorate_player::run(&parse(text).unwrap()).unwrap();
+    let (_, cluster) = quorate_cluster::player::run(&parse(text).unwrap()).unwrap();
     assert_eq!(
         cluster.engine(NodeId(1)).unwrap().ring().to_string(),
         "1.64"
@@ -648,7 +648,7 @@ fn errors_for_wrong_types_name_no_rust_types() {
 #[test]
 fn player_reports_exit_code_of_program() {
     let scenario = parse(SPLIT_BRAIN).unwrap();
-    let mut cluster = quorate_player::start(&scenario).unwrap();
+    let mut cluster = quorate_cluster::player::start(&scenario).unwrap();
     let mut player = ScenarioPlayer::new(&scenario);
     assert_eq!(player.due(), Due::Idle);
     player.run_step(&mut cluster);

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use quorate_cluster::daemon::{ClientLibraries, DaemonError};
 use quorate_control_protocol::{ClusterName, base};
 use quorate_ipc::server::{Limits, Server};
-use quorate_player::Due;
+use quorate_cluster::player::Due;
 use quorate_proto::CsError;
 use quorate_real::{Machine, RealCluster};
 use quorate_scenario::message::{Connection, Refusal};

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use quorate_player::Due;
+use quorate_cluster::player::Due;
 use quorate_scenario::NodeId;
 use quorate_scenario::message::{ErrorKind, Reply};
 use quorate_schedule::process::ancestors;

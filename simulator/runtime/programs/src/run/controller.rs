@@ -6,7 +6,7 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
 use quorate_event_loop::{DriverError, EventLoop, Programs, Standstill, Stop, Testbed, findings};
-use quorate_player::{Due, Reaction};
+use quorate_cluster::player::{Due, Reaction};
 use quorate_scenario::{Check, Operation, Scenario, Timeliness};
 use quorate_schedule::{Influence, POLL, Pace};
 

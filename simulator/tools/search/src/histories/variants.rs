@@ -182,7 +182,7 @@ mod tests {
         for seed in 0..300 {
             let variant =
                 stored(&generator.history(seed).to_toml()).variant(seed, Stalls::AddedToHalf);
-            let (report, _) = quorate_player::run(variant.base_scenario()).unwrap();
+            let (report, _) = quorate_cluster::player::run(variant.base_scenario()).unwrap();
             assert!(report.is_success(), "{report:?}\n{}", variant.to_toml());
         }
     }

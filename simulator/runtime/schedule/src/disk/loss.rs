@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 use quorate_preload_protocol::disks::Change;
 use quorate_random::Rng;
 
-use crate::history::History;
-use crate::names::Paths;
-use crate::snapshot::{Difference, SECTOR};
+use super::history::History;
+use super::names::Paths;
+use super::snapshot::{Difference, SECTOR};
 
 /// How a path differs after a power cut. `Display` writes what follows the path in a sentence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -192,8 +192,8 @@ mod tests {
 
     use super::Change::{Extended, Overwrote, Resized};
     use super::*;
-    use crate::history::Flush;
-    use crate::snapshot::Snapshot;
+    use crate::disk::history::Flush;
+    use crate::disk::snapshot::Snapshot;
 
     /// The numbers of new bytes and of old ones that are left, for many seeds.
     fn results(old: usize, new: usize, changes: &[Change]) -> Vec<(usize, usize)> {

@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::rc::Rc;
 
-use crate::extents;
+use super::extents;
 
 const PAGE: u64 = 4096;
 

@@ -11,8 +11,8 @@ use quorate_preload_protocol::disks::FileId;
 use rustix::fs::inotify::{self, CreateFlags, ReadFlags, Reader, WatchFlags};
 use rustix::io::Errno;
 
-use crate::inode::Inode;
-use crate::names::Name;
+use super::inode::Inode;
+use super::names::Name;
 
 #[derive(Debug)]
 pub(crate) struct Watcher {

@@ -9,13 +9,13 @@ use std::rc::Rc;
 use quorate_preload_protocol::disks::{Change, FileId, HiddenSyncs, SMALL_FILE};
 use quorate_random::Rng;
 
-use crate::history::{Flush, History};
-use crate::inode::{Inode, Kind};
-use crate::loss::{self, Loss};
-use crate::names::{Name, Names};
-use crate::restore::restore;
-use crate::snapshot::Snapshot;
-use crate::tree::{News, Tree};
+use super::history::{Flush, History};
+use super::inode::{Inode, Kind};
+use super::loss::{self, Loss};
+use super::names::{Name, Names};
+use super::restore::restore;
+use super::snapshot::Snapshot;
+use super::tree::{News, Tree};
 
 /// The bytes that snapshots may copy beyond [`SMALL_FILE`] each. A copy is exact, but must not cost more and more as a file grows.
 const COPYING_BUDGET: u64 = 32 << 20;

@@ -1,20 +1,21 @@
 //! Plays a scenario one step at a time, so that the caller can run programs between the steps.
 
+
 mod conditions;
 mod expectations;
 
 use std::time::Duration;
 
-use quorate_cluster::Cluster;
+use crate::Cluster;
 use quorate_scenario::fault::Call;
 use quorate_scenario::{
     Behaviour, COMMAND_TIMEOUT, Check, Condition, ConditionKind, Counts, EventTrigger, Nodes,
     Observations, Operation, RETRY_INTERVAL, Scenario, Step, Trigger, When,
 };
 
-use crate::points::{Points, Position};
-use crate::splits::Splits;
-use crate::trigger::Counter;
+use super::points::{Points, Position};
+use super::splits::Splits;
+use super::trigger::Counter;
 use expectations::ExpectedEvents;
 
 /// Says when the next step of a scenario is due.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_player::{Due, ScenarioPlayer, run, start};
+use quorate_cluster::player::{Due, ScenarioPlayer, run, start};
 use quorate_scenario::{Check, CommandResult, NodeId};
 
 use crate::{failures, on_three_nodes};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorate_cluster::Cluster;
+use crate::Cluster;
 use quorate_scenario::fault::Call;
 use quorate_scenario::{
     ClusterEvent, EVENT_TIMEOUT, EventTrigger, NodeId, Nodes, Since, Trigger, When,

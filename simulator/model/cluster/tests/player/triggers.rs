@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_cluster::Cluster;
-use quorate_player::{ScenarioPlayer, run, start};
+use quorate_cluster::player::{ScenarioPlayer, run, start};
 use quorate_scenario::fault::{Call, Function};
 use quorate_scenario::log::LogEvent;
 use quorate_scenario::{NodeId, Verdict};

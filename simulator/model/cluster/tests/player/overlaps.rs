@@ -13,7 +13,7 @@ fn example(name: &str) -> String {
 
 fn play(text: &str, config: &str) -> Verdict {
     let scenario = Scenario::parse("s.toml", text, &|_| Ok(config.into())).unwrap();
-    quorate_player::run(&scenario).unwrap().0
+    quorate_cluster::player::run(&scenario).unwrap().0
 }
 
 #[test]

@@ -1,21 +1,18 @@
 //! Plays the steps of a scenario on simulated or real nodes, and checks its expectations.
 //!
-//! Internal to Quorate: any release may change its interface.
-//!
 //! [`run`] shows how a [`ScenarioPlayer`] is used. The loop of `quorate-event-loop` does the same while
 //! programs run.
-#![forbid(unsafe_code)]
 
 mod compare;
-mod player;
+mod steps;
 mod points;
 mod splits;
 mod trigger;
 
-pub use player::{Due, ScenarioPlayer};
+pub use steps::{Due, ScenarioPlayer};
 pub use splits::{Reaction, Splits};
 
-use quorate_cluster::{Cluster, OperationError};
+use crate::{Cluster, OperationError};
 use quorate_scenario::client_event::ClientTrace;
 use quorate_scenario::{Scenario, Verdict};
 

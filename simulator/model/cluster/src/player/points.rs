@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use quorate_cluster::{Cluster, Progress};
+use crate::{Cluster, Progress};
 use quorate_engine::NodeId;
 use quorate_scenario::fault::Call;
 use quorate_scenario::{ClusterEvent, Point, PointKind};

@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use quorate_preload_protocol::disks::{Change, HiddenSyncs, SMALL_FILE};
 
-use crate::snapshot::Snapshot;
+use super::snapshot::Snapshot;
 
 /// A sync or a writeback.
 #[derive(Clone, Copy, Debug, Default)]

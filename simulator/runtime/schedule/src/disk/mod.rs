@@ -1,7 +1,5 @@
 //! The disks of a test cluster's nodes: what a power cut leaves of their files, and which calls fail.
 //!
-//! Internal to Quorate: any release may change its interface.
-//!
 //! **Context.** Programs write by stdio, `mmap` and other ways that the preload library does not see, and a file system of our
 //! own would need FUSE, and so privileges.
 //!
@@ -11,9 +9,8 @@
 //!
 //! **Consequence.** Only the syncs have to be seen. Where the reports of programs leave open whether something was synced, it
 //! is kept.
-#![forbid(unsafe_code)]
 
-mod disk;
+mod node_disk;
 mod disks;
 mod errors;
 mod extents;

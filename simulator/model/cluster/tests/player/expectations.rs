@@ -1,6 +1,6 @@
 //! Tests that an expectation holds, fails or is reported as not examined.
 
-use quorate_player::{ScenarioPlayer, run, start};
+use quorate_cluster::player::{ScenarioPlayer, run, start};
 use quorate_scenario::{Check, Verdict};
 
 use crate::{failures, on_three_nodes};

@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use quorate_preload_protocol::disks::FileId;
 
-use crate::inode::Inode;
+use super::inode::Inode;
 
 /// The inodes by their paths below the node's directory. A directory precedes what it contains.
 pub(crate) type Paths = BTreeMap<PathBuf, Rc<Inode>>;

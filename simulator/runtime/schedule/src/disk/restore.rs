@@ -13,11 +13,11 @@ use std::rc::Rc;
 use quorate_preload_protocol::disks::FileId;
 use rustix::fs::{FallocateFlags, XattrFlags, fallocate, getxattr, listxattr, setxattr};
 
-use crate::extents;
-use crate::inode::{Inode, Kind};
-use crate::loss::Remains;
-use crate::names::Paths;
-use crate::tree::at;
+use super::extents;
+use super::inode::{Inode, Kind};
+use super::loss::Remains;
+use super::names::Paths;
+use super::tree::at;
 
 /// Changes the paths from those `before` to those `after`, and gives some files other `contents`.
 pub(crate) fn restore(

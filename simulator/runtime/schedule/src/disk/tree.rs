@@ -8,9 +8,9 @@ use std::rc::{Rc, Weak};
 
 use quorate_preload_protocol::disks::FileId;
 
-use crate::inode::{Inode, Kind, id_of};
-use crate::names::{Name, Names};
-use crate::watcher::Watcher;
+use super::inode::{Inode, Kind, id_of};
+use super::names::{Name, Names};
+use super::watcher::Watcher;
 
 /// The number of names from which a tree is watched. A user has few instances of inotify, and closing one takes milliseconds.
 const MANY_NAMES: usize = 64;

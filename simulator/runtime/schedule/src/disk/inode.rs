@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_preload_protocol::disks::FileId;
 
-use crate::history::History;
+use super::history::History;
 
 /// It is kept open, so that its number is not reused.
 #[derive(Debug)]

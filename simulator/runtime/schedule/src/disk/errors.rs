@@ -6,9 +6,9 @@ use std::path::PathBuf;
 
 use quorate_preload_protocol::disks::{FileId, Use};
 
-use crate::extents;
-use crate::inode::Kind;
-use crate::tree::Tree;
+use super::extents;
+use super::inode::Kind;
+use super::tree::Tree;
 
 /// One error of a disk.
 #[derive(Debug)]

@@ -6,7 +6,7 @@ use quorate_scenario::client_event::ClientTrace;
 use quorate_scenario::{Allowed, Check, EventExpectation, EventKey, EventWindow, Failure, Nodes};
 
 use super::{ScenarioPlayer, State};
-use crate::compare::{differences, nodes_in};
+use crate::player::compare::{differences, nodes_in};
 
 const DEVICE_OVERLAP: &str = "two partitions were quorate at once for a while, as a quorum device \
     can cause; only a property can tell whether that did harm";
