@@ -5,8 +5,8 @@ use std::os::unix::fs::FileExt;
 use std::time::Duration;
 
 use quorate_cluster::Cluster;
-use quorate_cluster::daemon::SimDaemons;
 use quorate_conf::ClusterConfig;
+use quorate_daemon::SimDaemons;
 use quorate_engine::{Compat, NodeId};
 use quorate_ipc::Service;
 use quorate_ipc::handshake::{ConnectionRequest, ConnectionResponse};

@@ -1,4 +1,4 @@
-//! The state of a cluster's faults, which [`SimDaemons`](crate::daemon::SimDaemons) applies to calls.
+//! The state of a cluster's faults, which `quorate-daemon` applies to calls.
 //!
 //! Random choices have a sequence of their own, from the cluster's seed, so that faults do not change anything else.
 
@@ -11,14 +11,14 @@ use quorate_scenario::fault::{Action, Call, CallFilter, Fault};
 
 /// The faults of a cluster with their state.
 #[derive(Clone, Debug)]
-pub(crate) struct Faults {
+pub struct Faults {
     /// The faults, with the number of counted calls.
     list: Vec<(Fault, u64)>,
     /// The indices of the faults that have applied to a call.
     pub(crate) used: BTreeSet<usize>,
     rng: Rng,
     /// Increases whenever a fault is switched on or off.
-    pub(crate) changes: u64,
+    pub changes: u64,
 }
 
 impl Faults {
@@ -44,7 +44,7 @@ impl Faults {
 
     /// Counts a call and returns the action of the first fault that applies to it, with that
     /// fault's index.
-    pub(crate) fn apply(&mut self, call: &Call) -> Option<(usize, Action)> {
+    pub fn apply(&mut self, call: &Call) -> Option<(usize, Action)> {
         let mut applied = None;
         for (number, (fault, count)) in self.list.iter_mut().enumerate() {
             if !fault.on || !fault.matches(call) {
@@ -67,7 +67,7 @@ impl Faults {
     }
 
     /// The faults that have applied to no call.
-    pub(crate) fn unused(&self) -> impl Iterator<Item = &Fault> {
+    pub fn unused(&self) -> impl Iterator<Item = &Fault> {
         let unused = (0..self.list.len()).filter(|number| !self.used.contains(number));
         unused.map(|number| &self.list[number].0)
     }
@@ -78,12 +78,12 @@ impl Faults {
     }
 
     /// Whether a fault is on.
-    pub(crate) fn is_on(&self, number: usize) -> bool {
+    pub fn is_on(&self, number: usize) -> bool {
         self.list[number].0.on
     }
 
     /// Whether events of this service are held on this node.
-    pub(crate) fn holds_events(&self, node: NodeId, service: Service) -> bool {
+    pub fn holds_events(&self, node: NodeId, service: Service) -> bool {
         self.list.iter().any(|(fault, _)| {
             fault.on && fault.action == Action::HoldEvents && fault.concerns(node, service)
         })

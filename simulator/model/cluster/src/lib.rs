@@ -22,14 +22,14 @@
 //! # Ok::<(), quorate_cluster::OperationError>(())
 //! ```
 //!
-//! [`replay`] makes a scenario from a recording, and [`daemon`] serves corosync's sockets to programs.
+//! [`replay`] makes a scenario from a recording, and [`player`] plays a scenario. The model does no
+//! I/O: `quorate-daemon` serves corosync's sockets to programs.
 //!
 //! `docs/model.md` describes the model, and what it leaves out.
 #![forbid(unsafe_code)]
 
 mod apply;
 mod cluster;
-pub mod daemon;
 mod delivery;
 mod fault;
 mod knet;
@@ -46,9 +46,13 @@ pub mod synchrony;
 mod timeline;
 
 pub use cluster::{
-    Cluster, DEVICE_NAME, OperationError, Output, OutputKind, Violation, ViolationKind,
+    Cluster, DEVICE_NAME, FileRead, OperationError, Output, OutputKind, Totem, Violation,
+    ViolationKind,
 };
+pub use delivery::Counters;
+pub use fault::Faults;
 pub use log_text::notification;
 pub use membership::RecordedRing;
-pub use services::Progress;
 pub use services::cpg::CpgReply;
+pub use services::notifications::with_event;
+pub use services::{FORCE_GATHER, Progress, ring_id};

@@ -1,7 +1,7 @@
 //! Defines the error with which a test cluster stops.
 
 use quorate_cluster::OperationError;
-use quorate_cluster::daemon::DaemonError;
+use quorate_daemon::DaemonError;
 use thiserror::Error;
 
 /// Why a simulation cannot continue. Neither programs nor control clients can cause this.

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use quorate_cluster::daemon::{ClientProcess, NewProcess, Overflow, SimDaemons};
 use quorate_control_protocol::WARNINGS;
+use quorate_daemon::{ClientProcess, NewProcess, Overflow, SimDaemons};
 use quorate_ipc::server::Shortage;
 use quorate_scenario::fault::{Call, Fault};
 use quorate_scenario::{Allowed, Check};

@@ -5,10 +5,10 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
-use quorate_schedule::disk::{Disks, Event};
 use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::{Check, Coverage, Errno, Losses, NodeId, Operation, Private, Scenario};
 use quorate_schedule::Scheduler;
+use quorate_schedule::disk::{Disks, Event};
 use rustix::io::Errno as SystemError;
 
 /// The directories that a private node keeps in memory, and so loses completely in a power cut.

@@ -8,8 +8,8 @@ use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-use quorate_cluster::daemon::DaemonError;
 use quorate_cluster::player::{Due, Reaction, ScenarioPlayer};
+use quorate_daemon::DaemonError;
 use quorate_preload_protocol::reports::{Fact, Report};
 use quorate_proto::CsError;
 use quorate_scenario::log::{LogEvent, Record};
@@ -114,7 +114,7 @@ impl<'a> Testbed<'a> {
     /// Returns the directory of a node's sockets, which programs know as `QUORATE_RUN_DIR`.
     #[must_use]
     pub fn run_dir(&self, node: NodeId) -> PathBuf {
-        quorate_cluster::daemon::run_dir(self.directory(), node)
+        quorate_daemon::run_dir(self.directory(), node)
     }
 
     /// Makes the event loop wake up whenever this descriptor is readable, until it is closed.

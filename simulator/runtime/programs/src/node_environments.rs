@@ -14,8 +14,8 @@ use std::process::Stdio;
 use std::rc::Rc;
 
 use anyhow::anyhow;
-use quorate_cluster::daemon::run_dir;
 use quorate_conf::ClusterConfig;
+use quorate_daemon::run_dir;
 use quorate_event_loop::Testbed;
 use quorate_ipc::server::Shortage;
 use quorate_preload_protocol::programs::{DEBUG_SOCKET, FILES, SYSLOG};

@@ -410,8 +410,11 @@ fn administer(cluster: &str, kinds: &[StepKind]) -> [usize; 3] {
         let scenario = scenario(&history);
         let (report, _) = quorate_cluster::player::run(&scenario).unwrap();
         assert!(report.is_success(), "{report:?}\n{}", history.to_toml());
-        let (mut cluster, mut seen, mut was_quorate) =
-            (quorate_cluster::player::start(&scenario).unwrap(), [false; 3], true);
+        let (mut cluster, mut seen, mut was_quorate) = (
+            quorate_cluster::player::start(&scenario).unwrap(),
+            [false; 3],
+            true,
+        );
         for operation in scenario.operations() {
             cluster.operate(operation).unwrap();
             cluster.run_until_idle();

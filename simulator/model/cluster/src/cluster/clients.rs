@@ -11,11 +11,11 @@ use quorate_scenario::log::LogEvent;
 use quorate_scenario::{ClusterEvent, Operation, ProgramAction, Target};
 
 use super::{Cluster, OperationError, Output};
+use crate::delivery::Counters;
 use crate::fault::Faults;
 use crate::log_text;
 use crate::node::Node;
 use crate::services::Progress;
-use crate::services::cmap::statistics::Counters;
 use crate::services::cpg::CpgReply;
 use crate::timeline::Event;
 
@@ -143,7 +143,7 @@ impl Cluster {
         self.waiting.machine_operations.push(operation);
     }
 
-    pub(crate) fn warn(&mut self, node: NodeId, text: String) {
+    pub fn warn(&mut self, node: NodeId, text: String) {
         let level = "warning".into();
         self.record_on(node, LogEvent::Log { level, text });
     }
@@ -167,7 +167,7 @@ impl Cluster {
             .is_ok_and(|node| self.delivery.is_flow_controlled(node, self.now()))
     }
 
-    pub(crate) fn has_full_queue(&self, node: NodeId) -> bool {
+    pub fn has_full_queue(&self, node: NodeId) -> bool {
         self.known(node)
             .is_ok_and(|node| self.delivery.is_full(node, self.now()))
     }
@@ -226,7 +226,7 @@ impl Cluster {
     }
 
     /// Replaces the injected faults, which apply to clients of
-    /// [`SimDaemons`](crate::daemon::SimDaemons).
+    /// `quorate-daemon`.
     pub fn set_faults(&mut self, faults: Vec<Fault>) {
         self.faults = Faults::new(faults, self.seed);
     }
@@ -242,43 +242,43 @@ impl Cluster {
     }
 
     /// Schedules an event at this time; the cluster is not idle before.
-    pub(crate) fn wake_at(&mut self, at: Duration) {
+    pub fn wake_at(&mut self, at: Duration) {
         self.waiting.wakeups += 1;
         self.timeline.at(at, Event::Wakeup);
     }
 
     /// Schedules an event at this time, unless there is one before. The cluster may be idle before.
-    pub(crate) fn tick_at(&mut self, at: Duration) {
+    pub fn tick_at(&mut self, at: Duration) {
         if !std::mem::replace(&mut self.waiting.has_tick, true) {
             self.timeline.at(at, Event::Tick);
         }
     }
 
     /// Logs an event of a program's connection to a node.
-    pub(crate) fn record_on(&mut self, node: NodeId, event: LogEvent) {
+    pub fn record_on(&mut self, node: NodeId, event: LogEvent) {
         self.timeline.record(self.network.node(node), event);
     }
 
-    pub(crate) fn stop_logging_notifications(&mut self) {
+    pub fn stop_logging_notifications(&mut self) {
         self.timeline.logs_notifications = false;
     }
 
-    pub(crate) fn number(&mut self) -> u64 {
+    pub fn number(&mut self) -> u64 {
         self.timeline.number()
     }
 
     /// A node's own entry in the configuration that it runs with.
-    pub(crate) fn own_entry(&self, node: NodeId) -> Option<&NodeConfig> {
+    pub fn own_entry(&self, node: NodeId) -> Option<&NodeConfig> {
         self.services.config(self.network.node(node)?).entry()
     }
 
     /// All nodes that the cluster has had or will have.
-    pub(crate) fn known_nodes(&self) -> impl Iterator<Item = NodeId> {
+    pub fn known_nodes(&self) -> impl Iterator<Item = NodeId> {
         self.network.nodes().map(Node::id)
     }
 
     /// What a node's totem has counted.
-    pub(crate) fn counters(&self, node: NodeId) -> Counters {
+    pub fn counters(&self, node: NodeId) -> Counters {
         let Ok(node) = self.known(node) else {
             return Counters::default();
         };
@@ -291,7 +291,7 @@ impl Cluster {
     }
 
     /// When a node was resumed after a pause that corosync reports, and how long that was.
-    pub(crate) fn scheduling_misses(&self, node: NodeId) -> &[(Duration, Duration)] {
+    pub fn scheduling_misses(&self, node: NodeId) -> &[(Duration, Duration)] {
         self.known(node)
             .map_or(&[], |node| self.services.scheduling_misses(node))
     }

@@ -13,6 +13,8 @@ mod invariants;
 mod operations;
 mod reconfigure;
 
+pub use reconfigure::{FileRead, Totem};
+
 pub use crate::qdevice::DEVICE_NAME;
 pub use crate::services::{Output, OutputKind};
 pub use invariants::{Violation, ViolationKind};
@@ -50,7 +52,7 @@ pub struct Cluster {
     services: Services,
     devices: Devices,
     invariants: Invariants,
-    pub(crate) faults: Faults,
+    pub faults: Faults,
     waiting: Waiting,
     /// How many steps of a scenario have begun. The daemons note in which step an event is read.
     pub steps_begun: usize,
@@ -326,7 +328,7 @@ impl Cluster {
                 .all(|node| self.network.state(node) != DaemonState::Up)
     }
 
-    pub(crate) fn is_delivered(&self) -> bool {
+    pub fn is_delivered(&self) -> bool {
         self.membership
             .working_rings()
             .all(|ring| self.delivery.is_idle(ring))

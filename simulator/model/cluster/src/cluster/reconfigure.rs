@@ -9,7 +9,7 @@ use quorate_proto::CsError;
 use quorate_scenario::{ProgramAction, Target};
 
 use super::{Cluster, DaemonState, OperationError, OutputKind};
-use crate::services::{ConfigFile, Message, Refusal, cfg};
+use crate::services::{ConfigFile, Message, Refusal};
 
 impl Cluster {
     /// `corosync-quorumtool -n NODE -v VOTES` on node `at`; node 0 is the quorum device. Returns
@@ -218,7 +218,23 @@ impl Cluster {
     }
 }
 
-impl cfg::Totem for Cluster {
+/// What the cfg service asks of the cluster. Functions that send fail if the node is down or paused.
+pub trait Totem {
+    fn running_config(&self, node: NodeId) -> &ClusterConfig;
+    /// Whether the link is up, and how often it has gone down and come up.
+    fn link_status(&self, one: NodeId, other: NodeId, link: usize) -> (bool, u32, u32);
+    fn send_kill(&mut self, at: NodeId, node: NodeId, reason: &str) -> bool;
+    fn send_shutdown(&mut self, at: NodeId);
+    /// Reloads this file, or the one on the disks, and returns the number of the reload.
+    fn send_reload(&mut self, at: NodeId, file: Option<FileRead>) -> Option<u64>;
+    fn start_timer(&mut self, node: NodeId, after: Duration) -> Option<u64>;
+    fn cancel_timer(&mut self, node: NodeId, number: u64);
+}
+
+/// A configuration, or the error and the keys of a file that corosync refuses.
+pub type FileRead = Result<ClusterConfig, (String, Option<Keys>)>;
+
+impl Totem for Cluster {
     fn running_config(&self, node: NodeId) -> &ClusterConfig {
         Cluster::running_config(self, node)
     }
@@ -239,7 +255,7 @@ impl cfg::Totem for Cluster {
         drop(self.shut_down(at));
     }
 
-    fn send_reload(&mut self, at: NodeId, file: Option<cfg::FileRead>) -> Option<u64> {
+    fn send_reload(&mut self, at: NodeId, file: Option<FileRead>) -> Option<u64> {
         match file.unwrap_or_else(|| Ok(self.config().clone())) {
             Ok(config) => self.reload(at, config).ok(),
             Err((error, keys)) => self.reload_invalid(at, error, keys).ok(),

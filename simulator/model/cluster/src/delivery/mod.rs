@@ -8,6 +8,7 @@
 //! while; [`broken_ring`] decides who gets it if the ring breaks meanwhile.
 
 mod broken_ring;
+mod counters;
 mod order;
 mod send_queue;
 mod token;
@@ -22,10 +23,10 @@ use quorate_random::Rng;
 use crate::membership::{Membership, NewRing, RecordedRing, Ring, RingKey};
 use crate::network::Network;
 use crate::node::{Node, PerNode};
-use crate::services::cmap::statistics::Counters;
 use crate::services::{Message, Phase, Services};
 use crate::timeline::{Event, Timeline};
 use broken_ring::LastToken;
+pub use counters::Counters;
 use order::{Entry, Order};
 use send_queue::SendQueue;
 use transit::Transit;

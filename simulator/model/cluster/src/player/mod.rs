@@ -4,13 +4,13 @@
 //! programs run.
 
 mod compare;
-mod steps;
 mod points;
 mod splits;
+mod steps;
 mod trigger;
 
-pub use steps::{Due, ScenarioPlayer};
 pub use splits::{Reaction, Splits};
+pub use steps::{Due, ScenarioPlayer};
 
 use crate::{Cluster, OperationError};
 use quorate_scenario::client_event::ClientTrace;

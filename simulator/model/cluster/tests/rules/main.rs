@@ -2,7 +2,6 @@
 
 mod configuration;
 mod cpg;
-mod disconnect;
 mod faults;
 mod histories;
 mod incidents;

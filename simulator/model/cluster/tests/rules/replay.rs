@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use quorate_cluster::Cluster;
+use quorate_cluster::player::ScenarioPlayer;
 use quorate_cluster::replay::{Replay, replay};
 use quorate_conf::ClusterConfig;
 use quorate_engine::{ClientId, Compat, NodeId, Request};
-use quorate_cluster::player::ScenarioPlayer;
 use quorate_scenario::log::{LogEvent, LogLine, Record, View};
 use quorate_scenario::{DaemonState, ExpectedVotes, Operation, Votes};
 use quorate_testkit::random::is_long;

@@ -1,8 +1,8 @@
 //! Validation, execution and reports of scenarios.
 
 use proptest::prelude::*;
-use quorate_engine::NodeId;
 use quorate_cluster::player::{Due, ScenarioPlayer};
+use quorate_engine::NodeId;
 use quorate_scenario::{Scenario, ScenarioError};
 
 use crate::ms;

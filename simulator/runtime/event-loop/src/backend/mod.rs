@@ -6,7 +6,7 @@ mod simulated;
 use std::io;
 use std::time::Duration;
 
-use quorate_cluster::daemon::SimDaemons;
+use quorate_daemon::SimDaemons;
 use quorate_ipc::server::Server;
 use quorate_proto::CsError;
 use quorate_real::Machine;

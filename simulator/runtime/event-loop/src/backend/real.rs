@@ -4,10 +4,10 @@
 use std::io;
 use std::time::{Duration, Instant};
 
-use quorate_cluster::daemon::{ClientLibraries, DaemonError};
-use quorate_control_protocol::{ClusterName, base};
-use quorate_ipc::server::{Limits, Server};
 use quorate_cluster::player::Due;
+use quorate_control_protocol::{ClusterName, base};
+use quorate_daemon::{ClientLibraries, DaemonError};
+use quorate_ipc::server::{Limits, Server};
 use quorate_proto::CsError;
 use quorate_real::{Machine, RealCluster};
 use quorate_scenario::message::{Connection, Refusal};

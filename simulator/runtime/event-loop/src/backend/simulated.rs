@@ -5,10 +5,10 @@ use std::io;
 use std::time::{Duration, SystemTime};
 
 use quorate_cluster::Cluster;
-use quorate_cluster::daemon::{DaemonError, SimDaemons};
-use quorate_control_protocol::{ClusterName, base};
-use quorate_ipc::server::Server;
 use quorate_cluster::player::{ScenarioPlayer, new_cluster, set_up};
+use quorate_control_protocol::{ClusterName, base};
+use quorate_daemon::{DaemonError, SimDaemons};
+use quorate_ipc::server::Server;
 use quorate_proto::CsError;
 use quorate_real::Machine;
 use quorate_scenario::fault::Call;

@@ -12,8 +12,8 @@ mod exits;
 mod observations;
 mod usage;
 
-use quorate_cluster::daemon::SimDaemons;
 use quorate_control_protocol::Summary;
+use quorate_daemon::SimDaemons;
 use quorate_scenario::{Check, Failure, Libraries, OriginalUses, ProgramEnd, Scenario, Verdict};
 
 use crate::evidence::crash_of;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use quorate_cluster::daemon::ClientProcess;
+use quorate_daemon::ClientProcess;
 use quorate_scenario::{Allowed, Check, DaemonState, Misuse};
 use quorate_schedule::process::{self, is_running};
 use quorate_schedule::{Agenda, Pace};

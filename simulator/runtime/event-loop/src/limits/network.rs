@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
 
-use quorate_cluster::daemon::run_dir;
+use quorate_daemon::run_dir;
 use quorate_preload_protocol::programs::{NAMESPACES, NOT_PRELOADED};
 use quorate_preload_protocol::reports::{Protocol, Socket, is_group};
 use quorate_scenario::{NodeId, Nodes};

@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use quorate_cluster::daemon::{NcsProcess, SimDaemons};
+use quorate_daemon::{NcsProcess, SimDaemons};
 use quorate_proto::ncs_report::THREAD_PREFIX;
 use quorate_schedule::process::{ancestors, run_dir_of};
 use quorate_schedule::{Agenda, ChosenThreads, StepDue, TimeRequest, read_of_threads};

@@ -11,7 +11,7 @@ use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::time::{Duration, Instant};
 
-use quorate_cluster::daemon::SimDaemons;
+use quorate_daemon::SimDaemons;
 use quorate_scenario::{DaemonState, NodeId, Nodes};
 use quorate_schedule::process::{children, run_dir_of};
 use quorate_schedule::read_of_threads;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
-use quorate_event_loop::{DriverError, EventLoop, Programs, Standstill, Stop, Testbed, findings};
 use quorate_cluster::player::{Due, Reaction};
+use quorate_event_loop::{DriverError, EventLoop, Programs, Standstill, Stop, Testbed, findings};
 use quorate_scenario::{Check, Operation, Scenario, Timeliness};
 use quorate_schedule::{Influence, POLL, Pace};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use quorate_cluster::daemon::ClientProcess;
+use quorate_daemon::ClientProcess;
 use quorate_event_loop::judge::first_misuse;
 use quorate_event_loop::{Testbed, findings};
 use quorate_scenario::{Allowed, Check, DaemonState, Failure, Misuse, NodeId, Scenario};

@@ -10,9 +10,9 @@ use quorate_preload_protocol::disks::{Action, Request, UNAFFECTED, Use};
 use quorate_preload_protocol::programs::{FILES, NODE_PREFIX, NOT_PRELOADED, Obstacle};
 use quorate_random::Rng;
 
-use super::node_disk::{Disk, INTERVAL};
 use super::errors::{FailingDisk, Hit};
 use super::loss::{Loss, stream};
+use super::node_disk::{Disk, INTERVAL};
 use super::tree::Tree;
 
 /// What has happened to a node's disk.

@@ -10,7 +10,6 @@
 //! **Consequence.** Only the syncs have to be seen. Where the reports of programs leave open whether something was synced, it
 //! is kept.
 
-mod node_disk;
 mod disks;
 mod errors;
 mod extents;
@@ -18,6 +17,7 @@ mod history;
 mod inode;
 mod loss;
 mod names;
+mod node_disk;
 mod restore;
 mod snapshot;
 mod tree;

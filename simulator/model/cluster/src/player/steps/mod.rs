@@ -1,6 +1,5 @@
 //! Plays a scenario one step at a time, so that the caller can run programs between the steps.
 
-
 mod conditions;
 mod expectations;
 

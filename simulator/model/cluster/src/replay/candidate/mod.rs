@@ -15,7 +15,7 @@ use super::events::{EventKind, Observation, RecordedEvent};
 use super::{Deviation, compare};
 use crate::cluster::{Cluster, Output, OutputKind};
 use crate::node::ids;
-use crate::services::votequorum::notification_text;
+use crate::services::notifications::notification_text;
 
 /// The time between steps. Programs that act in between change random decisions, but not the order
 /// of events.

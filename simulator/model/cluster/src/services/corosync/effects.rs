@@ -13,7 +13,7 @@ use crate::log_text;
 use crate::services::message::Message;
 use crate::services::output::{Output, OutputKind};
 use crate::services::process::slot;
-use crate::services::{cpg, votequorum};
+use crate::services::{cpg, notifications};
 use crate::timeline::Event;
 
 impl Corosync<'_> {
@@ -97,7 +97,7 @@ impl Corosync<'_> {
                 notification,
             } => {
                 if self.state.process.device_client != Some(client) {
-                    let text = votequorum::notification_text(context, &notification);
+                    let text = notifications::notification_text(context, &notification);
                     self.record_notification(client, text);
                 }
                 self.send_to(

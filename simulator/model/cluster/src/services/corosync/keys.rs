@@ -11,7 +11,7 @@ use crate::node::Node;
 use crate::services::{Exit, Message};
 
 const CANCEL_WAIT_FOR_ALL: &str = "quorum.cancel_wait_for_all";
-pub(crate) const FORCE_GATHER: &str = "runtime.force_gather";
+pub const FORCE_GATHER: &str = "runtime.force_gather";
 
 impl Corosync<'_> {
     /// Sets or removes a key of the configuration. Fails if its name is invalid.

@@ -4,7 +4,7 @@ mod effects;
 mod keys;
 mod ring;
 
-pub(crate) use keys::FORCE_GATHER;
+pub use keys::FORCE_GATHER;
 
 use std::collections::BTreeMap;
 use std::time::Duration;

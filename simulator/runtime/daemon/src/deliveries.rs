@@ -1,0 +1,225 @@
+//! Follows each event from the daemon to the program's callback, for a scenario's expectations.
+//!
+//! A daemon sees how many events are left in a client's ring. Quorate's C libraries take an event
+//! from the ring only to run its callback, and say in their handshake which callbacks are set. So
+//! an event that has left the ring has run its callback, if the program has set that callback.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use quorate_engine::NodeId;
+use quorate_ipc::Service;
+use quorate_ipc::server::{ConnId, Sent};
+use quorate_ipc::side_channels::CallbackSet;
+use quorate_proto::{
+    CS_TRACK_CHANGES, CS_TRACK_CHANGES_ONLY, CsError, HandleReply, cmap, cpg, quorum, votequorum,
+};
+use quorate_scenario::client_event::{
+    ClientEvent, ClientTrace, Delivered, Handling, NCSSDK, Usage, events_of,
+};
+use quorate_scenario::fault::Function;
+use zerocopy::{FromBytes as _, IntoBytes as _};
+
+use crate::{Connection, SimDaemons};
+
+/// The events that programs were sent.
+#[derive(Debug, Default)]
+pub(crate) struct Deliveries {
+    /// Its services are all [`Usage::Closed`], because `receivers` has the open connections.
+    trace: ClientTrace,
+    receivers: BTreeMap<ConnId, Receiver>,
+}
+
+/// An open connection.
+#[derive(Debug)]
+struct Receiver {
+    node: NodeId,
+    service: &'static str,
+    callbacks: CallbackSet,
+    usage: Usage,
+    unread: VecDeque<Unread>,
+}
+
+#[derive(Debug)]
+struct Unread {
+    /// The event's position in the trace.
+    position: usize,
+    /// For an event of cmap, the client's number for its tracker.
+    cookie: Option<u64>,
+}
+
+impl Deliveries {
+    pub(crate) fn connected(
+        &mut self,
+        conn: ConnId,
+        connection: &Connection,
+        callbacks: CallbackSet,
+    ) {
+        let node = connection.node;
+        let service = if connection.is_internal {
+            NCSSDK
+        } else {
+            connection.service.name()
+        };
+        self.trace.services.insert((node, service), Usage::Closed);
+        let receiver = Receiver {
+            node,
+            service,
+            callbacks,
+            usage: Usage::Connected,
+            unread: VecDeque::new(),
+        };
+        self.receivers.insert(conn, receiver);
+    }
+
+    /// Follows the requests with which a client subscribes and unsubscribes.
+    pub(crate) fn requested(&mut self, conn: ConnId, service: Service, request: &[u8]) {
+        let subscribes = Function::of_request(service, request).and_then(Function::subscribes);
+        let Some((receiver, subscribes)) = self.receivers.get_mut(&conn).zip(subscribes) else {
+            return;
+        };
+        receiver.usage = match track_flags(service, request) {
+            Some(flags) if flags & (CS_TRACK_CHANGES | CS_TRACK_CHANGES_ONLY) == 0 => {
+                receiver.usage.max(Usage::AskedOnce)
+            }
+            _ if subscribes => Usage::Subscribed,
+            _ => Usage::Connected,
+        };
+    }
+
+    /// Notes that a deleted tracker's unread events will run no callback.
+    pub(crate) fn cmap_replied(&mut self, conn: ConnId, reply: &[u8]) {
+        let Some((receiver, cookie)) = self.receivers.get(&conn).zip(deleted_tracker(reply)) else {
+            return;
+        };
+        for unread in &receiver.unread {
+            if unread.cookie == Some(cookie) {
+                self.trace.events[unread.position].handling = Handling::DeletedTracker;
+            }
+        }
+    }
+
+    pub(crate) fn sent(&mut self, connection: &Connection, sent: &Sent, event: ClientEvent) {
+        let Some(receiver) = self.receivers.get_mut(&sent.conn) else {
+            return;
+        };
+        let position = events_of(Some(event.service))
+            .iter()
+            .position(|name| *name == event.name);
+        let handling = match position.and_then(|position| receiver.callbacks.contains(position)) {
+            None => Handling::Unknown,
+            Some(false) => Handling::NullCallback,
+            Some(true) if connection.service == Service::Cpg && is_unfinished(&sent.bytes) => {
+                Handling::Fragment
+            }
+            Some(true) => Handling::Callback,
+        };
+        let change = match connection.service {
+            Service::Cmap => cmap::Event::decode(&sent.bytes).ok().flatten(),
+            _ => None,
+        };
+        receiver.unread.push_back(Unread {
+            position: self.trace.events.len(),
+            cookie: change.map(|change| change.cookie),
+        });
+        self.trace.events.push(Delivered {
+            node: receiver.node,
+            event,
+            read_in: None,
+            handling,
+        });
+    }
+
+    /// Records an epoch callback, which libncssdk reports when it begins.
+    pub(crate) fn called_back(&mut self, node: NodeId, event: ClientEvent, step: usize) {
+        self.trace.events.push(Delivered {
+            node,
+            event,
+            read_in: Some(step),
+            handling: Handling::Callback,
+        });
+    }
+
+    pub(crate) fn closed(&mut self, conn: ConnId, unread: usize, step: usize) {
+        if let Some(mut receiver) = self.receivers.remove(&conn) {
+            receiver.mark_read(&mut self.trace, unread, step);
+        }
+    }
+}
+
+impl Receiver {
+    /// Marks all events but the last `unread` as read in this step.
+    fn mark_read(&mut self, trace: &mut ClientTrace, unread: usize, step: usize) {
+        let count = self.unread.len().saturating_sub(unread);
+        for read in self.unread.drain(..count) {
+            trace.events[read.position].read_in = Some(step);
+        }
+    }
+}
+
+fn track_flags(service: Service, request: &[u8]) -> Option<u32> {
+    match service {
+        Service::VoteQuorum => match votequorum::Request::decode(request) {
+            Ok(votequorum::Request::TrackStart { flags, .. }) => Some(flags),
+            _ => None,
+        },
+        Service::Quorum => match quorum::Request::decode(request) {
+            Ok(quorum::Request::TrackStart { flags }) => Some(flags),
+            _ => None,
+        },
+        Service::Cmap | Service::Cfg | Service::Cpg => None,
+    }
+}
+
+/// The client's number for the tracker, if this is the reply to a successful `cmap_track_delete`.
+fn deleted_tracker(reply: &[u8]) -> Option<u64> {
+    let cookie = HandleReply::read_from_bytes(reply).ok()?.handle;
+    let success = HandleReply::new(cmap::reply_id::TRACK_DELETE, CsError::CS_OK, cookie);
+    (success.as_bytes() == reply).then_some(cookie)
+}
+
+/// Whether an event of cpg is a part of a long message, other than the last part.
+fn is_unfinished(event: &[u8]) -> bool {
+    matches!(
+        cpg::Event::decode(event),
+        Ok(Some(cpg::Event::PartialDeliver { kind, .. })) if kind != cpg::fragment_kind::LAST
+    )
+}
+
+impl SimDaemons {
+    /// Follows the events of clients that connect from now on, for [`Self::client_trace`].
+    pub fn trace_clients(&mut self) {
+        self.deliveries.get_or_insert_default();
+    }
+
+    /// Notes which events the clients have read by now. Call this before a step begins.
+    pub fn note_read_events(&mut self) {
+        let Some(Deliveries { trace, receivers }) = &mut self.deliveries else {
+            return;
+        };
+        for (conn, receiver) in receivers {
+            // The server reports a connection that has ended later, with its unread events.
+            if !receiver.unread.is_empty() && self.server.client_info(*conn).is_some() {
+                receiver.mark_read(
+                    trace,
+                    self.server.unread_events(*conn),
+                    self.cluster.steps_begun,
+                );
+            }
+        }
+    }
+
+    /// What has become of the events since [`Self::trace_clients`].
+    pub fn client_trace(&mut self) -> ClientTrace {
+        self.handle_ncs_reports();
+        self.note_read_events();
+        let Some(deliveries) = &self.deliveries else {
+            return ClientTrace::default();
+        };
+        let mut trace = deliveries.trace.clone();
+        for receiver in deliveries.receivers.values() {
+            let service = trace.services.entry((receiver.node, receiver.service));
+            service.and_modify(|usage| *usage = receiver.usage.max(*usage));
+        }
+        trace
+    }
+}

@@ -1,0 +1,298 @@
+//! Dispatches requests to the services, and the cluster's output to the services and their clients.
+
+use quorate_engine::NodeId;
+use quorate_ipc::Service;
+use quorate_ipc::server::ConnId;
+use quorate_proto::CsError::*;
+use quorate_proto::{BadRequest, CsError, cpg, status};
+use quorate_scenario::fault::Function;
+use quorate_scenario::log::LogEvent;
+
+use crate::node_services::NodeServices;
+use crate::services::cfg::{self, Cfg};
+use crate::services::cmap;
+use crate::services::votequorum;
+use crate::{Connection, DaemonError, SimDaemons};
+use quorate_cluster::{Output, OutputKind, with_event};
+
+/// Maximum number of a node's messages that wait for the token. While programs run, virtual time
+/// may stop, and the token with it.
+const BACKLOG: usize = 4096;
+
+impl SimDaemons {
+    /// Sends clients all output of the cluster, and handles delayed requests that are due, until
+    /// nothing is left.
+    pub(crate) fn dispatch_all(&mut self) -> Result<(), DaemonError> {
+        loop {
+            self.dispatch_outputs()?;
+            self.activity |= self.flow_control.update(&mut self.server, &self.cluster);
+            if let Some((conn, bytes)) = self.flow_control.take_next(None) {
+                self.handle_request(conn, &bytes)?;
+            } else if !self.apply_faults()? {
+                self.update_statistics();
+                self.trace_sent();
+                self.stamp_outputs();
+                return Ok(());
+            }
+        }
+    }
+
+    fn dispatch_outputs(&mut self) -> Result<(), DaemonError> {
+        self.prepare_new_nodes()?;
+        for output in self.cluster.take_outputs() {
+            self.activity |= !self.connections.is_empty();
+            self.dispatch(output)?;
+        }
+        self.trace_sent();
+        Ok(())
+    }
+
+    fn dispatch(&mut self, output: Output) -> Result<(), DaemonError> {
+        let node = output.node;
+        match output.kind {
+            OutputKind::Started => {
+                let dir = self.run_dir(node);
+                let config = self.cluster.running_config(node);
+                let configured = self.cluster.keys(node);
+                let keys = configured.unwrap_or(config.keys());
+                let (server, compat) = (&mut self.server, self.cluster.compat());
+                let services = NodeServices::start(server, &dir, (config, keys), compat, node)?;
+                self.nodes.insert(node, services);
+                self.slow_starts
+                    .draw(node, self.cluster.now(), &mut self.rng);
+                return Ok(());
+            }
+            OutputKind::Stopped => {
+                self.stop_node(node);
+                return Ok(());
+            }
+            _ => {}
+        }
+        let Some(services) = self.nodes.get_mut(&node) else {
+            return Ok(());
+        };
+        let server = &mut self.server;
+        match output.kind {
+            OutputKind::Reply { client, reply } => {
+                if let Some(conn) = self.client_conns.get(&client) {
+                    votequorum::reply(server, *conn, reply);
+                }
+            }
+            OutputKind::Notify {
+                client,
+                context,
+                notification,
+            } => {
+                if let Some(conn) = self.client_conns.get(&client) {
+                    let message = with_event(context, &notification, |event| event.encode());
+                    server.event(*conn, message);
+                }
+            }
+            OutputKind::RingInstalled { members, stayed } => {
+                let config = self.cluster.running_config(node);
+                services.install_ring(server, config, members, &stayed);
+            }
+            OutputKind::NodeList {
+                ring,
+                members,
+                stayed,
+            } => {
+                services
+                    .quorum
+                    .synchronized(server, ring, &members, &stayed);
+            }
+            OutputKind::Quorum {
+                ring,
+                members,
+                quorate,
+            } => services.update_quorum(server, ring, &members, quorate, self.cluster.now()),
+            OutputKind::Key { key, value } => services.cmap.map.set(server, key.as_bytes(), value),
+            OutputKind::Reloaded {
+                number,
+                keys,
+                accepted,
+            } => {
+                let config = self.cluster.running_config(node);
+                let own = self.cluster.own_entry(node).filter(|_| accepted);
+                let position = own.map(|own| own.position);
+                services.update_config(server, config, position, (keys.as_deref(), accepted));
+                services.cfg.reloaded(server, number, accepted);
+            }
+            OutputKind::TimerExpired(number) => {
+                self.with_cfg(node, |cfg, context| cfg.on_timer(context, number));
+            }
+            OutputKind::Event { client, message } => {
+                if let Some(conn) = self.client_conns.get(&client) {
+                    server.event(*conn, message);
+                }
+            }
+            OutputKind::Paused(paused) => {
+                self.flow_control.pause(node, paused);
+                services.pause(server, paused)?;
+            }
+            OutputKind::Started | OutputKind::Stopped => {}
+        }
+        Ok(())
+    }
+
+    fn stop_node(&mut self, node: NodeId) {
+        self.trace_sent();
+        let Some(services) = self.nodes.remove(&node) else {
+            return;
+        };
+        services.stop(&mut self.server);
+        let connections = self.connections.iter();
+        let closed = connections.filter(|(_, connection)| connection.node == node);
+        let closed = closed.map(|(conn, connection)| (*conn, *connection));
+        for (conn, connection) in closed.collect::<Vec<_>>() {
+            let unread = self.server.unread_events(conn);
+            if let Some(deliveries) = &mut self.deliveries {
+                deliveries.closed(conn, unread, self.cluster.steps_begun);
+            }
+            self.count(connection, |all, client| all.connection_lost(client));
+            self.processes.lost(&connection, unread, self.cluster.now());
+            self.connections.remove(&conn);
+            self.held.remove(conn);
+            self.retries.disconnected(conn);
+            self.flow_control.disconnected(conn, node);
+            self.server.close(conn);
+        }
+        self.client_conns
+            .retain(|_, conn| self.connections.contains_key(conn));
+    }
+
+    /// Calls a function with a running node's cfg service.
+    pub(crate) fn with_cfg<R>(
+        &mut self,
+        node: NodeId,
+        call: impl FnOnce(&mut Cfg, &mut cfg::Context<'_>) -> R,
+    ) -> Option<R> {
+        let NodeServices {
+            cfg, cmap, members, ..
+        } = self.nodes.get_mut(&node)?;
+        let mut context = cfg::Context {
+            server: &mut self.server,
+            cluster: &mut self.cluster,
+            local: node,
+            map: &cmap.map,
+            members,
+            file: self.config_file.as_deref(),
+        };
+        Some(call(cfg, &mut context))
+    }
+
+    pub(crate) fn handle_or_queue(
+        &mut self,
+        conn: ConnId,
+        bytes: &[u8],
+    ) -> Result<(), DaemonError> {
+        if self.flow_control.queue(conn, bytes) {
+            return Ok(());
+        }
+        match self.connections.get(&conn).copied() {
+            Some(connection)
+                if self
+                    .flow_control
+                    .refuses(connection.node, connection.service, bytes) =>
+            {
+                self.trace_request(connection, bytes);
+                self.retries.refused(conn, self.cluster.now());
+                self.server.reply(conn, status(0, CS_ERR_TRY_AGAIN));
+                Ok(())
+            }
+            _ => self.handle_request(conn, bytes),
+        }
+    }
+
+    pub(crate) fn handle_request(&mut self, conn: ConnId, bytes: &[u8]) -> Result<(), DaemonError> {
+        let Some(connection) = self.connections.get_mut(&conn) else {
+            return Ok(());
+        };
+        connection.requests += 1;
+        let connection = *connection;
+        self.trace_request(connection, bytes);
+        self.record_subscription(conn, bytes);
+        match self.dispatch_to_service(conn, connection, bytes) {
+            Ok(None) => {}
+            Ok(Some(change)) => {
+                let result = self
+                    .cluster
+                    .set_key(connection.node, &change.key, change.value);
+                // Trackers are notified before the reply.
+                self.dispatch_all()?;
+                let error = result.map_or(CS_ERR_ACCESS, |()| CS_OK);
+                self.server.reply(conn, status(change.reply, error));
+            }
+            Err(bad) => match bad.reply() {
+                Some(reply) => self.server.reply(conn, reply),
+                None => self.server.skip_reply(conn),
+            },
+        }
+        Ok(())
+    }
+
+    /// Refuses a request that does not reach votequorum, which logs all other requests itself.
+    fn refuse(&mut self, conn: ConnId, connection: Connection, bytes: &[u8], error: CsError) {
+        self.server.reply(conn, status(0, error));
+        if let Some(function) = Function::of_request(connection.service, bytes) {
+            self.cluster
+                .record_on(connection.node, LogEvent::refusal(function.name, error));
+        }
+    }
+
+    fn dispatch_to_service(
+        &mut self,
+        conn: ConnId,
+        connection: Connection,
+        bytes: &[u8],
+    ) -> Result<Option<cmap::Change>, BadRequest> {
+        let server = &mut self.server;
+        let Some(services) = self.nodes.get_mut(&connection.node) else {
+            return Ok(None);
+        };
+        match (connection.service, connection.client) {
+            (Service::VoteQuorum, Some(client)) => {
+                let request = votequorum::decode(bytes)?;
+                let is_old = self.cluster.compat().no_extra_info;
+                let is_full = self.cluster.backlog(connection.node) >= BACKLOG;
+                if is_old && votequorum::requires_8_1(&request) {
+                    self.refuse(conn, connection, bytes, CS_ERR_INVALID_PARAM);
+                } else if is_full && votequorum::is_multicast(&request) {
+                    self.refuse(conn, connection, bytes, CS_ERR_NO_RESOURCES);
+                } else {
+                    // The reply is among the cluster's outputs. Fails only if the connection is
+                    // closed.
+                    drop(self.cluster.request(client, request));
+                }
+            }
+            (Service::Quorum, _) => services.quorum.handle_request(server, conn, bytes)?,
+            (Service::Cmap, _) => {
+                if self.unmeasured_key.is_none() {
+                    self.unmeasured_key = services.cmap.unmeasured_key(conn, bytes);
+                }
+                return services.cmap.handle_request(server, conn, bytes);
+            }
+            (Service::Cfg, _) => {
+                let answered = self.with_cfg(connection.node, |cfg, context| {
+                    cfg.handle_request(context, conn, bytes)
+                });
+                answered.unwrap_or(Ok(()))?;
+            }
+            (Service::Cpg, Some(client)) => {
+                let request = cpg::Request::decode(bytes)?;
+                // Fails only if the connection is closed.
+                if let Ok(reply) = self.cluster.request_cpg(client, &request) {
+                    if reply.is_retry() {
+                        self.retries.refused(conn, self.cluster.now());
+                    }
+                    match reply.message {
+                        Some(message) => server.reply(conn, message),
+                        None => server.skip_reply(conn),
+                    }
+                }
+            }
+            (Service::VoteQuorum | Service::Cpg, None) => {}
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,84 @@
+//! Loses the last multicasts of a process that ends without waiting for corosync.
+//!
+//! libqb closes a connection at its hang-up, and discards the requests that corosync has not read.
+//! Only multicasts can be among those, because every other call waits for its reply. So nothing is
+//! lost after `cpg_finalize` or `cpg_leave`. In a seeded run, the seed decides how far corosync had
+//! read. In other runs, corosync has always read everything.
+
+use quorate_ipc::server::{ConnId, ServerEvent};
+use quorate_scenario::fault::Function;
+
+use crate::{DaemonError, SimDaemons};
+
+/// The chance that corosync notices a hang-up before it has read all multicasts.
+const LOSS_PERCENT: usize = 50;
+
+impl SimDaemons {
+    /// Removes the lost requests from the events of a poll. In lockstep, the last requests of a
+    /// connection stand right before its hang-up.
+    pub(crate) fn lose_unread(&mut self, events: Vec<ServerEvent>) -> Vec<ServerEvent> {
+        let mut kept = Vec::with_capacity(events.len());
+        for event in events {
+            if let ServerEvent::Disconnected { conn: closed, .. } = event {
+                let unread = kept.iter().rev().map_while(|event| match event {
+                    ServerEvent::Request { conn, bytes } if *conn == closed => Some(bytes),
+                    _ => None,
+                });
+                let lost = self.draw_loss(closed, unread);
+                kept.truncate(kept.len() - lost);
+            }
+            kept.push(event);
+        }
+        kept
+    }
+
+    /// Handles the requests that flow control or a fault has delayed beyond their client's hang-up.
+    pub(crate) fn handle_delayed(&mut self, conn: ConnId) -> Result<(), DaemonError> {
+        let mut unread = Vec::new();
+        while let Some((_, bytes)) = self.flow_control.take_next(Some(conn)) {
+            unread.push(bytes);
+        }
+        unread.extend(self.held.take_delayed(conn));
+        let lost = self.draw_loss(conn, unread.iter().rev());
+        for bytes in &unread[..unread.len() - lost] {
+            self.handle_request(conn, bytes)?;
+        }
+        Ok(())
+    }
+
+    /// Decides how many of a closed connection's last requests are lost, and logs the loss.
+    fn draw_loss<'a>(
+        &mut self,
+        conn: ConnId,
+        newest_first: impl Iterator<Item = &'a Vec<u8>>,
+    ) -> usize {
+        let Some(connection) = self.connections.get(&conn) else {
+            return 0;
+        };
+        let multicasts = newest_first
+            .map_while(|bytes| Function::of_request(connection.service, bytes))
+            .take_while(|function| !function.has_reply())
+            .count();
+        if multicasts == 0 || !self.server.is_in_lockstep() {
+            return 0;
+        }
+        let is_lossy = self.rng.chance(LOSS_PERCENT);
+        if !is_lossy {
+            return 0;
+        }
+        let lost = 1 + self.rng.below(multicasts);
+        let what = match lost {
+            1 => "the last multicast".to_owned(),
+            _ => format!("the last {lost} multicasts"),
+        };
+        let text = format!(
+            "corosync has dropped {what} of client {}, because it reads nothing from a closed \
+             connection; call cpg_finalize before the process exits",
+            connection.number
+        );
+        let at = self.cluster.now();
+        self.last_loss = Some(format!("node {}: at {at:?}, {text}", connection.node));
+        self.cluster.warn(connection.node, text);
+        lost
+    }
+}

@@ -1,0 +1,163 @@
+//! Reads what libncssdk [reports](quorate_proto::ncs_report), for the log, for expectations and for the search's summary.
+
+use std::collections::BTreeMap;
+use std::fs::{File, Permissions};
+use std::io::{self, Read as _};
+use std::os::fd::{AsFd as _, BorrowedFd};
+use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use quorate_engine::NodeId;
+use quorate_proto::ncs_report::{FIFO, News, Report};
+use quorate_scenario::client_event::ClientEvent;
+use quorate_scenario::log::{Epoch, LogEvent, NcsCall};
+use rustix::fs::{CWD, Mode, mkfifoat};
+
+use crate::SimDaemons;
+
+/// What libncssdk is doing in a process.
+#[derive(Debug)]
+pub struct NcsProcess {
+    /// The calls that have not returned, by thread, each with the virtual time of its start.
+    pub calls: BTreeMap<u32, (NcsCall, Duration)>,
+    /// The library's threads with unfinished work, and since when they have had it.
+    pub busy: BTreeMap<u32, Instant>,
+    /// Whether `NCS_Register` has succeeded, and `NCS_Deregister` has not been called since.
+    pub is_registered: bool,
+    /// When the process got `Members == 0`, unless it has registered again since.
+    pub evicted_at: Option<Duration>,
+    /// When the process has last reported anything.
+    pub reported_at: Instant,
+}
+
+/// The FIFO, and what has been read from it.
+#[derive(Debug)]
+pub(crate) struct NcsReports {
+    fifo: File,
+    /// Lines wait here until programs are served, so that their place in the log does not depend on the machine's timing.
+    unhandled: Vec<u8>,
+    processes: BTreeMap<(NodeId, u32), NcsProcess>,
+}
+
+impl NcsReports {
+    pub(crate) fn create(cluster: &Path) -> io::Result<Self> {
+        let path = cluster.join(FIFO);
+        mkfifoat(CWD, &path, Mode::RUSR | Mode::WUSR)?;
+        // Without a writer, the FIFO would always be readable.
+        let fifo = File::options()
+            .read(true)
+            .write(true)
+            .custom_flags(libc::O_NONBLOCK)
+            .open(path)?;
+        // The mode of the cluster's directory decides whether other users can reach the FIFO.
+        fifo.set_permissions(Permissions::from_mode(0o666))?;
+        Ok(Self {
+            fifo,
+            unhandled: Vec::new(),
+            processes: BTreeMap::new(),
+        })
+    }
+
+    pub(crate) fn fd(&self) -> BorrowedFd<'_> {
+        self.fifo.as_fd()
+    }
+
+    pub(crate) fn has_unhandled(&self) -> bool {
+        !self.unhandled.is_empty()
+    }
+
+    /// Empties the FIFO. Each line was written at once, so no part of a line remains.
+    pub(crate) fn read(&mut self) {
+        let mut buffer = [0; 1024];
+        while let Ok(length @ 1..) = self.fifo.read(&mut buffer) {
+            self.unhandled.extend_from_slice(&buffer[..length]);
+        }
+    }
+}
+
+impl SimDaemons {
+    /// The processes that have used libncssdk, by node and id. The caller removes those that have ended.
+    pub fn ncs_processes(&mut self) -> &mut BTreeMap<(NodeId, u32), NcsProcess> {
+        &mut self.ncs_reports.processes
+    }
+
+    /// Handles the new reports, and returns whether there were any.
+    pub(crate) fn handle_ncs_reports(&mut self) -> bool {
+        self.ncs_reports.read();
+        let lines = std::mem::take(&mut self.ncs_reports.unhandled);
+        for report in String::from_utf8_lossy(&lines)
+            .lines()
+            .filter_map(Report::parse)
+        {
+            self.handle_ncs_report(report);
+        }
+        !lines.is_empty()
+    }
+
+    fn handle_ncs_report(&mut self, report: Report) {
+        let node = NodeId(report.node);
+        let now = Instant::now();
+        let entry = self.ncs_reports.processes.entry((node, report.process));
+        let process = entry.or_insert(NcsProcess {
+            calls: BTreeMap::new(),
+            busy: BTreeMap::new(),
+            is_registered: false,
+            evicted_at: None,
+            reported_at: now,
+        });
+        process.reported_at = now;
+        match report.news {
+            News::Call { function, key } => {
+                process.is_registered &= function != "NCS_Deregister";
+                let call = NcsCall { function, key };
+                process
+                    .calls
+                    .insert(report.thread, (call.clone(), self.cluster.now()));
+                self.counters.ncs_call(&call.function);
+                self.cluster.record_on(node, LogEvent::NcsCall(call));
+            }
+            News::Return(result) => {
+                if let Some((call, _)) = process.calls.remove(&report.thread) {
+                    if call.function == "NCS_Register" && result == "NCS_SUCCESS" {
+                        process.is_registered = true;
+                        process.evicted_at = None;
+                    }
+                    self.counters.ncs_return(node, &result);
+                    self.sdk_calls.returned(node, &call.function);
+                    self.cluster
+                        .record_on(node, LogEvent::NcsReturn { call, result });
+                }
+            }
+            News::Epoch([epoch, members, failed, master]) => {
+                if members == 0 {
+                    process.evicted_at = Some(self.cluster.now());
+                }
+                let epoch = Epoch {
+                    epoch,
+                    members: nodes_of(members),
+                    failed: nodes_of(failed),
+                    master: nodes_of(master).pop().unwrap_or(0),
+                };
+                self.counters.epoch(&epoch);
+                if let Some(deliveries) = &mut self.deliveries {
+                    deliveries.called_back(
+                        node,
+                        ClientEvent::from(&epoch),
+                        self.cluster.steps_begun,
+                    );
+                }
+                self.cluster.record_on(node, LogEvent::Epoch(epoch));
+            }
+            News::Busy => drop(process.busy.insert(report.thread, now)),
+            News::Idle => drop(process.busy.remove(&report.thread)),
+        }
+    }
+}
+
+/// The node ids in a mask of the SDK, whose lowest bit is node 1.
+fn nodes_of(mask: u32) -> Vec<u32> {
+    (1..=u32::BITS)
+        .filter(|node| mask & (1 << (node - 1)) != 0)
+        .collect()
+}

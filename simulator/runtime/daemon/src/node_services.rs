@@ -1,0 +1,164 @@
+//! The services of one running node.
+
+use quorate_conf::{ClusterConfig, Keys, RELOADED, Value};
+use quorate_proto::CsError::*;
+use quorate_scenario::api::SERVICES;
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+
+use quorate_engine::{Compat, NodeId, RingId};
+use quorate_ipc::Error;
+use quorate_ipc::server::{ListenerId, Server};
+
+use crate::services::cfg::Cfg;
+use crate::services::cmap::Cmap;
+use crate::services::cmap::runtime_keys as keys;
+use crate::services::quorum::Quorum;
+
+/// State of a node's services that clients use directly. votequorum and cpg belong to the cluster.
+#[derive(Debug, Default)]
+pub(crate) struct NodeServices {
+    pub(crate) cmap: Cmap,
+    pub(crate) quorum: Quorum,
+    pub(crate) cfg: Cfg,
+    listeners: Vec<ListenerId>,
+    pub(crate) closed_connections: u64,
+    /// When the first synchronization was completed: until then connecting returns `EAGAIN`.
+    pub(crate) ready_since: Option<Duration>,
+    /// The members of the latest ring, synchronized or not.
+    pub(crate) members: Vec<NodeId>,
+    /// `runtime.members.N.join_count`.
+    join_counts: BTreeMap<NodeId, u32>,
+}
+
+impl NodeServices {
+    /// Opens the sockets and fills cmap from the configuration.
+    pub(crate) fn start(
+        server: &mut Server,
+        dir: &Path,
+        (config, configured): (&ClusterConfig, &Keys),
+        compat: Compat,
+        local: NodeId,
+    ) -> Result<Self, Error> {
+        let mut services = Self::default();
+        for service in SERVICES {
+            services.listeners.push(server.bind_dir(dir, service)?);
+        }
+        let configured = configured.iter();
+        let configured = configured.map(|(key, value)| (key.to_owned(), value.clone()));
+        for (key, value) in configured.chain(keys::at_start(config, compat, local)) {
+            services.cmap.map.set(server, key.as_bytes(), Some(value));
+        }
+        Ok(services)
+    }
+
+    /// Closes the sockets.
+    pub(crate) fn stop(self, server: &mut Server) {
+        for listener in self.listeners {
+            server.unbind(listener);
+        }
+    }
+
+    pub(crate) fn owns(&self, listener: ListenerId) -> bool {
+        self.listeners.contains(&listener)
+    }
+
+    /// Stops reading requests, or resumes.
+    pub(crate) fn pause(&self, server: &mut Server, paused: bool) -> Result<(), Error> {
+        let mut listeners = self.listeners.iter();
+        listeners.try_for_each(|listener| server.set_paused(*listener, paused))
+    }
+
+    /// Updates `runtime.members` in cmap, as `confchg_fn` in corosync's `main.c` does. A member of
+    /// both rings that has not `stayed` first leaves and then joins.
+    pub(crate) fn install_ring(
+        &mut self,
+        server: &mut Server,
+        config: &ClusterConfig,
+        members: Vec<NodeId>,
+        stayed: &[u32],
+    ) {
+        let has_moved = |node: &&NodeId| !stayed.contains(&node.0);
+        for node in self.members.iter().filter(has_moved) {
+            let (key, value) = keys::left(*node);
+            self.cmap.map.set(server, key.as_bytes(), Some(value));
+        }
+        for node in members.iter().filter(has_moved) {
+            let times = self.join_counts.entry(*node).or_default();
+            *times += 1;
+            for (key, value) in keys::joined(config, *node, *times) {
+                self.cmap.map.set(server, key.as_bytes(), Some(value));
+            }
+        }
+        self.members = members;
+    }
+
+    /// Applies votequorum's decision to the quorum service.
+    pub(crate) fn update_quorum(
+        &mut self,
+        server: &mut Server,
+        ring: RingId,
+        members: &[NodeId],
+        quorate: bool,
+        now: Duration,
+    ) {
+        if members.is_empty() {
+            // votequorum is starting.
+            return;
+        }
+        self.ready_since.get_or_insert(now);
+        for node in members {
+            // By now each member has sent its version, unless the version is 0.
+            let (key, value) = keys::default_config_version(*node);
+            if self.cmap.map.get(key.as_bytes()).is_none() {
+                self.cmap.map.set(server, key.as_bytes(), Some(value));
+            }
+        }
+        self.quorum.update(server, ring, members, quorate);
+    }
+
+    /// Updates cmap after a reload; `None` if corosync.conf is invalid.
+    pub(crate) fn update_config(
+        &mut self,
+        server: &mut Server,
+        config: &ClusterConfig,
+        position: Option<usize>,
+        (keys, accepted): (Option<&Keys>, bool),
+    ) {
+        const RELOADING: &str = "config.reload_in_progress";
+        const TOTEM: &str = "config.totemconfig_reload_in_progress";
+        let map = &mut self.cmap.map;
+        map.set(server, TOTEM.as_bytes(), Some(Value::U8(1)));
+        // As in corosync 3.1.7 the key stays 1 if the file is invalid.
+        let Some(keys) = keys else { return };
+        map.set(server, RELOADING.as_bytes(), Some(Value::U8(1)));
+        let new = keys::reloaded(keys, config);
+        for prefix in RELOADED {
+            let mut last: Option<Vec<u8>> = None;
+            while let Some((name, _)) = map.after(prefix.as_bytes(), last.as_deref()) {
+                let name = name.to_vec();
+                let stays = |key: &str| new.contains_key(key);
+                if !std::str::from_utf8(&name).is_ok_and(stays) {
+                    map.set(server, &name, None);
+                }
+                last = Some(name);
+            }
+        }
+        let status = if accepted {
+            CS_OK
+        } else {
+            CS_ERR_INVALID_PARAM
+        };
+        let done = [
+            ("config.reload_status", Value::I32(status as i32)),
+            (TOTEM, Value::U8(0)),
+            (RELOADING, Value::U8(0)),
+        ];
+        let done = done.map(|(key, value)| (key.to_owned(), value));
+        let position = position.map(keys::local_node_pos);
+        for (key, value) in new.into_iter().chain(position).chain(done) {
+            map.set(server, key.as_bytes(), Some(value));
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! Holds calls of Novell's SDK until a scenario's faults and `on_call` steps have applied to them.
+//!
+//! [`quorate_proto::ncs_report`] describes the sockets. A call is decided in one pass of the event
+//! loop and answered in the next, so that a step's signal reaches the program before the answer.
+
+use std::collections::VecDeque;
+use std::fs::{self, File, Permissions};
+use std::io::{self, Write as _};
+use std::net::Shutdown;
+use std::os::fd::{AsFd as _, AsRawFd as _};
+use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::path::Path;
+
+use quorate_engine::NodeId;
+use quorate_ipc::peer_credentials;
+use quorate_scenario::fault::{Action, Call, Fault};
+
+use crate::{DaemonError, SimDaemons, fault_injection};
+use quorate_cluster::Cluster;
+
+/// The calls that the scenario watches, and those that are waiting.
+#[derive(Debug, Default)]
+pub(crate) struct SdkCalls {
+    watched: Vec<WatchedCall>,
+    sockets: Vec<(Call, UnixListener)>,
+    undecided: VecDeque<(Call, UnixStream)>,
+    /// A caller, and the error that it is to return.
+    decided: Option<(UnixStream, Option<&'static str>)>,
+    /// The process that the last answer has woken.
+    pub(crate) woken: Option<u32>,
+}
+
+#[derive(Debug)]
+struct WatchedCall {
+    call: Call,
+    /// How often a library has asked before the call.
+    asked: u64,
+    /// How often a library has reported the end of the call.
+    returned: u64,
+}
+
+impl SdkCalls {
+    /// Accepts the calls that have begun.
+    pub(crate) fn accept(&mut self) {
+        for (call, socket) in &self.sockets {
+            while let Ok((caller, _)) = socket.accept() {
+                self.undecided.push_back((*call, caller));
+            }
+        }
+    }
+
+    /// Whether an accepted call has not been answered.
+    pub(crate) fn are_waiting(&self) -> bool {
+        self.decided.is_some() || !self.undecided.is_empty()
+    }
+
+    /// Counts a call whose end a library has reported.
+    pub(crate) fn returned(&mut self, node: NodeId, function: &str) {
+        if let Some(watched) = self.find(node, function) {
+            watched.returned += 1;
+        }
+    }
+
+    fn find(&mut self, node: NodeId, function: &str) -> Option<&mut WatchedCall> {
+        let mut all = self.watched.iter_mut();
+        all.find(|it| it.call.node == node && it.call.function.name == function)
+    }
+}
+
+impl SimDaemons {
+    /// Makes libncssdk wait for the cluster at the start of these calls.
+    ///
+    /// # Errors
+    ///
+    /// If a socket cannot be created.
+    pub fn watch_sdk_calls(&mut self, calls: Vec<Call>) -> Result<(), DaemonError> {
+        let watched = calls.into_iter().map(|call| WatchedCall {
+            call,
+            asked: 0,
+            returned: 0,
+        });
+        self.sdk_calls.watched = watched.collect();
+        let nodes = Vec::from_iter(self.cluster.known_nodes());
+        nodes
+            .into_iter()
+            .try_for_each(|node| self.listen_for_sdk_calls(node))
+    }
+
+    pub(crate) fn listen_for_sdk_calls(&mut self, node: NodeId) -> Result<(), DaemonError> {
+        let calls = self.sdk_calls.watched.iter().map(|watched| watched.call);
+        for call in calls.filter(|call| call.node == node) {
+            let path = self.run_dir(node);
+            let socket = listen(&path, call.function.name);
+            let socket = socket.map_err(|error| DaemonError::Directory { path, error })?;
+            self.server.watch_unreported(socket.as_fd())?;
+            self.sdk_calls.sockets.push((call, socket));
+        }
+        Ok(())
+    }
+
+    /// The watched calls that a library has made without asking, as that of an earlier release does.
+    pub fn missed_sdk_calls(&self) -> impl Iterator<Item = Call> {
+        let watched = self.sdk_calls.watched.iter();
+        watched
+            .filter(|it| it.returned > it.asked)
+            .map(|it| it.call)
+    }
+
+    /// The faults of the SDK that have applied to no call.
+    pub fn unused_sdk_faults(&self) -> impl Iterator<Item = &Fault> {
+        self.cluster
+            .faults
+            .unused()
+            .filter(|fault| matches!(fault.action, Action::SdkError(_)))
+    }
+
+    /// Decides or answers one call. Returns whether a call was waiting.
+    pub(crate) fn serve_sdk_call<E: From<DaemonError>>(
+        &mut self,
+        on_call: &mut impl FnMut(&mut Cluster, &Call) -> Result<(), E>,
+    ) -> Result<bool, E> {
+        if let Some((mut caller, error)) = self.sdk_calls.decided.take() {
+            let peer = peer_credentials(caller.as_fd());
+            self.sdk_calls.woken = peer.ok().map(|peer| peer.pid as u32);
+            // A step may have killed the caller.
+            let _ = caller.write_all(error.unwrap_or_default().as_bytes());
+            let _ = caller.shutdown(Shutdown::Both);
+            return Ok(true);
+        }
+        self.sdk_calls.accept();
+        let Some((call, caller)) = self.sdk_calls.undecided.pop_front() else {
+            return Ok(false);
+        };
+        if let Some(watched) = self.sdk_calls.find(call.node, call.function.name) {
+            watched.asked += 1;
+        }
+        self.handle_ncs_reports();
+        self.note_read_events();
+        on_call(&mut self.cluster, &call)?;
+        self.dispatch_all()?;
+        let error = fault_injection::sdk_error(&mut self.cluster, call);
+        self.sdk_calls.decided = Some((caller, error));
+        Ok(true)
+    }
+}
+
+fn listen(run_dir: &Path, function: &str) -> io::Result<UnixListener> {
+    // The path of a socket must be short.
+    let directory = File::open(run_dir)?;
+    let path = format!("/proc/self/fd/{}/{function}", directory.as_raw_fd());
+    let socket = UnixListener::bind(&path)?;
+    // The mode of the node's directory decides whether other users can connect.
+    fs::set_permissions(path, Permissions::from_mode(0o666))?;
+    socket.set_nonblocking(true)?;
+    Ok(socket)
+}

@@ -1,0 +1,202 @@
+//! The cfg service: node and link status, shutdown, killing nodes, reloading corosync.conf.
+
+pub(crate) mod link_status;
+mod shutdown;
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+
+use quorate_cluster::{FileRead, Totem};
+use quorate_conf::{ClusterConfig, Value};
+use quorate_engine::NodeId;
+use quorate_ipc::server::{ConnId, Server};
+use quorate_proto::CsError::{self, *};
+use quorate_proto::cfg::{Event, Request, RingStatusReply, reply_id};
+use quorate_proto::{BadRequest, WordReply, status};
+use shutdown::{Action, Shutdown};
+use zerocopy::IntoBytes;
+
+use crate::services::cmap::map::Map;
+
+/// Default of `cfg.shutdown_timeout` in milliseconds.
+const SHUTDOWN_TIMEOUT: u32 = 5000;
+
+/// What the service needs of the node and the cluster to handle a request.
+pub(crate) struct Context<'a> {
+    pub(crate) server: &'a mut Server,
+    pub(crate) cluster: &'a mut dyn Totem,
+    pub(crate) local: NodeId,
+    pub(crate) map: &'a Map,
+    /// Members of the node's ring.
+    pub(crate) members: &'a [NodeId],
+    /// The corosync.conf that a reload reads; without one, the configuration stays.
+    pub(crate) file: Option<&'a Path>,
+}
+
+/// The cfg service of one node.
+#[derive(Debug, Default)]
+pub(crate) struct Cfg {
+    shutdown: Shutdown<ConnId>,
+    shutdown_timer: Option<u64>,
+    /// Connections that wait for a reload to finish, by its number.
+    reloads: BTreeMap<u64, ConnId>,
+}
+
+impl Cfg {
+    pub(crate) fn handle_request(
+        &mut self,
+        context: &mut Context<'_>,
+        conn: ConnId,
+        bytes: &[u8],
+    ) -> Result<(), BadRequest> {
+        let request = Request::decode(bytes)?;
+        let (id, error) = match request {
+            Request::RingStatusGet => {
+                let message = context.ring_status();
+                return context.reply(conn, message.unwrap_or_else(RingStatusReply::refusal));
+            }
+            Request::RingReenable => (reply_id::RING_REENABLE, CS_ERR_NOT_SUPPORTED),
+            Request::KillNode { nodeid, reason } => {
+                (reply_id::KILL_NODE, context.kill(nodeid, reason))
+            }
+            Request::TryShutdown { flags } => {
+                let actions = self.shutdown.try_shutdown(conn, flags);
+                self.run(context, actions);
+                return Ok(());
+            }
+            Request::ReplyToShutdown { response } => {
+                let (error, actions) = self.shutdown.replyto_shutdown(conn, response != 0);
+                self.run(context, actions);
+                (reply_id::REPLY_TO_SHUTDOWN, error)
+            }
+            Request::GetNodeAddrs { nodeid } => {
+                let message = context.addresses(nodeid);
+                return context.reply(conn, message);
+            }
+            Request::LocalGet => {
+                let reply = WordReply::new(reply_id::LOCAL_GET, CS_OK, context.local.0);
+                return context.reply(conn, reply.as_bytes());
+            }
+            Request::ReloadConfig => match context.reload() {
+                Some(number) => {
+                    self.reloads.insert(number, conn);
+                    return Ok(());
+                }
+                None => (reply_id::RELOAD_CONFIG, CS_ERR_TRY_AGAIN),
+            },
+            // The simulation writes no log files.
+            Request::ReopenLogFiles => (reply_id::REOPEN_LOG_FILES, CS_OK),
+            Request::NodeStatusGet { nodeid, version } => {
+                let message = context.node_status(nodeid, version);
+                return context.reply(conn, message);
+            }
+            Request::TrackStart { .. } => {
+                let actions = self.shutdown.track(conn);
+                self.run(context, actions);
+                (reply_id::TRACK_START, CS_OK)
+            }
+            Request::TrackStop => {
+                let actions = self.shutdown.untrack(conn);
+                self.run(context, actions);
+                (reply_id::TRACK_STOP, CS_OK)
+            }
+        };
+        context.reply(conn, status(id, error))
+    }
+
+    pub(crate) fn disconnect(&mut self, context: &mut Context<'_>, conn: ConnId) {
+        self.reloads.retain(|_, waiting| *waiting != conn);
+        let actions = self.shutdown.remove(conn);
+        self.run(context, actions);
+    }
+
+    /// Replies to `corosync_cfg_reload_config`.
+    pub(crate) fn reloaded(&mut self, server: &mut Server, number: u64, valid: bool) {
+        if let Some(conn) = self.reloads.remove(&number) {
+            let error = if valid { CS_OK } else { CS_ERR_INVALID_PARAM };
+            server.reply(conn, status(reply_id::RELOAD_CONFIG, error));
+        }
+    }
+
+    pub(crate) fn on_timer(&mut self, context: &mut Context<'_>, number: u64) {
+        if self.shutdown_timer == Some(number) {
+            let actions = self.shutdown.on_timeout();
+            self.run(context, actions);
+        }
+    }
+
+    fn run(
+        &mut self,
+        context: &mut Context<'_>,
+        actions: impl IntoIterator<Item = Action<ConnId>>,
+    ) {
+        for action in actions {
+            match action {
+                Action::Notify {
+                    client,
+                    error,
+                    flags,
+                } => {
+                    let event = Event { error, flags };
+                    context.server.event(client, event.encode());
+                }
+                Action::Reply { client, error } => {
+                    let reply = status(reply_id::TRY_SHUTDOWN, error);
+                    context.server.reply(client, reply);
+                }
+                Action::StartTimer => self.shutdown_timer = context.start_shutdown_timer(),
+                Action::ShutDown => context.cluster.send_shutdown(context.local),
+            }
+        }
+        if !self.shutdown.is_open() {
+            if let Some(number) = self.shutdown_timer.take() {
+                context.cluster.cancel_timer(context.local, number);
+            }
+        }
+    }
+}
+
+impl Context<'_> {
+    fn reply(&mut self, conn: ConnId, message: impl Into<Vec<u8>>) -> Result<(), BadRequest> {
+        self.server.reply(conn, message);
+        Ok(())
+    }
+
+    fn kill(&mut self, node: u32, reason: &[u8]) -> CsError {
+        let key = format!("runtime.members.{node}.status");
+        if self.map.get(key.as_bytes()) != Some(&Value::from("joined")) {
+            return CS_ERR_NOT_EXIST;
+        }
+        let reason = String::from_utf8_lossy(reason);
+        let is_sent = self.cluster.send_kill(self.local, NodeId(node), &reason);
+        if is_sent { CS_OK } else { CS_ERR_TRY_AGAIN }
+    }
+
+    /// The configuration that the node runs with.
+    fn config(&self) -> &ClusterConfig {
+        self.cluster.running_config(self.local)
+    }
+
+    /// Starts a reload and returns its number; `None` if the node is down.
+    fn reload(&mut self) -> Option<u64> {
+        let file = self.file.map(|file| read_config(self.config(), file));
+        self.cluster.send_reload(self.local, file)
+    }
+
+    fn start_shutdown_timer(&mut self) -> Option<u64> {
+        let timeout = match self.map.get(b"cfg.shutdown_timeout") {
+            Some(Value::U32(timeout)) => *timeout,
+            _ => SHUTDOWN_TIMEOUT,
+        };
+        let after = Duration::from_millis(timeout.into());
+        self.cluster.start_timer(self.local, after)
+    }
+}
+
+fn read_config(running: &ClusterConfig, file: &Path) -> FileRead {
+    let name = file.display().to_string();
+    let text = std::fs::read(file).map_err(|error| (format!("{name}: {error}"), None))?;
+    let config = running.reload(&name, &text);
+    config.map_err(|error| (error.to_string(), running.parse_keys(&text)))
+}
