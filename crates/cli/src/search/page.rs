@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 use std::time::SystemTime;
 
-use quorate_conf::escape_xml as escape;
 use quorate_search::{
     Explored, Find, Options, READABLE_FILES, Standing, find_text, write_overview,
 };
+use quorate_timeline::escape_xml as escape;
 use quorate_timeline::html::{self, block};
 use quorate_timeline::text::plural;
 

@@ -28,19 +28,6 @@ fn is_escaped(c: char) -> bool {
     (c.is_control() && c != '\t') || bidirectional || others
 }
 
-/// [`escape`] for the text of an XML attribute or element; line breaks stay.
-#[must_use]
-pub fn escape_xml(text: &str) -> String {
-    let lines = text.split('\n').map(|line| {
-        let line = escape(line).replace('&', "&amp;").replace('"', "&quot;");
-        line.replace('<', "&lt;").replace('>', "&gt;")
-    });
-    lines
-        .collect::<Vec<_>>()
-        .join("&#10;")
-        .replace('\t', "&#9;")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -60,15 +47,6 @@ mod tests {
         assert_eq!(
             serde_json::from_str::<String>(&escape(&json)).unwrap(),
             text
-        );
-    }
-
-    #[test]
-    fn escape_xml_replaces_forbidden_characters() {
-        let escaped = escape_xml("<a> & \"b\"\n\t\u{1}\u{ffff}");
-        assert_eq!(
-            escaped,
-            "&lt;a&gt; &amp; &quot;b&quot;&#10;&#9;\\u0001\\uffff"
         );
     }
 }

@@ -42,7 +42,7 @@ pub use advice::closest_to_half;
 pub use derive::{NodeConfig, quorum_config};
 pub use device::{Device, is_on};
 pub use error::{ConfigError, KeyError};
-pub use escape::{escape, escape_xml};
+pub use escape::escape;
 pub use finding::Advice;
 pub use keys::{Keys, RELOADED, Value, is_read_only};
 pub use liveness::{Heartbeat, Pings};

@@ -17,8 +17,10 @@ pub mod terminal;
 mod tests;
 pub mod text;
 mod words;
+mod xml;
 
 pub use build::{Builder, TooLarge};
 pub use excerpt::FailureExcerpt;
 pub use model::Timeline;
 pub use synopsis::{ListedStep, Synopsis};
+pub use xml::escape_xml;

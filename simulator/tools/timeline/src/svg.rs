@@ -2,10 +2,9 @@
 
 use std::fmt::Write as _;
 
-use quorate_conf::escape_xml as escape;
-
 use crate::model::{Cell, Kind, Life, Timeline, names, time};
 use crate::text::{truncate, wrap};
+use crate::xml::escape_xml as escape;
 
 /// Pixels.
 const WIDTH: f64 = 1000.0;

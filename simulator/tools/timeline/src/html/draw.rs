@@ -2,12 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use quorate_conf::escape_xml as escape;
-
 use super::lead::Lead;
 use super::lines::{End, Line, Page};
 use crate::model::{Kind, State};
 use crate::text::plural;
+use crate::xml::escape_xml as escape;
 
 impl Page {
     /// The whole document. `details` are shown below the first failure, such as the backtrace of a crash.

@@ -1,8 +1,7 @@
 //! The part of a page that tells what a find is, before any timeline.
 
-use quorate_conf::escape_xml as escape;
-
 use crate::synopsis::Synopsis;
+use crate::xml::escape_xml as escape;
 
 /// What the page of a find shows above its timeline.
 #[derive(Clone, Copy, Debug)]

@@ -9,7 +9,7 @@ mod lines;
 mod messages;
 mod sentences;
 
-use quorate_conf::escape_xml;
+use crate::xml::escape_xml;
 
 pub use lead::{Lead, block, synopsis};
 pub use lines::Page;
