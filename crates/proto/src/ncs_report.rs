@@ -56,12 +56,12 @@ pub struct Report {
     /// The id of the thread in that namespace.
     pub thread: u32,
     /// What has happened.
-    pub news: News,
+    pub kind: ReportKind,
 }
 
 /// What libncssdk reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum News {
+pub enum ReportKind {
     /// The thread begins a call.
     Call {
         /// As in `NCS_Lock`.
@@ -85,22 +85,22 @@ impl Report {
     pub fn parse(line: &str) -> Option<Self> {
         let fields = Vec::from_iter(line.split('\t'));
         let number = |index: usize| fields.get(index)?.parse().ok();
-        let news = match *fields.get(3..)? {
-            ["call", function, key] => News::Call {
+        let kind = match *fields.get(3..)? {
+            ["call", function, key] => ReportKind::Call {
                 function: function.to_owned(),
                 key: key.to_owned(),
             },
-            ["return", result] => News::Return(result.to_owned()),
-            ["epoch", ..] => News::Epoch([number(4)?, number(5)?, number(6)?, number(7)?]),
-            ["busy"] => News::Busy,
-            ["idle"] => News::Idle,
+            ["return", result] => ReportKind::Return(result.to_owned()),
+            ["epoch", ..] => ReportKind::Epoch([number(4)?, number(5)?, number(6)?, number(7)?]),
+            ["busy"] => ReportKind::Busy,
+            ["idle"] => ReportKind::Idle,
             _ => return None,
         };
         Some(Self {
             node: number(0)?,
             process: number(1)?,
             thread: number(2)?,
-            news,
+            kind,
         })
     }
 }
@@ -108,14 +108,14 @@ impl Report {
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}\t{}\t{}\t", self.node, self.process, self.thread)?;
-        match &self.news {
-            News::Call { function, key } => write!(f, "call\t{function}\t{key}"),
-            News::Return(result) => write!(f, "return\t{result}"),
-            News::Epoch([epoch, members, failed, master]) => {
+        match &self.kind {
+            ReportKind::Call { function, key } => write!(f, "call\t{function}\t{key}"),
+            ReportKind::Return(result) => write!(f, "return\t{result}"),
+            ReportKind::Epoch([epoch, members, failed, master]) => {
                 write!(f, "epoch\t{epoch}\t{members}\t{failed}\t{master}")
             }
-            News::Busy => f.write_str("busy"),
-            News::Idle => f.write_str("idle"),
+            ReportKind::Busy => f.write_str("busy"),
+            ReportKind::Idle => f.write_str("idle"),
         }
     }
 }

@@ -27,7 +27,7 @@ pub use quorate_scenario::{Errno, Signal};
 /// The library connects to the node whose [`Node::run_dir`] is in the variable `QUORATE_RUN_DIR` at `NCS_Register`.
 pub fn ncssdk_library() -> Result<std::path::PathBuf> {
     use quorate_spawn::libraries::{NCSSDK, file_of};
-    if let Some(warning) = quorate_spawn::carried::optimization_warning() {
+    if let Some(warning) = quorate_spawn::embedded::optimization_warning() {
         node::warn_once(warning);
     }
     file_of(NCSSDK).map_err(|error| Error::Setup(error.to_string()))

@@ -10,7 +10,7 @@ use std::os::unix::fs::{OpenOptionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, anyhow};
-use quorate_spawn::carried::EXPORT_LIST;
+use quorate_spawn::embedded::EXPORT_LIST;
 
 use super::list::List;
 

@@ -8,7 +8,7 @@ use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, anyhow};
-use quorate_spawn::carried;
+use quorate_spawn::embedded;
 
 use crate::exit::{CommandError, Exit};
 use crate::output;
@@ -33,14 +33,14 @@ pub(crate) struct Arguments {
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     let prefix = Prefix::new(&arguments.directory).map_err(CommandError::usage)?;
     let mut entries = libraries()?;
-    for (name, text) in carried::HEADERS {
+    for (name, text) in embedded::HEADERS {
         entries.push(Entry::new(
             "include",
             name,
             Content::Text((*text).to_owned()),
         ));
     }
-    for (name, template) in carried::PKGCONFIG {
+    for (name, template) in embedded::PKGCONFIG {
         entries.push(Entry::new(
             "lib/pkgconfig",
             name,
@@ -54,7 +54,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     if let Some(warning) = prefix.warning() {
         output::warn(warning);
     }
-    if let Some(warning) = carried::optimization_warning() {
+    if let Some(warning) = embedded::optimization_warning() {
         output::warn(warning);
     }
     if std::io::stdout().is_terminal() {
@@ -69,7 +69,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
 /// The libraries, with the links `libNAME.so.8` and `libNAME.so` for a file `libNAME.so.8.1.0`.
 fn libraries() -> Result<Vec<Entry>, CommandError> {
     let mut entries = Vec::new();
-    for (file, bytes) in carried::libraries() {
+    for (file, bytes) in embedded::libraries() {
         entries.push(Entry::new("lib", file, Content::Executable(bytes.to_vec())));
         if let [name, "so", major, _, _] = Vec::from_iter(file.split('.'))[..] {
             for link in [format!("{name}.so.{major}"), format!("{name}.so")] {
@@ -88,7 +88,7 @@ fn libraries() -> Result<Vec<Entry>, CommandError> {
 /// The manual pages. A page that describes several functions is included by a page for each of them.
 fn manual() -> Vec<Entry> {
     let mut entries = Vec::new();
-    for (file, text) in carried::MANUAL {
+    for (file, text) in embedded::MANUAL {
         let (own_name, section) = file.rsplit_once('.').expect("a page has a section");
         let directory = format!("share/man/man{section}");
         entries.push(Entry::new(

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use quorate_schedule::{Activity, Deed, WallClockNotice};
+use quorate_schedule::{Activity, ActivityKind, WallClockNotice};
 
 /// The raw records of a run, which explain a difference between two runs or a failure of real
 /// daemons.
@@ -51,14 +51,15 @@ fn cause(runs: &mut [Trace; 2], at: Duration) -> String {
         both.into_iter().flatten().min()
     });
     if let Some(activity) = differing.filter(|activity| activity.at <= at) {
-        let what = deed(activity);
+        let what = describe_activity(activity);
         let (program, at) = (&activity.program, activity.at);
         return format!(
             "at {at:?}, {program} {what} in one run only; it depends on a program or thread that runs at the same time"
         );
     }
     // Programs that wait are woken one after another.
-    let is_active = |activity: &&Activity| activity.at == at && activity.deed == Deed::Connects;
+    let is_active =
+        |activity: &&Activity| activity.at == at && activity.kind == ActivityKind::Connects;
     let active = first.activities.iter().filter(is_active);
     let active: BTreeSet<&str> = active.map(|activity| activity.program.as_str()).collect();
     match active.len() {
@@ -70,24 +71,29 @@ fn cause(runs: &mut [Trace; 2], at: Duration) -> String {
     }
 }
 
-fn deed(activity: &Activity) -> String {
-    match &activity.deed {
-        Deed::Connects => "connects to corosync".to_owned(),
-        Deed::WaitsUntil(until) => format!("waits until {until:?}"),
-        Deed::Continues(call) => format!("continues after {call}"),
+fn describe_activity(activity: &Activity) -> String {
+    match &activity.kind {
+        ActivityKind::Connects => "connects to corosync".to_owned(),
+        ActivityKind::WaitsUntil(until) => format!("waits until {until:?}"),
+        ActivityKind::Continues(call) => format!("continues after {call}"),
     }
 }
 
 /// With a seeded schedule, the first wake-up in which the runs differ.
 fn first_different_turn(runs: &[Trace; 2]) -> Option<String> {
-    let is_turn = |activity: &&Activity| matches!(activity.deed, Deed::Continues(_));
+    let is_turn = |activity: &&Activity| matches!(activity.kind, ActivityKind::Continues(_));
     let [first, second] = runs
         .each_ref()
         .map(|run| Vec::from_iter(run.activities.iter().filter(is_turn)));
     let differs = (0..first.len().max(second.len())).find(|&n| first.get(n) != second.get(n))?;
     let describe = |turn: Option<&&Activity>| {
         turn.map_or("none".to_owned(), |turn| {
-            format!("at {:?}, {} {}", turn.at, turn.program, deed(turn))
+            format!(
+                "at {:?}, {} {}",
+                turn.at,
+                turn.program,
+                describe_activity(turn)
+            )
         })
     };
     let before = differs
@@ -120,8 +126,8 @@ mod tests {
         Activity {
             at: Duration::ZERO,
             program: program.to_owned(),
-            deed: waits_until.map_or(Deed::Connects, |at| {
-                Deed::WaitsUntil(Duration::from_secs(at))
+            kind: waits_until.map_or(ActivityKind::Connects, |at| {
+                ActivityKind::WaitsUntil(Duration::from_secs(at))
             }),
         }
     }

@@ -10,11 +10,11 @@ use quorate_scenario::{Check, Verdict};
 use quorate_search::histories::History;
 use quorate_search::runner::LongRuns;
 use quorate_search::stored::Remark;
-use quorate_search::{Explored, FailedRun, Find, Options, Search, Standing, find_text};
+use quorate_search::{Explored, FailedRun, Find, FindStatus, Options, Search, find_text};
 use quorate_timeline::text::plural;
 
 use super::arguments::Arguments;
-use super::standing::passed;
+use super::find_status::passed;
 use super::{page, summary};
 use crate::files::{create, write};
 use crate::output;
@@ -165,14 +165,16 @@ fn short_timeout(runs: LongRuns) -> Option<String> {
 
 fn check_of(find: &Find) -> Check {
     let name = find.directory.display().to_string();
-    match &find.standing {
-        Standing::Untried => Check::skipped(name, Duration::ZERO, "the search has ended before it"),
-        Standing::NotExamined(reason) => Check::new(
+    match &find.status {
+        FindStatus::Untried => {
+            Check::skipped(name, Duration::ZERO, "the search has ended before it")
+        }
+        FindStatus::NotExamined(reason) => Check::new(
             name,
             Duration::ZERO,
             Some(format!("not examined: {reason}")),
         ),
-        Standing::Passes(passes) if passes.missing > 0 => {
+        FindStatus::Passes(passes) if passes.missing > 0 => {
             let reason = format!(
                 "--duration left no time for {}; the next search continues, and --runs 0 runs them all",
                 plural(passes.missing, "more seed")
@@ -191,8 +193,8 @@ fn check_of(find: &Find) -> Check {
 fn rewritten_properties(find: &Find) -> impl Iterator<Item = Check> {
     find.remarks
         .iter()
-        .filter_map(|remark| match (remark, &find.standing) {
-            (Remark::Rewritten { stored, present }, Standing::Passes(_)) => Some(Check::skipped(
+        .filter_map(|remark| match (remark, &find.status) {
+            (Remark::Rewritten { stored, present }, FindStatus::Passes(_)) => Some(Check::skipped(
                 format!("{}: '{stored}'", find.directory.display()),
                 Duration::ZERO,
                 format!("'{present}' has replaced it; to examine both, pass both"),

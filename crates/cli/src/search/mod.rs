@@ -2,11 +2,11 @@
 
 mod arguments;
 mod conclusion;
+mod find_status;
 mod page;
 mod plan;
 mod printer;
 mod progress;
-mod standing;
 mod summary;
 
 use std::sync::Arc;
@@ -89,12 +89,12 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
         Ok(()) => {}
     }
     // Repeat the results of the stored finds only if the output of new histories has come between.
-    let is_shown = |find: &&Find| options.explores() || !standing::was_tried(find);
+    let is_shown = |find: &&Find| options.explores() || !find_status::was_tried(find);
     search
         .finds()
         .iter()
         .filter(is_shown)
-        .map(standing::line)
+        .map(find_status::line)
         .for_each(report);
     let written = conclusion::write_results(
         arguments,

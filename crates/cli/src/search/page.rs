@@ -4,14 +4,14 @@ use std::path::PathBuf;
 use std::time::SystemTime;
 
 use quorate_search::{
-    Explored, Find, Options, READABLE_FILES, Standing, find_text, write_overview,
+    Explored, Find, FindStatus, Options, READABLE_FILES, find_text, write_overview,
 };
 use quorate_timeline::escape_xml as escape;
 use quorate_timeline::html::{self, block};
 use quorate_timeline::text::plural;
 
 use super::arguments::Arguments;
-use super::standing::{self, NOT_SHRUNK};
+use super::find_status::{self, NOT_SHRUNK};
 use super::summary;
 
 const WIDTH: usize = 120;
@@ -80,7 +80,7 @@ fn section(options: &Options, find: &Find) -> String {
     let stored = &find.description;
     let class = if find.fails_search() { "fails" } else { "" };
     let (failure, cause) = match find.found() {
-        Some(found) if matches!(find.standing, Standing::FailsOtherwise(_)) => (
+        Some(found) if matches!(find.status, FindStatus::FailsOtherwise(_)) => (
             stored.failure.clone(),
             format!("now: {}\n{}", &found.failure, found.cause()),
         ),
@@ -121,7 +121,7 @@ fn section(options: &Options, find: &Find) -> String {
     format!(
         "<section class=\"{class}\">\n<h2>{}</h2>\n<p>Status: {}</p>\n{}<dl>\n{}</dl>\n</section>\n",
         escape(&failure),
-        escape(&standing::text(find)),
+        escape(&find_status::text(find)),
         html::synopsis(&find.synopsis(), &cause, false),
         rows.concat()
     )

@@ -7,7 +7,7 @@ use quorate_timeline::text::{plural, wrap};
 
 use super::arguments::Arguments;
 use super::progress::{Bar, above_bars, failure, report};
-use super::{conclusion, page, standing, summary};
+use super::{conclusion, find_status, page, summary};
 use crate::output;
 
 const NOT_DETERMINISTIC: &str = "the failure is not deterministic: `quorate run --check-determinism` names the first wake-up that differs";
@@ -21,7 +21,7 @@ impl Observer for Printer<'_> {
     fn notify(&self, event: Event<'_>) {
         match event {
             Event::Tried(find) => {
-                report(standing::line(find));
+                report(find_status::line(find));
                 if let Some(found) = find.found() {
                     show_synopsis(&found.synopsis());
                     show_cause(found);

@@ -4,7 +4,7 @@ use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 
 use anyhow::{Context as _, anyhow};
-use quorate_programs::exec::{NodeEntry, entrance, is_private};
+use quorate_programs::exec::{NodeEntry, is_private, open_namespaces};
 use quorate_programs::{NotPreloaded, real};
 use quorate_scenario::{Libraries, NodeNames, OriginalUses};
 use quorate_spawn::{environment, libraries, preload};
@@ -142,7 +142,7 @@ pub(crate) fn env(arguments: &Env) -> Result<Exit, CommandError> {
     if !run_dir.parent().is_some_and(is_run) {
         warn_about_shell();
     }
-    if !matches!(entrance(&run_dir), Ok(None)) {
+    if !matches!(open_namespaces(&run_dir), Ok(None)) {
         output::report(
             "warning: a shell does not see the private paths of its node; 'quorate exec' does",
         );

@@ -5,7 +5,7 @@ use super::{Sdk, Step, Wait, wait};
 use crate::{Code, View};
 use quorate_client::process::{self, Thread};
 use quorate_client::wait::Wakeup;
-use quorate_proto::ncs_report::News;
+use quorate_proto::ncs_report::ReportKind;
 use std::os::fd::{AsFd, AsRawFd, RawFd};
 use std::sync::Arc;
 
@@ -96,11 +96,11 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         core.update_ready_fd();
         if dispatch == Dispatch::Library {
             core.running = Some((process::this_thread(), next.handle));
-            core.reporter.send(|| News::Busy);
+            core.reporter.send(|| ReportKind::Busy);
         }
         let view = next.view;
         core.reporter
-            .send(|| News::Epoch([view.epoch, view.members, view.failed, view.master]));
+            .send(|| ReportKind::Epoch([view.epoch, view.members, view.failed, view.master]));
         let function = core.registered(next.handle)?.callback;
         Ok(Step::Done(Callback {
             handle: next.handle,
@@ -127,7 +127,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             return;
         }
         core.running = None;
-        core.reporter.send(|| News::Idle);
+        core.reporter.send(|| ReportKind::Idle);
         core.threads.callbacks = restart();
         self.changed.notify();
     }
@@ -136,7 +136,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
     pub fn callback_ended(&self) {
         let mut core = self.lock_core();
         core.running = None;
-        core.reporter.send(|| News::Idle);
+        core.reporter.send(|| ReportKind::Idle);
         drop(core);
         self.changed.notify();
     }

@@ -8,7 +8,7 @@ use crate::group::address;
 use crate::{Address, Code, Input, Machine, Reason};
 use quorate_client::raw::{CpgAddress, CpgBuffer, CpgEvent, EventBuffer, QuorumBuffer};
 use quorate_client::{Error, IpcError, Options, ReplyError};
-use quorate_proto::ncs_report::News;
+use quorate_proto::ncs_report::ReportKind;
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -57,7 +57,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             let refusal = result.unwrap_or(Err(Code::Failure)).err();
             let mut core = self.lock_core();
             self.end_membership(&mut core, refusal);
-            core.reporter.send(|| News::Idle);
+            core.reporter.send(|| ReportKind::Idle);
             options = core.next_options.take().unwrap_or(options);
             let is_requested = |registration| registration == Registration::Requested;
             let mut handles = core.handles.values();
@@ -319,8 +319,13 @@ impl<C: Copy + Send + 'static> Reader<C> {
         let is_busy = has_output || is_survey_due || awaited.is_some();
         if self.is_busy != is_busy {
             self.is_busy = is_busy;
-            core.reporter
-                .send(|| if is_busy { News::Busy } else { News::Idle });
+            core.reporter.send(|| {
+                if is_busy {
+                    ReportKind::Busy
+                } else {
+                    ReportKind::Idle
+                }
+            });
         }
         let timeouts = [
             (has_output || is_survey_due, RESEND_AFTER),

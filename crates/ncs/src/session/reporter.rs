@@ -9,7 +9,7 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
 use quorate_client::Endpoint;
-use quorate_proto::ncs_report::{FIFO, News, Report};
+use quorate_proto::ncs_report::{FIFO, Report, ReportKind};
 
 use crate::Code;
 
@@ -37,7 +37,7 @@ impl Reporter {
         self.send(|| {
             // Programs often pass a string with its terminating NUL.
             let key = key.strip_suffix(b"\0").unwrap_or(key);
-            News::Call {
+            ReportKind::Call {
                 function: function.to_owned(),
                 key: key.escape_ascii().to_string(),
             }
@@ -56,19 +56,19 @@ impl Reporter {
     }
 
     pub(super) fn returned(&self, code: Code) {
-        self.send(|| News::Return(name_in_c(code).to_owned()));
+        self.send(|| ReportKind::Return(name_in_c(code).to_owned()));
     }
 
-    pub(super) fn send(&self, news: impl FnOnce() -> News) {
+    pub(super) fn send(&self, kind: impl FnOnce() -> ReportKind) {
         if let Some(run_dir) = &self.0 {
             // Ignore errors: the program must keep working if the simulator has ended or is an
             // earlier version.
-            let _ = write(run_dir, news());
+            let _ = write(run_dir, kind());
         }
     }
 }
 
-fn write(run_dir: &Path, news: News) -> Option<()> {
+fn write(run_dir: &Path, kind: ReportKind) -> Option<()> {
     let number_in = |path: &Path| {
         path.file_name()?
             .to_str()?
@@ -81,7 +81,7 @@ fn write(run_dir: &Path, news: News) -> Option<()> {
         node: number_in(run_dir)?,
         process: std::process::id(),
         thread: number_in(&thread).unwrap_or_default(),
-        news,
+        kind,
     };
     // Open for reading too, so that the write never raises SIGPIPE.
     let mut fifo = File::options()

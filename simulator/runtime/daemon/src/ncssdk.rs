@@ -9,7 +9,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use quorate_engine::NodeId;
-use quorate_proto::ncs_report::{FIFO, News, Report};
+use quorate_proto::ncs_report::{FIFO, Report, ReportKind};
 use quorate_scenario::client_event::ClientEvent;
 use quorate_scenario::log::{Epoch, LogEvent, NcsCall};
 use rustix::fs::{CWD, Mode, mkfifoat};
@@ -107,8 +107,8 @@ impl SimDaemons {
             reported_at: now,
         });
         process.reported_at = now;
-        match report.news {
-            News::Call { function, key } => {
+        match report.kind {
+            ReportKind::Call { function, key } => {
                 process.is_registered &= function != "NCS_Deregister";
                 let call = NcsCall { function, key };
                 process
@@ -117,7 +117,7 @@ impl SimDaemons {
                 self.counters.ncs_call(&call.function);
                 self.cluster.record_on(node, LogEvent::NcsCall(call));
             }
-            News::Return(result) => {
+            ReportKind::Return(result) => {
                 if let Some((call, _)) = process.calls.remove(&report.thread) {
                     if call.function == "NCS_Register" && result == "NCS_SUCCESS" {
                         process.is_registered = true;
@@ -129,7 +129,7 @@ impl SimDaemons {
                         .record_on(node, LogEvent::NcsReturn { call, result });
                 }
             }
-            News::Epoch([epoch, members, failed, master]) => {
+            ReportKind::Epoch([epoch, members, failed, master]) => {
                 if members == 0 {
                     process.evicted_at = Some(self.cluster.now());
                 }
@@ -149,8 +149,8 @@ impl SimDaemons {
                 }
                 self.cluster.record_on(node, LogEvent::Epoch(epoch));
             }
-            News::Busy => drop(process.busy.insert(report.thread, now)),
-            News::Idle => drop(process.busy.remove(&report.thread)),
+            ReportKind::Busy => drop(process.busy.insert(report.thread, now)),
+            ReportKind::Idle => drop(process.busy.remove(&report.thread)),
         }
     }
 }

@@ -2,7 +2,7 @@
 //! scheduler's decision.
 
 use quorate_cluster::player::Due;
-use quorate_schedule::{Agenda, Next, State, StepDue};
+use quorate_schedule::{Agenda, Next, ProgramsState, StepDue};
 
 use crate::backend::Change;
 use crate::error::Result;
@@ -51,7 +51,11 @@ pub(crate) fn agenda(testbed: &Testbed<'_>, wishes: Agenda) -> Agenda {
 
 /// Carries out the scheduler's decision: runs an event or a step, or advances virtual time.
 /// `programs` is the state in which the scheduler has found the programs.
-pub(crate) fn perform(testbed: &mut Testbed<'_>, next: Next, programs: State) -> Result<()> {
+pub(crate) fn perform(
+    testbed: &mut Testbed<'_>,
+    next: Next,
+    programs: ProgramsState,
+) -> Result<()> {
     let before = testbed.now();
     let change = match next {
         Next::Wait { until, .. } if until <= before => return Ok(()),
@@ -66,7 +70,7 @@ pub(crate) fn perform(testbed: &mut Testbed<'_>, next: Next, programs: State) ->
         testbed.state.player.excuse(before);
     }
     let is_activity = matches!(next, Next::Event | Next::Time(_) | Next::Deadline(_));
-    if is_activity || programs != State::Blocked {
+    if is_activity || programs != ProgramsState::Blocked {
         testbed.state.player.activity();
     }
     if !testbed.scheduler().is_in_lockstep() {

@@ -18,7 +18,9 @@ use std::time::Duration;
 
 use quorate_control_protocol::{ClusterName, Summary};
 use quorate_scenario::Verdict;
-use quorate_schedule::{Agenda, FIRST_POLL, Influence, Next, Output, Pace, State, TimeRequest};
+use quorate_schedule::{
+    Agenda, FIRST_POLL, Influence, Next, Output, Pace, ProgramsState, TimeRequest,
+};
 
 use crate::control_server::Control;
 use crate::error::Result;
@@ -237,7 +239,7 @@ impl<'a> EventLoop<'a> {
             &programs.commands(),
             &self.control,
         )?;
-        if state == State::Blocked {
+        if state == ProgramsState::Blocked {
             if is_in_lockstep {
                 if let Some(timeout) = lockstep::serve(&mut self.testbed)? {
                     return Ok(Some(timeout));
@@ -247,11 +249,11 @@ impl<'a> EventLoop<'a> {
             examine::count_stalls(&mut self.testbed)?;
         }
         match state {
-            State::Running => return Ok(Some(self.testbed.state.scheduler.next_poll())),
+            ProgramsState::Running => return Ok(Some(self.testbed.state.scheduler.next_poll())),
             // While a program waits by the wall clock, it can wake at any moment, so waking one
             // program at a time is pointless.
-            State::WallClock if is_in_lockstep => lockstep::release_all(&mut self.testbed)?,
-            State::Blocked | State::WallClock | State::Busy => {}
+            ProgramsState::WallClock if is_in_lockstep => lockstep::release_all(&mut self.testbed)?,
+            ProgramsState::Blocked | ProgramsState::WallClock | ProgramsState::Busy => {}
         }
         judge::observe(&mut self.testbed)?;
         self.advance(programs, state)
@@ -259,13 +261,13 @@ impl<'a> EventLoop<'a> {
 
     /// Runs events, steps and the caller's actions in the order of virtual time, until one of them
     /// may have woken a program.
-    fn advance(&mut self, programs: &mut dyn Programs, state: State) -> Result<Timeout> {
+    fn advance(&mut self, programs: &mut dyn Programs, state: ProgramsState) -> Result<Timeout> {
         advance::take_activity(&mut self.testbed);
         if let Some(timeout) = self.testbed.state.scheduler.wake_urgent() {
             return Ok(Some(timeout));
         }
         for _ in 0..BATCH {
-            if state == State::Blocked {
+            if state == ProgramsState::Blocked {
                 examine::observe_traffic(&mut self.testbed);
             }
             if lockstep::release(&mut self.testbed, Output::Event)? {
@@ -273,7 +275,7 @@ impl<'a> EventLoop<'a> {
             }
 
             let agenda = self.agenda(programs);
-            let is_settled = agenda.is_settled && state != State::Busy;
+            let is_settled = agenda.is_settled && state != ProgramsState::Busy;
             if self.control.reply(&self.testbed, is_settled) {
                 return Ok(AT_ONCE);
             }
@@ -306,8 +308,12 @@ impl<'a> EventLoop<'a> {
     fn catch_up(&mut self, programs: &dyn Programs) -> Result<bool> {
         for _ in 0..BATCH {
             let agenda = self.agenda(programs);
-            let next = self.testbed.state.scheduler.next(State::Busy, &agenda);
-            advance::perform(&mut self.testbed, next, State::Busy)?;
+            let next = self
+                .testbed
+                .state
+                .scheduler
+                .next(ProgramsState::Busy, &agenda);
+            advance::perform(&mut self.testbed, next, ProgramsState::Busy)?;
             if next != Next::Event {
                 return Ok(next == Next::WholeStep);
             }

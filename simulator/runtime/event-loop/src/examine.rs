@@ -2,7 +2,7 @@
 //! records what their threads have done meanwhile.
 
 use quorate_scenario::{Check, ClusterEvent, NodeId};
-use quorate_schedule::{Agenda, Findings as _, Influence, State};
+use quorate_schedule::{Agenda, Findings as _, Influence, ProgramsState};
 
 use crate::control_server::Control;
 use crate::error::Result;
@@ -16,27 +16,27 @@ pub(crate) fn programs(
     agenda: &Agenda,
     commands: &[u32],
     control: &Control,
-) -> Result<State> {
+) -> Result<ProgramsState> {
     let state = threads(testbed, agenda, commands, control)?;
     report_concurrent_sender(testbed);
     count_syncs(testbed)?;
-    if state != State::Blocked {
+    if state != ProgramsState::Blocked {
         return Ok(state);
     }
     let are_tests_blocked = testbed.tests.examine();
     if !are_tests_blocked {
-        return Ok(State::Running);
+        return Ok(ProgramsState::Running);
     }
     // A control client may be waiting for the exit of a program that it has started.
     let has_exited = testbed.attached.remove_exited();
     if has_exited {
-        return Ok(State::Running);
+        return Ok(ProgramsState::Running);
     }
     let has_input = testbed.backend.receive_input()?;
     Ok(if has_input {
-        State::Running
+        ProgramsState::Running
     } else {
-        State::Blocked
+        ProgramsState::Blocked
     })
 }
 
@@ -46,7 +46,7 @@ fn threads(
     agenda: &Agenda,
     commands: &[u32],
     control: &Control,
-) -> Result<State> {
+) -> Result<ProgramsState> {
     let Testbed {
         attached,
         backend,

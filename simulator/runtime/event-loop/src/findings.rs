@@ -8,7 +8,7 @@ use quorate_daemon::{ClientProcess, NewProcess, Overflow, SimDaemons};
 use quorate_ipc::server::Shortage;
 use quorate_scenario::fault::{Call, Fault};
 use quorate_scenario::{Allowed, Check};
-use quorate_schedule::{Activity, Deed, Findings as _, process};
+use quorate_schedule::{Activity, ActivityKind, Findings as _, process};
 
 use crate::error::Result;
 use crate::node_processes::NodeProcesses;
@@ -111,7 +111,7 @@ pub fn take_new_processes(testbed: &mut Testbed<'_>) -> Vec<NewProcess> {
         activities.extend(new.iter().map(|process| Activity {
             at,
             program: process::name(process.id),
-            deed: Deed::Connects,
+            kind: ActivityKind::Connects,
         }));
     }
     new

@@ -11,7 +11,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::signalfd::SignalFd;
 use nix::unistd::Pid;
 use quorate_preload_protocol::programs::ATTACHED;
-use quorate_real::Entrance;
+use quorate_real::OpenNamespaces;
 use quorate_scenario::Libraries;
 use quorate_spawn::environment::{Variable, of_program};
 
@@ -24,7 +24,7 @@ use crate::{real, signals};
 #[derive(Debug)]
 pub struct NodeEntry {
     variables: Vec<Variable>,
-    entrance: Option<Entrance>,
+    namespaces: Option<OpenNamespaces>,
 }
 
 impl NodeEntry {
@@ -33,24 +33,24 @@ impl NodeEntry {
     pub fn new(run_dir: &Path, libraries: Option<Libraries>) -> anyhow::Result<Self> {
         let mut variables = of_program(run_dir, libraries)?;
         real::adapt(&mut variables, run_dir);
-        let entrance = entrance(run_dir).with_context(|| {
+        let namespaces = open_namespaces(run_dir).with_context(|| {
             let node = run_dir.file_name().unwrap_or_default().to_string_lossy();
             format!("node {}", node.trim_start_matches("node"))
         })?;
         Ok(Self {
             variables,
-            entrance,
+            namespaces,
         })
     }
 
     /// Replaces this process by the program, and leaves its daemons to the cluster. Only a child
     /// can enter a private node, so there this returns the status of the program's first process.
     pub fn run_in_place(&self, name: &OsStr, words: &[OsString]) -> io::Result<u8> {
-        if let Some(entrance) = &self.entrance {
+        if let Some(namespaces) = &self.namespaces {
             let mut variables = self.variables.clone();
             let name = ATTACHED.to_str().unwrap_or_default();
             variables.push((name, std::process::id().to_string().into()));
-            return run_inside(entrance, Leftovers::Leave, &variables, words);
+            return run_inside(namespaces, Leftovers::Leave, &variables, words);
         }
         let mut command = Command::new(&words[0]);
         command
@@ -64,8 +64,8 @@ impl NodeEntry {
 
     /// Runs the program to its end, and returns its exit status as a shell shows it.
     pub fn run(self, words: &[OsString], console: &dyn Console) -> io::Result<u8> {
-        if let Some(entrance) = &self.entrance {
-            return run_inside(entrance, Leftovers::End, &self.variables, words);
+        if let Some(namespaces) = &self.namespaces {
+            return run_inside(namespaces, Leftovers::End, &self.variables, words);
         }
         let line = launch::command_line(Options::default(), &self.variables, words);
         launch::supervise(&line, console)
@@ -78,18 +78,18 @@ pub fn is_private(run_dir: &Path) -> bool {
 }
 
 /// Opens the namespaces that a program must enter to run on this node, if the node has any.
-pub fn entrance(run_dir: &Path) -> anyhow::Result<Option<Entrance>> {
+pub fn open_namespaces(run_dir: &Path) -> anyhow::Result<Option<OpenNamespaces>> {
     match fs::read_to_string(run_dir.join(ADDRESS)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error.into()),
         Ok(address) if address.is_empty() => Err(anyhow!("it has private paths, and no power")),
-        Ok(address) => Ok(Entrance::open(&address)?),
+        Ok(address) => Ok(OpenNamespaces::open(&address)?),
     }
 }
 
 /// Runs a `quorate launch` inside a node's namespaces until it ends, and forwards signals to it.
 fn run_inside(
-    entrance: &Entrance,
+    namespaces: &OpenNamespaces,
     leftovers: Leftovers,
     variables: &[Variable],
     words: &[OsString],
@@ -102,7 +102,7 @@ fn run_inside(
     let signals = launch::supervised();
     signals.thread_block()?;
     let signals = SignalFd::new(&signals)?;
-    let mut child = entrance.spawn(launch::command(options, variables, words))?;
+    let mut child = namespaces.spawn(launch::command(options, variables, words))?;
     loop {
         if let Some(status) = child.try_wait()? {
             return Ok(launch::code(status) as u8);

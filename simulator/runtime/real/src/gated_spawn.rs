@@ -8,7 +8,7 @@ use nix::errno::Errno;
 use nix::sys::signal::SigSet;
 use nix::unistd::{ForkResult, Pid, fork};
 
-use crate::entrance::read_number;
+use crate::nsenter::read_number;
 use crate::sys;
 
 /// Starts a program with this signal mask and the default action for SIGPIPE. `before_exec` runs in

@@ -11,7 +11,6 @@ mod agent;
 mod child;
 mod cluster;
 mod disk;
-mod entrance;
 mod error;
 mod files;
 #[allow(unsafe_code, reason = "fork and exec")]
@@ -21,6 +20,7 @@ mod mounts;
 mod namespaces;
 mod network;
 mod node;
+mod nsenter;
 mod programs;
 #[allow(unsafe_code, reason = "system calls")]
 pub mod signals;
@@ -35,11 +35,11 @@ pub use agent::Observation;
 pub use child::{Child, id_on_node};
 pub use cluster::RealCluster;
 pub use disk::Disk;
-pub use entrance::{Entrance, Kind};
 pub use error::Error;
 pub use gated_spawn::spawn_gated;
 pub use machine::Machine;
 pub use mounts::Mount;
 pub use namespaces::{Namespaces, Setup};
 pub use network::{Network, Rules};
+pub use nsenter::{Kind, OpenNamespaces};
 pub use programs::Corosync;

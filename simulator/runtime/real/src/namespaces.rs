@@ -21,9 +21,9 @@ use nix::unistd::{Pid, getegid, geteuid};
 use parking_lot::Mutex;
 
 use crate::child::Child;
-use crate::entrance::{Entrance, Kind, pid_namespace, read_number};
 use crate::error::{Error, Stage};
 use crate::mounts::{self, Mount, NEW_ROOT};
+use crate::nsenter::{Kind, OpenNamespaces, pid_namespace, read_number};
 use crate::sys::{self, Call};
 
 /// How long the end of the processes is awaited. It takes longer only if one hangs in the kernel, or is a child that
@@ -46,7 +46,7 @@ pub struct Setup {
 pub struct Namespaces {
     first: Child,
     lifeline: UnixStream,
-    pub(crate) entrance: Entrance,
+    pub(crate) opened: OpenNamespaces,
     /// The first process ends only after these are reaped.
     children: Mutex<Vec<Child>>,
 }
@@ -74,7 +74,7 @@ impl Namespaces {
         let mut namespaces = Self {
             first: Child::new(first),
             lifeline,
-            entrance: Entrance::default(),
+            opened: OpenNamespaces::default(),
             children: Mutex::default(),
         };
         if !setup.privileged {
@@ -89,7 +89,7 @@ impl Namespaces {
             0 => {}
             errno => return Err(failure(&calls, call as usize, Errno::from_raw(errno))),
         }
-        namespaces.entrance = Entrance::of(namespaces.first.id(), flags)?;
+        namespaces.opened = OpenNamespaces::of(namespaces.first.id(), flags)?;
         Ok(namespaces)
     }
 
@@ -99,25 +99,25 @@ impl Namespaces {
         self.first.id()
     }
 
-    /// The text by which another process [opens](Entrance::open) them.
+    /// The text by which another process [opens](OpenNamespaces::open) them.
     #[must_use]
     pub fn address(&self) -> String {
         let id = self.id().to_string();
         format!("{id} {}", pid_namespace(&id).unwrap_or_default())
     }
 
-    /// As [`Entrance::enter`].
+    /// As [`OpenNamespaces::enter`].
     pub fn enter(&self, command: &mut Command, kinds: &[Kind]) {
-        self.entrance.enter(command, kinds);
+        self.opened.enter(command, kinds);
     }
 
-    /// As [`Entrance::spawn`].
+    /// As [`OpenNamespaces::spawn`].
     ///
     /// # Errors
     ///
     /// If the command cannot be started.
     pub fn spawn(&self, command: Command) -> io::Result<Child> {
-        let child = self.entrance.spawn(command)?;
+        let child = self.opened.spawn(command)?;
         let mut children = self.children.lock();
         children.retain_mut(|child| matches!(child.try_wait(), Ok(None)));
         children.push(child.clone());

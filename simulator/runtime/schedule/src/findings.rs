@@ -55,12 +55,12 @@ pub struct Activity {
     /// The virtual time at which the program acted.
     pub at: Duration,
     pub program: String,
-    pub deed: Deed,
+    pub kind: ActivityKind,
 }
 
 /// The kinds of program behaviour that are [logged](Activity) to compare two runs.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Deed {
+pub enum ActivityKind {
     /// The program connected to corosync for the first time.
     Connects,
     /// The program began a wait that ends at this virtual time. Only unseeded runs log this.

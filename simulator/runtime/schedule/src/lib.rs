@@ -38,11 +38,11 @@ mod waits;
 
 pub use agenda::{Agenda, Next, Pace, StepDue, TimeRequest};
 pub use chosen_threads::{ChosenThreads, read_of_threads};
-pub use findings::{Activity, Deed, Findings};
+pub use findings::{Activity, ActivityKind, Findings};
 pub use linux_threads::LinuxThreads;
 pub use node_hardware::NodeHardware;
 pub use notices::{Notices, WallClockNotice};
 pub use outputs::{Output, Release};
-pub use scheduler::{FIRST_POLL, POLL, Scheduler, State};
+pub use scheduler::{FIRST_POLL, POLL, ProgramsState, Scheduler};
 pub use threads::{Deadlines, Examined, Influence, Processes, Threads, WallClockProgram};
 pub use turns::{Origin, Seeded};

@@ -50,7 +50,7 @@ const LONGEST_LULL_WAIT: Duration = Duration::from_secs(1);
 
 /// The combined state of all programs, which determines whether virtual time may advance.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum State {
+pub enum ProgramsState {
     /// A program runs, and everything else waits until it blocks.
     Running,
     /// All programs are blocked, so that time may skip.
@@ -342,12 +342,12 @@ impl Scheduler {
         &mut self,
         agenda: &Agenda,
         processes: &dyn Fn() -> Processes,
-    ) -> io::Result<State> {
+    ) -> io::Result<ProgramsState> {
         let is_real_pace = matches!(self.pace, Pace::Real(_));
         let is_skipping = self.is_skipping(agenda);
         let is_action_due = !is_real_pace && agenda.action.is_some_and(|at| at <= agenda.now);
         if !(is_skipping || is_action_due || (agenda.awaits_settling && agenda.is_settled)) {
-            return Ok(State::Busy);
+            return Ok(ProgramsState::Busy);
         }
         if let Some(process) = self.threads.take_busy_process() {
             self.notices.add(WallClockProgram::Computes { process });
@@ -362,27 +362,27 @@ impl Scheduler {
         let is_blocked = matches!(self.examined, Examined::Blocked | Examined::Spinning);
         if is_blocked && !self.accept_waits()? {
             self.threads.note_blocked();
-            return Ok(State::Blocked);
+            return Ok(ProgramsState::Blocked);
         }
         if let Examined::Computing(_) = self.examined {
             self.threads.end_turn(true);
         }
         Ok(match self.examined {
-            _ if is_real_pace => State::Busy,
+            _ if is_real_pace => ProgramsState::Busy,
             Examined::Computing(process) if self.must_follow(agenda) => {
                 self.follow(WallClockProgram::Computes { process })
             }
-            Examined::Computing(_) if self.is_following => State::WallClock,
-            Examined::Computing(_) => State::Busy,
-            Examined::Blocked | Examined::Spinning | Examined::Running => State::Running,
+            Examined::Computing(_) if self.is_following => ProgramsState::WallClock,
+            Examined::Computing(_) => ProgramsState::Busy,
+            Examined::Blocked | Examined::Spinning | Examined::Running => ProgramsState::Running,
         })
     }
 
     /// Determines whether the deadline of every thread is known, so that virtual time may skip.
     /// Call this after all threads were found blocked.
-    pub fn examine_deadlines(&mut self, agenda: &Agenda) -> State {
+    pub fn examine_deadlines(&mut self, agenda: &Agenda) -> ProgramsState {
         if let Pace::Real(_) = self.pace {
-            return State::WallClock;
+            return ProgramsState::WallClock;
         }
         let deadlines = self.threads.deadlines();
         if !matches!(deadlines, Deadlines::Awaited) {
@@ -393,7 +393,7 @@ impl Scheduler {
             other => other,
         };
         match deadlines {
-            Deadlines::Awaited => return State::Running,
+            Deadlines::Awaited => return ProgramsState::Running,
             Deadlines::WallClock(program, since) if self.must_follow(agenda) => {
                 // Count the real time spent detecting the wait, because that much of the program's
                 // timeout has already elapsed.
@@ -410,7 +410,7 @@ impl Scheduler {
                 (self.is_following, self.anchor) = (false, None);
             }
         }
-        State::Blocked
+        ProgramsState::Blocked
     }
 
     /// Returns whether a program that runs in real time must keep virtual time from skipping. A
@@ -419,23 +419,29 @@ impl Scheduler {
         self.is_skipping(agenda) && (self.pace == Pace::Idle || agenda.has_programs)
     }
 
-    fn follow(&mut self, program: WallClockProgram) -> State {
+    fn follow(&mut self, program: WallClockProgram) -> ProgramsState {
         self.notices.add(program);
         self.is_following = true;
-        State::WallClock
+        ProgramsState::WallClock
     }
 
     /// Decides what the event loop does next, once it has handled everything that is due now. After
     /// [`Next::Event`] and [`Next::Time`], the loop may ask again without re-examining the threads,
     /// unless a program may have been woken.
-    pub fn next(&mut self, state: State, agenda: &Agenda) -> Next {
-        assert_ne!(state, State::Running, "time waits for a running program");
+    pub fn next(&mut self, state: ProgramsState, agenda: &Agenda) -> Next {
+        assert_ne!(
+            state,
+            ProgramsState::Running,
+            "time waits for a running program"
+        );
         let now = agenda.now;
         let is_step_ready = matches!(agenda.step, StepDue::Settled(_)) && agenda.is_settled;
         let step = match agenda.step {
             StepDue::At(at) => Some(at),
-            StepDue::Settled(_) if is_step_ready && state != State::Busy => Some(now),
-            StepDue::Settled(latest) if state == State::Blocked => latest.map(|at| at.max(now)),
+            StepDue::Settled(_) if is_step_ready && state != ProgramsState::Busy => Some(now),
+            StepDue::Settled(latest) if state == ProgramsState::Blocked => {
+                latest.map(|at| at.max(now))
+            }
             StepDue::Settled(_) | StepDue::Never => None,
         };
         // The programs count as settled as soon as they block, which only polling can detect.
@@ -443,7 +449,7 @@ impl Scheduler {
         let Some(horizon) = self.horizon(state, agenda) else {
             // Real time between two requests to advance the clock must not become virtual time.
             self.anchor = None;
-            if is_step_ready && state != State::Busy {
+            if is_step_ready && state != ProgramsState::Busy {
                 return Next::WholeStep;
             }
             return Next::Wait {
@@ -452,7 +458,7 @@ impl Scheduler {
             };
         };
         self.expect_activity();
-        let is_event_awaited = agenda.is_event_awaited || state != State::Blocked;
+        let is_event_awaited = agenda.is_event_awaited || state != ProgramsState::Blocked;
         let first = self.first(
             &Agenda {
                 is_event_awaited,
@@ -461,7 +467,7 @@ impl Scheduler {
             step,
         );
         let until = first.map_or(Duration::MAX, |(at, _)| at);
-        if state == State::Blocked && until > now {
+        if state == ProgramsState::Blocked && until > now {
             let Deadlines::Known = self.threads.kernel_timers(now, until) else {
                 return Next::Wait {
                     until: now,
@@ -479,11 +485,11 @@ impl Scheduler {
                     timeout: rest.into_iter().chain(poll).min(),
                 }
             }
-            (None, _, State::Blocked) if horizon == Duration::MAX => Next::Wait {
+            (None, _, ProgramsState::Blocked) if horizon == Duration::MAX => Next::Wait {
                 until: now,
                 timeout: self.threads.watches_descriptors().then_some(INPUT_POLL),
             },
-            (None, _, State::Blocked) => Next::Wait {
+            (None, _, ProgramsState::Blocked) => Next::Wait {
                 until: horizon,
                 timeout: Some(Duration::ZERO),
             },
@@ -495,7 +501,7 @@ impl Scheduler {
     }
 
     /// Returns how far virtual time may advance now; `None` if nothing may happen yet.
-    fn horizon(&mut self, state: State, agenda: &Agenda) -> Option<Duration> {
+    fn horizon(&mut self, state: ProgramsState, agenda: &Agenda) -> Option<Duration> {
         let limit = match agenda.time_request {
             TimeRequest::Time(limit) => Some(limit),
             TimeRequest::None | TimeRequest::Settled => None,
@@ -504,12 +510,12 @@ impl Scheduler {
             (Pace::Real(_), _) if self.can_skip => limit.max(Some(self.wall_time(agenda.now))),
             (Pace::Real(_), _) => Some(self.wall_time(agenda.now)),
             _ if !self.is_skipping(agenda) => None,
-            (_, State::Blocked) => Some(limit.unwrap_or(Duration::MAX)),
-            (_, State::WallClock) => Some(
+            (_, ProgramsState::Blocked) => Some(limit.unwrap_or(Duration::MAX)),
+            (_, ProgramsState::WallClock) => Some(
                 self.wall_time(agenda.now)
                     .min(limit.unwrap_or(Duration::MAX)),
             ),
-            (_, State::Busy | State::Running) => limit,
+            (_, ProgramsState::Busy | ProgramsState::Running) => limit,
         }
     }
 

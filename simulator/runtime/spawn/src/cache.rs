@@ -1,4 +1,4 @@
-//! Turns the [carried] libraries into files that the dynamic linker can load.
+//! Turns the [embedded] libraries into files that the dynamic linker can load.
 //!
 //! The files stay after the command has ended: a shell of `quorate env` that lost the preload library would reach the
 //! machine's corosync. Each user and each build has its own directory.
@@ -14,7 +14,7 @@ use nix::sys::memfd::{MFdFlags, memfd_create};
 use nix::sys::statvfs::{FsFlags, statvfs};
 use nix::unistd::{geteuid, gettid};
 
-use crate::carried;
+use crate::embedded;
 use crate::error::LibraryError;
 
 /// The library with this SONAME, for at least as long as this process runs.
@@ -68,8 +68,8 @@ pub(crate) fn check_loadable(path: &Path) -> io::Result<()> {
 /// The copy in a directory below `base` that only this user can change. Writes it if it is missing or damaged.
 fn cached(base: &Path, soname: &str) -> io::Result<PathBuf> {
     check_loadable(base)?;
-    let bytes = carried::library(soname)?;
-    let directory = base.join(format!(".quorate-{}-{:016x}", geteuid(), carried::hash()));
+    let bytes = embedded::library(soname)?;
+    let directory = base.join(format!(".quorate-{}-{:016x}", geteuid(), embedded::hash()));
     let public = || Permissions::from_mode(0o755);
     match DirBuilder::new().mode(0o700).create(&directory) {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
@@ -113,7 +113,7 @@ fn has_content(path: &Path, bytes: &[u8]) -> io::Result<bool> {
 /// A copy that only programs of this user in this PID namespace can load.
 fn in_memory(soname: &str) -> io::Result<PathBuf> {
     let mut file = File::from(memfd_create(soname, MFdFlags::MFD_CLOEXEC)?);
-    file.write_all(carried::library(soname)?)?;
+    file.write_all(embedded::library(soname)?)?;
     // A confined program may open the descriptors of this thread, but not those of another.
     let (process, thread) = (std::process::id(), gettid());
     let path = format!("/proc/{process}/task/{thread}/fd/{}", file.as_raw_fd());

@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 
 use quorate_scenario::Vendor;
 
-use crate::carried::EXPORT_LIST;
+use crate::embedded::EXPORT_LIST;
 use crate::preload::own_directory;
 
 /// Quorate's library with this SONAME, if `make install` or a package has put it beside the command.

@@ -5,9 +5,9 @@
 #![forbid(unsafe_code)]
 
 pub mod cache;
-pub mod carried;
 pub mod confinement;
 mod dynamic_section;
+pub mod embedded;
 pub mod environment;
 pub mod error;
 mod installed;

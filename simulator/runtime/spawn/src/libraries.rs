@@ -18,7 +18,7 @@ use crate::dynamic_section::DynamicSection;
 use crate::environment::find_program;
 use crate::error::LibraryError;
 use crate::installed::{beside_command, is_in_system};
-use crate::{cache, carried};
+use crate::{cache, embedded};
 
 /// The variable of the dynamic linker.
 pub const SEARCH_PATH: &str = "LD_LIBRARY_PATH";
@@ -131,9 +131,9 @@ pub fn yield_in(command: &mut Command) {
     }
 }
 
-/// The [warning](carried::optimization_warning) for a command whose program is linked with an unoptimized library.
+/// The [warning](embedded::optimization_warning) for a command whose program is linked with an unoptimized library.
 pub fn optimization_warning(command: &Command, cluster: &Path) -> Option<&'static str> {
-    let warning = carried::optimization_warning()?;
+    let warning = embedded::optimization_warning()?;
     let search_path = variable_of(command, SEARCH_PATH)?;
     let is_carried = |soname: &String| {
         let found =

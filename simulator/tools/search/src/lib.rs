@@ -54,7 +54,7 @@ pub use failed_run::{FailedRun, synopsis_of};
 pub use find::description::Description;
 pub use find::directory::READABLE_FILES;
 pub use find::overview::write_overview;
-pub use find::{Find, Passes, Standing};
+pub use find::{Find, FindStatus, Passes};
 pub use observer::{Activity, Event, Observer, Progress};
 pub use options::{Options, Shard};
 pub use retry::Passed;

@@ -7,7 +7,7 @@ use quorate_control_protocol::ConnectionId;
 use quorate_proto::CsError;
 use quorate_scenario::message::{ErrorKind, NodeStatus, Reply, Request, Status};
 use quorate_scenario::{DaemonState, NodeId, Nodes, Operation, ScenarioError, ScenarioErrorKind};
-use quorate_schedule::{Agenda, Pace, State, StepDue};
+use quorate_schedule::{Agenda, Pace, ProgramsState, StepDue};
 
 use super::waits::{Until, Wait};
 use super::{Control, done};
@@ -165,7 +165,7 @@ fn run_next(testbed: &mut Testbed<'_>) -> Result<Reply> {
     };
     let first = testbed.scheduler().first(&agenda, step);
     if let Some((_, next)) = first {
-        advance::perform(testbed, next, State::Busy)?;
+        advance::perform(testbed, next, ProgramsState::Busy)?;
     }
     Ok(done(testbed, first.is_some()))
 }

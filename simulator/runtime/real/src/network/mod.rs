@@ -29,8 +29,8 @@ pub use switch::Rules;
 pub(crate) use switch::SERVER;
 use switch::{HEADERS, HardwareAddress, Port, Switch};
 
-use crate::entrance::Kind;
 use crate::namespaces::Namespaces;
+use crate::nsenter::Kind;
 use crate::programs::find_program;
 
 /// The interface number of `wire`.
@@ -97,7 +97,7 @@ impl Network {
         script += &neighbours(&peers);
         ip(namespaces, &script)?;
         let socket =
-            known.map_or_else(|| namespaces.entrance.packet_socket(WIRE).map(Arc::new), Ok)?;
+            known.map_or_else(|| namespaces.opened.packet_socket(WIRE).map(Arc::new), Ok)?;
         self.switch.lock().ports.insert(
             node,
             Port {

@@ -18,7 +18,7 @@ fn s(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-fn next(pace: Pace, state: State, agenda: Agenda) -> Next {
+fn next(pace: Pace, state: ProgramsState, agenda: Agenda) -> Next {
     Scheduler::new(pace, Box::new(Sleeper), None).next(state, &agenda)
 }
 
@@ -37,7 +37,7 @@ fn earliest_comes_first_and_ties_have_fixed_order() {
             step: StepDue::At(s(step)),
             ..Agenda::default()
         };
-        assert_eq!(next(Pace::Idle, State::Blocked, agenda), expected);
+        assert_eq!(next(Pace::Idle, ProgramsState::Blocked, agenda), expected);
     }
 }
 
@@ -53,7 +53,7 @@ fn manual_time_advances_only_as_far_as_requested() {
             ..Agenda::default()
         };
         assert_eq!(
-            agenda.time_of(next(Pace::Manual, State::Blocked, agenda)),
+            agenda.time_of(next(Pace::Manual, ProgramsState::Blocked, agenda)),
             s(seconds)
         );
     }
@@ -71,7 +71,7 @@ fn idle_step_waits_for_programs_unless_later_step_would_be_late() {
             is_settled,
             ..Agenda::default()
         };
-        assert_eq!(next(Pace::Idle, State::Blocked, agenda), expected);
+        assert_eq!(next(Pace::Idle, ProgramsState::Blocked, agenda), expected);
     }
 }
 
@@ -82,7 +82,7 @@ fn busy_program_keeps_time_and_idle_step_waiting() {
         is_settled: true,
         ..Agenda::default()
     };
-    let next = next(Pace::Idle, State::Busy, agenda);
+    let next = next(Pace::Idle, ProgramsState::Busy, agenda);
     assert!(matches!(next, Next::Wait { until, .. } if until.is_zero()));
 }
 
@@ -94,9 +94,9 @@ fn periodic_event_of_idle_cluster_does_not_make_time_skip() {
         ..Agenda::default()
     };
     assert_eq!(
-        agenda.time_of(scheduler.next(State::Blocked, &agenda)),
+        agenda.time_of(scheduler.next(ProgramsState::Blocked, &agenda)),
         s(0)
     );
     agenda.is_event_awaited = true;
-    assert_eq!(scheduler.next(State::Blocked, &agenda), Next::Event);
+    assert_eq!(scheduler.next(ProgramsState::Blocked, &agenda), Next::Event);
 }

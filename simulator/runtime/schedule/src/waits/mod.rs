@@ -19,7 +19,7 @@ use quorate_preload_protocol::{NEVER, NO_TURNS};
 use rustix::net::{SendFlags, send};
 
 use crate::descriptors::Descriptors;
-use crate::findings::{Activity, Deed};
+use crate::findings::{Activity, ActivityKind};
 use crate::ids::{ThreadId, WaitId};
 use crate::page::Page;
 use crate::process::{self, start_order};
@@ -306,7 +306,7 @@ impl Waits {
                 activities.push(Activity {
                     at: Duration::from_nanos(page.now()),
                     program: process::name(process),
-                    deed: Deed::WaitsUntil(Duration::from_nanos(page.due(wait.deadline))),
+                    kind: ActivityKind::WaitsUntil(Duration::from_nanos(page.due(wait.deadline))),
                 });
             }
         }

@@ -7,7 +7,7 @@ use quorate_preload_protocol::{NEVER, NO_TURNS};
 
 use super::{Phase, Position, Waits};
 use crate::descriptors::ReadyWait;
-use crate::findings::{Activity, Deed};
+use crate::findings::{Activity, ActivityKind};
 use crate::ids::{ThreadId, WaitId};
 use crate::page::Page;
 use crate::process;
@@ -158,7 +158,7 @@ impl Waits {
             activities.push(Activity {
                 at: Duration::from_nanos(page.now()),
                 program: format!("{}, thread {}", process::title(process), stream.ordinal),
-                deed: Deed::Continues(waiter.wait.call.name().to_owned()),
+                kind: ActivityKind::Continues(waiter.wait.call.name().to_owned()),
             });
         }
         let plan = turns.begin(process, stream, page.now());

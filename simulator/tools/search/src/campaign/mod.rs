@@ -28,7 +28,7 @@ use crate::error::SearchError;
 use crate::failed_run::FailedRun;
 use crate::find::description::Description;
 use crate::find::directory::{self, DESCRIPTION, Snapshot};
-use crate::find::{Find, Standing};
+use crate::find::{Find, FindStatus};
 use crate::find_text;
 use crate::histories::Generator;
 use crate::identity::Identity;
@@ -100,7 +100,7 @@ impl Campaign {
         // Store the variants that have failed before returning an error, so that an interrupted
         // search keeps them.
         for index in 0..self.finds.len() {
-            if let Standing::Refreshed(found) = &self.finds[index].standing {
+            if let FindStatus::Refreshed(found) = &self.finds[index].status {
                 self.refresh(cx, index, &found.clone())?;
             }
         }
@@ -110,7 +110,8 @@ impl Campaign {
                 continue;
             };
             let find = &self.finds[index];
-            let (Standing::StillFails(found) | Standing::Refreshed(found)) = &find.standing else {
+            let (FindStatus::StillFails(found) | FindStatus::Refreshed(found)) = &find.status
+            else {
                 continue;
             };
             if find.is_shrunk() {
@@ -307,7 +308,7 @@ impl Campaign {
                 .map_err(unsaved)?;
         }
         Ok(Find {
-            standing: Standing::New(found.clone()),
+            status: FindStatus::New(found.clone()),
             runs: 1,
             ..Find::open(&path)?
         })

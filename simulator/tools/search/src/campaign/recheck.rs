@@ -16,7 +16,7 @@ use crate::error::SearchError;
 use crate::failed_run::FailedRun;
 use crate::find::description::Description;
 use crate::find::overview::Memory;
-use crate::find::{Find, Passes, Standing};
+use crate::find::{Find, FindStatus, Passes};
 use crate::histories::History;
 use crate::observer::Event;
 use crate::stored::{Given, Remark};
@@ -52,7 +52,7 @@ pub(super) fn recheck(
     candidates.sort_by_cached_key(|candidate| candidate.memory.passed());
     let cx = cx.within(cx.options.shared_time().map(TimeLimit::for_stored_finds));
     for candidate in candidates {
-        candidate.find.standing = run_variants(cx, &candidate, &mut others)?;
+        candidate.find.status = run_variants(cx, &candidate, &mut others)?;
         cx.observer.notify(Event::Tried(candidate.find));
     }
     Ok(others)
@@ -66,21 +66,21 @@ fn run_own_seed<'a>(
     find: &'a mut Find,
     others: &mut Vec<FailedRun>,
 ) -> Result<Option<Candidate<'a>>, SearchError> {
-    let decide = |find: &mut Find, standing| {
-        find.standing = standing;
+    let decide = |find: &mut Find, status| {
+        find.status = status;
         cx.observer.notify(Event::Tried(find));
         Ok(None)
     };
     let adopted = match find.stored.adopt_or_keep(given) {
         Ok(adopted) => adopted,
-        Err(error) => return decide(find, Standing::NotExamined(error.to_string())),
+        Err(error) => return decide(find, FindStatus::NotExamined(error.to_string())),
     };
     find.remarks = adopted.remarks;
     let history = adopted.history;
     if let (Some(part), true) = (history.base_scenario().simulated_only(), cx.options.is_real) {
         return decide(
             find,
-            Standing::NotExamined(format!("only the simulation has {}", part.key)),
+            FindStatus::NotExamined(format!("only the simulation has {}", part.key)),
         );
     }
     let expected = find
@@ -92,13 +92,13 @@ fn run_own_seed<'a>(
         if matches!(find.remarks.last(), Some(Remark::Unused(_))) {
             return decide(
                 find,
-                Standing::NotExamined("only its stored programs have passed".to_owned()),
+                FindStatus::NotExamined("only its stored programs have passed".to_owned()),
             );
         }
         let command = expected.failed_command(history.base_scenario());
         let is_of_command = |what: &String| command.is_some_and(|it| what.contains(it));
         return match verdict.unexamined().find(is_of_command) {
-            Some(reason) => decide(find, Standing::NotExamined(reason)),
+            Some(reason) => decide(find, FindStatus::NotExamined(reason)),
             None => Ok(Some(Candidate {
                 find,
                 history,
@@ -109,15 +109,15 @@ fn run_own_seed<'a>(
     };
     memory.forget();
 
-    let standing = match found.usage_error() {
-        Some(error) if !expected.describes(&found) => Standing::NotExamined(error),
+    let status = match found.usage_error() {
+        Some(error) if !expected.describes(&found) => FindStatus::NotExamined(error),
         _ if expected.excludes(&found) && !find.is_of_other_programs() => {
             others.push(found.clone());
-            Standing::FailsOtherwise(found)
+            FindStatus::FailsOtherwise(found)
         }
-        _ => Standing::StillFails(found),
+        _ => FindStatus::StillFails(found),
     };
-    decide(find, standing)
+    decide(find, status)
 }
 
 /// Runs a find that has passed with other seeds and timings, and returns whether it still fails.
@@ -125,7 +125,7 @@ fn run_variants(
     cx: Context<'_>,
     candidate: &Candidate<'_>,
     others: &mut Vec<FailedRun>,
-) -> Result<Standing, SearchError> {
+) -> Result<FindStatus, SearchError> {
     let Candidate {
         find,
         history,
@@ -143,22 +143,22 @@ fn run_variants(
     let mut variants = retry::run_variants(cx, history, numbers, &is_wanted)?;
     if let Some(found) = variants.wanted {
         memory.forget();
-        return Ok(Standing::Refreshed(found));
+        return Ok(FindStatus::Refreshed(found));
     }
     if let Some(first) = variants.others.first().cloned() {
         memory.forget();
         others.append(&mut variants.others);
-        return Ok(Standing::FailsOtherwise(first));
+        return Ok(FindStatus::FailsOtherwise(first));
     }
     let now = variants.passed;
     memory.remember(earlier + now);
     if variants.is_cut_short && !cx.options.explores() {
-        return Ok(Standing::NotExamined(format!(
+        return Ok(FindStatus::NotExamined(format!(
             "it passed with its own seed, but --duration left time for only {now} of {thorough} other seeds"
         )));
     }
     let missing = thorough.saturating_sub(earlier + now);
-    Ok(Standing::Passes(Passes {
+    Ok(FindStatus::Passes(Passes {
         now,
         earlier,
         missing,

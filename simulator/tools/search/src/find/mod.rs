@@ -1,6 +1,6 @@
 //! Represents a *find*: a failing history that is stored in a subdirectory of `--finds`.
 //!
-//! Each search gives every find a [`Standing`], which `campaign/recheck.rs` decides. The standing
+//! Each search gives every find a [`FindStatus`], which `campaign/recheck.rs` decides. The status
 //! is what the command prints beside the find's path. Unless the find has passed or was not tried,
 //! the search exits with 123.
 
@@ -29,7 +29,7 @@ pub struct Find {
     pub description: Description,
     pub(crate) stored: StoredFind,
     /// Whether the find still fails, according to this search.
-    pub standing: Standing,
+    pub status: FindStatus,
     /// Where the programs and properties with which this search has run the find differ from the
     /// stored ones.
     pub remarks: Vec<Remark>,
@@ -39,7 +39,7 @@ pub struct Find {
 
 /// The result that a search reports for one find, such as "still fails" or "no longer fails".
 #[derive(Debug)]
-pub enum Standing {
+pub enum FindStatus {
     /// An earlier search has stored the find, and this search has not finished running it.
     Untried,
     /// Another search has stored the find while this search was running. It counts as failing.
@@ -93,7 +93,7 @@ impl Find {
             directory: directory.to_owned(),
             description,
             stored,
-            standing: Standing::Untried,
+            status: FindStatus::Untried,
             remarks: Vec::new(),
             runs: 0,
         })
@@ -102,22 +102,22 @@ impl Find {
     /// Returns the run in which the find has failed during this search, if it has.
     #[must_use]
     pub fn found(&self) -> Option<&FailedRun> {
-        match &self.standing {
-            Standing::StillFails(found)
-            | Standing::FailsOtherwise(found)
-            | Standing::Refreshed(found)
-            | Standing::New(found) => Some(found),
-            Standing::Untried
-            | Standing::OfOtherSearch
-            | Standing::NotExamined(_)
-            | Standing::Passes(_) => None,
+        match &self.status {
+            FindStatus::StillFails(found)
+            | FindStatus::FailsOtherwise(found)
+            | FindStatus::Refreshed(found)
+            | FindStatus::New(found) => Some(found),
+            FindStatus::Untried
+            | FindStatus::OfOtherSearch
+            | FindStatus::NotExamined(_)
+            | FindStatus::Passes(_) => None,
         }
     }
 
     /// Whether the find keeps the search from succeeding.
     #[must_use]
     pub fn fails_search(&self) -> bool {
-        !matches!(self.standing, Standing::Untried | Standing::Passes(_))
+        !matches!(self.status, FindStatus::Untried | FindStatus::Passes(_))
     }
 
     /// Summarizes the find's steps and the programs' last output: from this search if the find has
@@ -153,7 +153,7 @@ impl Find {
 
     /// Returns what a new failure must have in common with this find to count as the same bug.
     pub(crate) fn identity(&self) -> Option<Identity> {
-        if matches!(self.standing, Standing::FailsOtherwise(_)) {
+        if matches!(self.status, FindStatus::FailsOtherwise(_)) {
             return None;
         }
         Some(Identity {

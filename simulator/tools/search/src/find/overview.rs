@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 
 use super::directory::{self, replace_file};
-use super::{Find, Standing};
+use super::{Find, FindStatus};
 use crate::histories::History;
 use crate::identity::hash;
 
@@ -40,7 +40,7 @@ pub fn write_overview(
     // The next search reports a find that is damaged.
     let new = new.filter_map(|path| Find::open(path).ok());
     let new = Vec::from_iter(new.map(|find| Find {
-        standing: Standing::OfOtherSearch,
+        status: FindStatus::OfOtherSearch,
         ..find
     }));
     let own = own.iter().filter(|find| paths.contains(&find.directory));

@@ -1,6 +1,6 @@
 //! Puts into words what has become of a find.
 
-use quorate_search::{Find, Passes, Standing};
+use quorate_search::{Find, FindStatus, Passes};
 use quorate_timeline::text::plural;
 
 use crate::remarks;
@@ -10,16 +10,16 @@ pub(super) const NOT_SHRUNK: &str = "not shrunk yet, which the next search will 
 /// The verdict on a find, and what it has run with.
 pub(super) fn text(find: &Find) -> String {
     let found_by = format!("found by {}", find.description.release);
-    let verdict = match &find.standing {
-        Standing::Untried => format!("was not examined, because the search ended first; {found_by}"),
-        Standing::OfOtherSearch => "new, from another search in this directory".to_owned(),
-        Standing::NotExamined(reason) => format!("not examined: {}", reason.trim_end()),
-        Standing::Passes(passes) if passes.missing > 0 => format!("has not failed so far; {}", counts(*passes)),
-        Standing::Passes(passes) => format!("no longer fails; {found_by}; {}", counts(*passes)),
-        Standing::StillFails(_) => format!("still fails; {found_by}"),
-        Standing::FailsOtherwise(_) => "still fails, but with another failure, which has a find of its own".to_owned(),
-        Standing::Refreshed(_) => "still fails, but with another seed or timing, which is now stored with the present programs; the previous version is in earlier/".to_owned(),
-        Standing::New(_) => "new".to_owned(),
+    let verdict = match &find.status {
+        FindStatus::Untried => format!("was not examined, because the search ended first; {found_by}"),
+        FindStatus::OfOtherSearch => "new, from another search in this directory".to_owned(),
+        FindStatus::NotExamined(reason) => format!("not examined: {}", reason.trim_end()),
+        FindStatus::Passes(passes) if passes.missing > 0 => format!("has not failed so far; {}", counts(*passes)),
+        FindStatus::Passes(passes) => format!("no longer fails; {found_by}; {}", counts(*passes)),
+        FindStatus::StillFails(_) => format!("still fails; {found_by}"),
+        FindStatus::FailsOtherwise(_) => "still fails, but with another failure, which has a find of its own".to_owned(),
+        FindStatus::Refreshed(_) => "still fails, but with another seed or timing, which is now stored with the present programs; the previous version is in earlier/".to_owned(),
+        FindStatus::New(_) => "new".to_owned(),
     };
     find.remarks.iter().fold(verdict, |text, it| {
         format!("{text}; it ran {}", remarks::text(it))
@@ -29,8 +29,8 @@ pub(super) fn text(find: &Find) -> String {
 /// Whether the search has run this stored find, and has printed its line then.
 pub(super) fn was_tried(find: &Find) -> bool {
     !matches!(
-        find.standing,
-        Standing::Untried | Standing::OfOtherSearch | Standing::New(_)
+        find.status,
+        FindStatus::Untried | FindStatus::OfOtherSearch | FindStatus::New(_)
     )
 }
 
@@ -58,7 +58,7 @@ pub(super) fn line(find: &Find) -> String {
     if find.runs > 0 {
         parts.push(format!("in {}", plural(find.runs, "run")));
     }
-    if let Standing::New(_) = find.standing {
+    if let FindStatus::New(_) = find.status {
         parts.push(
             find.description
                 .replays

@@ -45,9 +45,9 @@ impl Kind {
 
 /// The open namespaces of a process.
 #[derive(Debug, Default)]
-pub struct Entrance(Vec<(Kind, Arc<File>)>);
+pub struct OpenNamespaces(Vec<(Kind, Arc<File>)>);
 
-impl Entrance {
+impl OpenNamespaces {
     pub(crate) fn of(process: u32, kinds: CloneFlags) -> Result<Self, Error> {
         let kinds = Kind::ALL.iter().filter(|(.., flag)| kinds.contains(*flag));
         let files = kinds.map(|(kind, name, _)| {
