@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Stdio};
 
 use quorate_preload_protocol::programs::COMMAND_PLACES;
+use quorate_scenario::search_path::find_in_path;
 
 use crate::error::Error;
 
@@ -20,14 +21,12 @@ fn command() -> Result<PathBuf, Error> {
     }
     let own = own_file();
     let directory = own.as_deref().and_then(Path::parent);
-    let beside = directory
+    let mut beside = directory
         .into_iter()
         .flat_map(|directory| COMMAND_PLACES.iter().map(|place| directory.join(place)));
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let in_path = std::env::split_paths(&path).map(|directory| directory.join("quorate"));
     beside
-        .chain(in_path)
         .find(|path| path.is_file())
+        .or_else(|| find_in_path("quorate"))
         .ok_or_else(|| {
             Error::system(format!(
                 "the command quorate was not found; set {VARIABLE} to its path"

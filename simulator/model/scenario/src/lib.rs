@@ -47,6 +47,7 @@ mod operation;
 mod program;
 mod raw;
 mod scenario;
+pub mod search_path;
 mod state;
 mod time;
 mod trigger;

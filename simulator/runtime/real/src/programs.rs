@@ -4,16 +4,14 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use quorate_scenario::search_path::{files_in_path, find_in_path};
+
 /// The directories of daemons, which the PATH of ordinary users lacks.
-const SYSTEM: [&str; 3] = ["/usr/local/sbin", "/usr/sbin", "/sbin"];
+const SYSTEM: &str = "/usr/local/sbin:/usr/sbin:/sbin";
 
 /// The file of a program. The error names the package that has it.
 pub(crate) fn find_program(name: &str, package: &str) -> io::Result<PathBuf> {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let directories = std::env::split_paths(&path).chain(SYSTEM.map(PathBuf::from));
-    let found = directories
-        .map(|directory| directory.join(name))
-        .find(|file| file.is_file());
+    let found = find_in_path(name).or_else(|| files_in_path(name.as_ref(), SYSTEM.as_ref()).next());
     let missing = || {
         io::Error::other(format!(
             "{name} is not installed; install the package {package}"

@@ -11,6 +11,7 @@ use quorate_preload_protocol::programs::{
     FILES, LIBRARY, NODE_PREFIX, PYTHON_UNBUFFERED, UNKNOWN_PROCESS,
 };
 use quorate_scenario::Libraries;
+use quorate_scenario::search_path::files_in_path;
 use quorate_schedule::process::{ancestors, run_dir_of};
 
 use crate::error::LibraryError;
@@ -137,9 +138,7 @@ pub fn find_program(name: &OsStr, path: &OsStr) -> io::Result<PathBuf> {
     if name.as_bytes().contains(&b'/') {
         return Ok(name.into());
     }
-    let files =
-        std::env::split_paths(path).map(|directory| Path::new(".").join(directory).join(name));
-    let mut files = files.filter(|file| file.is_file()).peekable();
+    let mut files = files_in_path(name, path).peekable();
     let first = files.peek().cloned();
     let executable = files.find(|file| access(file, AccessFlags::X_OK).is_ok());
     executable.or(first).ok_or(Errno::ENOENT.into())

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 use quorate_scenario::Vendor;
+use quorate_scenario::search_path::find_in_path;
 
 use crate::embedded::EXPORT_LIST;
 use crate::preload::own_directory;
@@ -60,13 +61,9 @@ fn other_command() -> Option<PathBuf> {
     if std::env::current_exe().ok()?.ends_with("quorate") {
         return None;
     }
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let in_path = std::env::split_paths(&path).map(|directory| directory.join("quorate"));
     let named = std::env::var_os("QUORATE_COMMAND").map(PathBuf::from);
-    let command = named
-        .into_iter()
-        .chain(in_path)
-        .find(|file| file.is_file())?;
+    let named = named.filter(|file| file.is_file());
+    let command = named.or_else(|| find_in_path("quorate"))?;
     Some(command.canonicalize().ok()?.parent()?.to_owned())
 }
 

@@ -5,6 +5,8 @@
 
 use std::path::Path;
 
+use quorate_scenario::search_path::find_in_path;
+
 /// Programs and shell keywords that may precede the real program of a command, as `env` and
 /// `timeout` do.
 const WRAPPERS: [&str; 15] = [
@@ -122,10 +124,9 @@ pub(crate) fn is_gone(command: &str, directory: Option<&Path>) -> bool {
     let before = command.split(file).next().unwrap_or_default();
     let is_plain =
         !file.contains(['$', '~', '*']) && !before.contains('$') && !words(before).contains(&"cd");
-    let path = std::env::var_os("PATH").unwrap_or_default();
     let exists = Path::new(file).exists()
         || directory.is_some_and(|it| it.join(file).exists())
-        || (!file.contains('/') && std::env::split_paths(&path).any(|it| it.join(file).exists()));
+        || (!file.contains('/') && find_in_path(file).is_some());
     is_plain && (file.contains('/') || is_script(file)) && !exists
 }
 
