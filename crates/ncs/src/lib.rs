@@ -36,7 +36,7 @@
 //! frozen. So members stop applying deliveries at each new ring. Members whose nodes came into the
 //! ring together form a *side*. `continuity.rs` decides whether a member may continue, and
 //! `machine/verdict.rs` makes the group agree on the side that continues. While any process of the
-//! group runs version 0.1.0 of this library, the rules in `v0_1_0.rs` replace both modules.
+//! group runs version 0.1.0 of this library, the rules in `machine/v0_1_0.rs` replace both.
 //!
 //! # Nodes, epoch, master
 //!

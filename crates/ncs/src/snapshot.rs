@@ -1,13 +1,12 @@
 //! Serializes the shared state for the transfer to a joining process.
 
 use crate::locks::LockRequest;
-use crate::state::{Branch, State};
+use crate::state::State;
 use crate::types::Address;
 use crate::v0_1_0::CompatState;
 use crate::wire::{Fragment, MAX_FRAGMENT_LEN, Reader, Wire, WireError, structs};
 
 structs! {
-    Branch { ring, head }
     LockRequest { owner, request }
 }
 

@@ -8,7 +8,7 @@ use std::net::IpAddr;
 
 use crate::locks::{LockRequest, LockTable};
 use crate::types::{Address, View, node_bit, nodes_of};
-use crate::v0_1_0::{CompatState, Votes, is_marked};
+use crate::v0_1_0::{Branch, CompatState, Votes};
 use crate::wire::{Incarnation, JoinAnnounce, StateRequest};
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -34,13 +34,6 @@ pub(crate) struct State {
     pub(crate) joining: BTreeMap<Address, u64>,
     pub(crate) locks: LockTable,
     pub(crate) compat: CompatState,
-}
-
-/// A part of the group that a ring merged with others, identified by its lowest process.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct Branch {
-    pub(crate) ring: u64,
-    pub(crate) head: Address,
 }
 
 /// The initial values of a new group.
@@ -135,16 +128,9 @@ impl State {
     pub(crate) fn request(&mut self, from: Address, request: StateRequest) -> Option<Address> {
         self.joining.insert(from, request.instance);
         let sender = self.transfer_sender(request.attempt);
-        let unmarked = &mut self.compat.unmarked;
-        if !is_marked(request.instance) {
-            unmarked.insert(from);
-        } else if sender.is_some_and(|sender| unmarked.contains(&sender)) {
-            // An unmarked sender can't tell the joining process who is marked. All members forget
-            // the marks and votes too, so that their states stay equal.
-            self.compat = CompatState::unknown(self.processes());
-        } else {
-            unmarked.remove(&from);
-        }
+        let processes = self.members.iter().chain(self.joining.keys()).copied();
+        let compat = &mut self.compat;
+        compat.record_request(from, request.instance, sender, processes);
         sender
     }
 
@@ -221,14 +207,6 @@ impl State {
             failed,
             ..self.view()
         })
-    }
-
-    /// The lowest process that is not in `gone`. That process identifies this branch, because
-    /// branches have no process in common.
-    pub(crate) fn head(&self, gone: &[Address]) -> Option<Address> {
-        self.processes()
-            .filter(|process| !gone.contains(process))
-            .min()
     }
 }
 

@@ -1,18 +1,7 @@
-//! The rules by which version 0.1.0 of this library (up to commit 539228f5) applies a new ring.
-//! Rolling upgrades depend on these rules, so they must not change.
+//! What processes tell each other for the sake of version 0.1.0 of this library: their version, a
+//! mark, and the cluster's votes. `machine/v0_1_0.rs` contains the rules that use them.
 //!
-//! All members must compute the same state, so all follow these rules while any process of the
-//! group runs 0.1.0. A process with a later version is recognized by its number in the group
-//! ([`process_number`]), which every process learns from CPG at the same position: the group
-//! switches rules at the ordered message with which a process joins or leaves.
-//!
-//! * A ring without a quorum result ends the membership, unless that ring contains all nodes of the
-//!   next quorate ring.
-//! * Members stop before a ring with processes of other rings, until all processes have announced
-//!   their states. The *branch* with the highest epoch wins that merge (`machine/view_change.rs`).
-//! * If a ring's number skips a ring, the epoch jumps, unless the nodes that stayed are the whole
-//!   last ring or have most of the votes.
-//!
+//! Under those rules, a skipped ring does not always make the epoch jump.
 //! That exception requires corosync 3.1 and a library after commit 77765fc. So every skipped ring
 //! makes the epoch jump while the group contains a process that lacks either. A process that meets
 //! both requirements is *marked*: it sets a mark in its instance number, which every version passes
@@ -22,8 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use crate::state::{RING_STEP, State, first_epoch};
-use crate::types::{Address, View, nodes_of};
+use crate::types::{Address, nodes_of};
 use crate::wire::structs;
 
 /// The process numbers of versions after 0.1.0. Version 0.1.0 joins with a process id, which is
@@ -52,35 +40,11 @@ pub(crate) fn runs_v0_1_0(process: Address) -> bool {
     !PROCESS_NUMBERS.contains(&process.pid)
 }
 
-/// Whether a ring of `nodes` that got no quorum result counts as quorate.
-pub(crate) fn counts_as_quorate(nodes: &[u32], next_quorate: &[u32]) -> bool {
-    next_quorate.iter().all(|node| nodes.contains(node))
-}
-
-/// Applies a new ring. Returns the new view if a node joined or left, or may have done so
-/// meanwhile. `arrived` are the nodes that come from other rings, if corosync has named them.
-pub(crate) fn enter_ring(
-    state: &mut State,
-    ring: u64,
-    nodes: u32,
-    arrived: Option<u32>,
-) -> Option<View> {
-    if ring.saturating_sub(state.ring) < 2 * RING_STEP {
-        return state.enter_ring(ring, nodes, 0);
-    }
-    if let Some(arrived) = arrived {
-        let stayed = state.nodes & nodes & !(arrived | state.lost);
-        if state.compat.is_continuous(state.nodes, stayed, nodes) {
-            return state.enter_ring(ring, nodes, arrived);
-        }
-    }
-    let changed = state.enter_ring(ring, nodes, 0);
-    // Another group may have been in the ring that this group has missed.
-    state.epoch = first_epoch(ring);
-    Some(View {
-        failed: changed.map_or(0, |view| view.failed),
-        ..state.view()
-    })
+/// A part of the group that a ring merged with others, identified by its lowest process.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct Branch {
+    pub(crate) ring: u64,
+    pub(crate) head: Address,
 }
 
 /// The upper half of a marked instance.
@@ -128,6 +92,7 @@ pub(crate) struct CompatState {
 }
 
 structs! {
+    Branch { ring, head }
     Votes { nodes, expected }
     CompatState { unmarked, votes }
 }
@@ -141,9 +106,29 @@ impl CompatState {
         }
     }
 
+    /// Records whether a process that requests the state from `sender` is marked. `processes` are
+    /// all members and joining processes.
+    pub(crate) fn record_request(
+        &mut self,
+        from: Address,
+        instance: u64,
+        sender: Option<Address>,
+        processes: impl Iterator<Item = Address>,
+    ) {
+        if !is_marked(instance) {
+            self.unmarked.insert(from);
+        } else if sender.is_some_and(|sender| self.unmarked.contains(&sender)) {
+            // An unmarked sender can't tell the joining process who is marked. All members forget
+            // the marks and votes too, so that their states stay equal.
+            *self = Self::unknown(processes);
+        } else {
+            self.unmarked.remove(&from);
+        }
+    }
+
     /// Whether it is certain that no other nodes had quorum between two rings. `before` and `now`
     /// are the nodes of these rings, and `stayed` went directly from the first ring to the second.
-    fn is_continuous(&self, before: u32, stayed: u32, now: u32) -> bool {
+    pub(crate) fn is_continuous(&self, before: u32, stayed: u32, now: u32) -> bool {
         // If no node seems to have changed, corosync abandoned the skipped ring before reporting
         // which nodes had merged in that ring.
         let is_unexplained = before == stayed && stayed == now;

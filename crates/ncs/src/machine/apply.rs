@@ -1,12 +1,10 @@
-//! Applies deliveries to the shared state. Rings are applied here only under the 0.1.0 rules, and
-//! otherwise in `verdict.rs`.
+//! Applies deliveries to the shared state. A new ring is applied by `verdict.rs`, or by `v0_1_0.rs`.
 
 use super::state_transfer::multicast;
-use super::{Delivery, Effect, Machine, Phase, Progress, mask, nodes_down};
+use super::{Delivery, Effect, Machine, Phase, Progress, nodes_down};
 use crate::locks::{LockRequest, LockResult};
 use crate::state::State;
 use crate::types::{Address, Code, Key, LockCall, Owner, View, node_bit, nodes_of};
-use crate::v0_1_0::{self, is_marked};
 use crate::wire::Message;
 
 impl Machine {
@@ -24,14 +22,7 @@ impl Machine {
                 synced.prune_sent_snapshots();
                 self.complete_granted(&granted, out);
             }
-            Delivery::Ring { ring, nodes } => {
-                let arrived = self.reports.node_lists.get(&ring).map(|list| list.joined);
-                let view = v0_1_0::enter_ring(state, ring, mask(&nodes), arrived);
-                synced.joins = None;
-                synced.sent_snapshots.clear();
-                self.reports.forget_before(ring);
-                self.report_view(view, out);
-            }
+            Delivery::Ring { ring, nodes } => self.apply_compat_ring(ring, &nodes, out),
             Delivery::Message {
                 from,
                 message: Message::JoinAnnounce(announcement),
@@ -168,8 +159,8 @@ impl Machine {
             .addresses
             .iter()
             .filter(|(node, _)| !state.addresses.contains_key(node));
-        let news: Vec<_> = unknown.map(|(node, ip)| (*node, *ip)).collect();
-        for (node, ip) in news {
+        let unknown: Vec<_> = unknown.map(|(node, ip)| (*node, *ip)).collect();
+        for (node, ip) in unknown {
             out.push(multicast(&Message::NodeAddress { node, ip }));
         }
         for (handle, registered) in &mut self.handles {
@@ -185,24 +176,12 @@ impl Machine {
         }
     }
 
-    /// Sends the votes if the group lacks them, or does not know that this process is marked.
-    pub(super) fn announce_votes(&mut self, out: &mut Vec<Effect>) {
-        let Some(state) = self.member() else { return };
-        let known = &state.compat;
-        let is_due = known.unmarked.contains(&self.config.process)
-            || (known.votes.expected == 0 && self.votes.expected != 0);
-        if is_due && is_marked(self.config.instance) && !self.is_sending_votes {
-            self.is_sending_votes = true;
-            out.push(multicast(&Message::Votes(self.votes.clone())));
-        }
-    }
-
     /// Announces the leaving nodes that the group does not know of yet.
     pub(super) fn announce_leaving(&mut self, out: &mut Vec<Effect>) {
         let Some(state) = self.member() else { return };
-        let news = self.leaving & state.nodes & !state.leaving & !self.announced_leaving;
-        self.announced_leaving |= news;
-        out.extend(nodes_of(news).map(|node| multicast(&Message::Leaving { node })));
+        let unknown = self.leaving & state.nodes & !state.leaving & !self.announced_leaving;
+        self.announced_leaving |= unknown;
+        out.extend(nodes_of(unknown).map(|node| multicast(&Message::Leaving { node })));
     }
 }
 

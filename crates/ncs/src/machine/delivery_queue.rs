@@ -129,20 +129,4 @@ impl DeliveryQueue {
         }
         Front::Incomplete
     }
-
-    /// The processes that left before the ring `last` was formed.
-    pub(crate) fn gone_until(&self, last: u64) -> Vec<Address> {
-        let mut gone = Vec::new();
-        for entry in &self.entries {
-            match entry {
-                Delivery::Message { .. } => {}
-                Delivery::Configuration { left, .. } => {
-                    gone.extend(left.iter().map(|(address, _)| *address));
-                }
-                Delivery::Ring { ring, .. } if *ring == last => break,
-                Delivery::Ring { .. } => {}
-            }
-        }
-        gone
-    }
 }

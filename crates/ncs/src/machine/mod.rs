@@ -8,6 +8,7 @@ mod io;
 mod readiness;
 mod ring_reports;
 mod state_transfer;
+mod v0_1_0;
 mod verdict;
 mod view_change;
 
@@ -328,12 +329,6 @@ impl Machine {
             nodes: nodes.to_vec(),
         });
         self.select_compat_rules();
-    }
-
-    fn select_compat_rules(&mut self) {
-        if self.view_change.known_ring().is_some() && self.view_change.has_v0_1_0_process() {
-            self.decide(Decision::CompatRules);
-        }
     }
 
     /// Enqueues a delivery unless it will never be applied.

@@ -6,9 +6,9 @@
 
 use super::delivery_queue::{Front, RingChange};
 use super::{Machine, Phase};
-use crate::state::{Branch, State};
+use crate::state::State;
 use crate::types::{Address, node_bit};
-use crate::v0_1_0;
+use crate::v0_1_0::Branch;
 use crate::wire::Verdict;
 
 /// A delivery that decides how the rings before it are applied.
@@ -90,49 +90,6 @@ impl Machine {
             Readiness::Blocked
         } else {
             Readiness::VerdictWon(verdict.clone())
-        }
-    }
-
-    /// By the 0.1.0 rules, a ring is applied once it counts as quorate. If branches merge in the
-    /// ring, this process's branch must also have won.
-    fn compat_readiness(
-        &self,
-        state: &State,
-        change: &RingChange,
-        winner: Option<Branch>,
-    ) -> Readiness {
-        let Some(next_quorate) = self.reports.next_quorate(change.ring) else {
-            return Readiness::Blocked;
-        };
-        if !self.reports.is_quorate(change.ring)
-            && !v0_1_0::counts_as_quorate(&change.nodes, next_quorate)
-        {
-            return Readiness::Lost;
-        }
-        if !change.merge {
-            return Readiness::Ready;
-        }
-        match winner {
-            None => Readiness::Merging,
-            Some(winner) if state.branch == winner => Readiness::Ready,
-            Some(winner) if self.branch(state, winner.ring) == Some(winner) => {
-                Readiness::MergeWon(winner)
-            }
-            Some(_) => Readiness::Lost,
-        }
-    }
-
-    /// The branch of this process when others merge with it in the ring `ring`: the processes that
-    /// moved together until then. An earlier ring is not sufficient, because processes may have
-    /// changed sides since.
-    pub(super) fn branch(&self, state: &State, ring: u64) -> Option<Branch> {
-        let head = state.head(&self.queue.gone_until(ring))?;
-        Some(Branch { ring, head })
-    }
-
-    pub(super) fn set_branch(&mut self, branch: Branch) {
-        if let Phase::Synced(synced) = &mut self.phase {
-            synced.state.branch = branch;
         }
     }
 }

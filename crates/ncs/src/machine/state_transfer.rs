@@ -11,10 +11,8 @@
 
 use std::collections::BTreeMap;
 
-use super::readiness::Readiness;
 use super::{Delivery, Effect, Machine, Phase, Progress, Synced};
 use crate::snapshot::{self, Assembly};
-use crate::state::State;
 use crate::types::Address;
 use crate::wire::{Fragment, JoinAnnounce, Message, StateRequest};
 
@@ -119,19 +117,6 @@ impl Machine {
         };
         self.is_announcing = message.is_some();
         out.extend(message.as_ref().map(multicast));
-    }
-
-    /// A member's state, announced only before a merge.
-    fn member_state(&self, state: &State, ring: u64) -> Option<Message> {
-        let branch = self
-            .branch(state, ring)
-            .filter(|_| matches!(self.readiness(), Readiness::Merging))?;
-        let epoch = state.epoch;
-        Some(Message::MemberState {
-            ring,
-            epoch,
-            head: branch.head,
-        })
     }
 
     /// A joining process announces itself only in a quorate ring whose join counts it knows.

@@ -3,14 +3,15 @@
 //! Announcements count when they are delivered, not when they are applied, so all processes whose nodes
 //! list the same group come to the same outcome at the same position.
 
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::state::{Bootstrap, Branch, first_epoch};
+use super::v0_1_0::winning_branch;
+use crate::state::Bootstrap;
 use crate::types::{Address, node_bit};
-use crate::v0_1_0::{is_marked, runs_v0_1_0};
+use crate::v0_1_0::{Branch, is_marked, runs_v0_1_0};
 use crate::wire::{Incarnation, JoinAnnounce};
 
+/// What a process says of itself after a view change: that it is joining, or that it is a member.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Announcement {
     Joining(JoinAnnounce),
@@ -108,26 +109,12 @@ impl ViewChange {
     }
 
     fn outcome(&self, ring: u64) -> Option<Outcome> {
-        let mut branches: BTreeMap<Address, (u32, BTreeSet<u32>)> = BTreeMap::new();
-        for (from, announcement) in &self.announced {
-            if let Announcement::Member { epoch, head } = announcement {
-                let (highest, nodes) = branches.entry(*head).or_default();
-                *highest = (*highest).max(*epoch);
-                nodes.insert(from.node);
-            }
-        }
-        // The highest epoch wins, as that branch had quorum longest; then the most nodes; then the
-        // lowest process. Every epoch here is below the first epoch of this ring, so the order
-        // survives a wrap-around.
-        let rank = |(head, (epoch, nodes)): &(&Address, &(u32, BTreeSet<u32>))| {
-            (
-                epoch.wrapping_sub(first_epoch(ring)),
-                nodes.len(),
-                Reverse(**head),
-            )
-        };
-        match branches.iter().max_by_key(rank) {
-            Some((head, _)) => Some(Outcome::Winner(Branch { ring, head: *head })),
+        let members = self.announced.iter().filter_map(|(from, said)| match said {
+            Announcement::Member { epoch, head } => Some((*from, *epoch, *head)),
+            Announcement::Joining(_) => None,
+        });
+        match winning_branch(members, ring) {
+            Some(branch) => Some(Outcome::Winner(branch)),
             None => self.bootstrap(ring).map(Outcome::Bootstrap),
         }
     }
