@@ -18,51 +18,51 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::ops::RangeInclusive;
 use zerocopy::{FromZeros, IntoBytes};
 
-/// It borrows nothing.
+/// Gives cfg's event the lifetime that `linked_session!` expects, although the event borrows nothing.
 type AnyEvent<'a> = RawEvent;
 
-/// Bytes of the only event.
+/// The size in bytes of cfg's only event, the request to shut down.
 const EVENT_LEN: usize = 32;
 
-/// Maximum length of the reason for killing a node.
+/// The most bytes that the reason for killing a node may have.
 const REASON_MAX: usize = 255;
 
-/// `AF_INET6`.
+/// The address family `AF_INET6`, as corosync reports it for a node's addresses.
 const INET6: u32 = 10;
 
-/// The state of the links to a node.
+/// The state of the network links from the local node to another node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeStatus {
-    /// The node.
+    /// The node to which the links lead.
     pub node: NodeId,
-    /// Whether a link is connected.
+    /// Whether at least one link to the node is connected.
     pub reachable: bool,
-    /// Whether the node is reached through another one.
+    /// Whether knet reaches the node only through another node.
     pub remote: bool,
-    /// Whether the node is outside of the mesh.
+    /// Whether the node is outside of knet's mesh network.
     pub external: bool,
-    /// The versions of packets that both nodes support.
+    /// The versions of knet's packet format that both nodes support.
     pub onwire_versions: RangeInclusive<u8>,
-    /// The version in use.
+    /// The version of knet's packet format that is in use.
     pub onwire_version: u8,
-    /// The configured links.
+    /// The links to the node that corosync.conf defines.
     pub links: Vec<NodeLink>,
 }
 
-/// A link to a node.
+/// The state of one network link to another node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeLink {
-    /// Its number, from 0 to 7.
+    /// The link's number, from 0 to 7, as in `ring0_addr`.
     pub number: usize,
-    /// Whether it is connected.
+    /// Whether the other node answers on this link.
     pub connected: bool,
-    /// Whether the node's address may change.
+    /// Whether the other node's address on this link may change.
     pub dynamic: bool,
-    /// Its MTU in bytes.
+    /// The link's MTU in bytes.
     pub mtu: u32,
-    /// The local address. Without knet, corosync puts the node's address here instead.
+    /// The local address. Without knet, corosync puts the other node's address here instead.
     pub source: String,
-    /// The node's address, or empty without knet.
+    /// The other node's address. It is empty without knet.
     pub destination: String,
 }
 
@@ -96,16 +96,16 @@ impl From<&RawNodeStatus> for NodeStatus {
 flags! {
     /// `corosync_cfg_shutdown_flags_t`: who decides whether corosync shuts down.
     ShutdownFlags {
-        /// The sessions that track: waits for their replies.
+        /// Corosync asks every session that has called [`Cfg::track`], and any of them can refuse.
         REQUEST = 0;
-        /// The caller; the sessions that track are only informed.
+        /// Corosync informs the sessions that have called [`Cfg::track`], but they cannot refuse.
         REGARDLESS = 1;
-        /// The caller, and no session is informed.
+        /// Corosync shuts down without informing any session.
         IMMEDIATE = 2;
     }
 }
 
-/// An event.
+/// An event of the cfg service, which a session receives after [`Cfg::track`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
     /// A program asks to shut corosync down on this node: answer with [`Cfg::reply_to_shutdown`].
@@ -147,11 +147,11 @@ pub struct Cfg<L = Connection> {
 }
 
 impl Cfg {
-    /// Connects.
+    /// Connects to the cfg service of the daemon that the options select.
     ///
     /// # Errors
     ///
-    /// Those of [`quorate_ipc::Connection::connect`].
+    /// [`Error::Ipc`] if corosync does not run, is still starting, or does not admit this user.
     #[doc(alias = "corosync_cfg_initialize")]
     pub fn connect(options: &Options) -> Result<Self, Error> {
         let session = Session::connect(Service::Cfg, options)?;
@@ -190,7 +190,8 @@ impl<L: Link> Cfg<L> {
         Ok(reply.value.get().into())
     }
 
-    /// Returns the local node's links as text: their number and address, and their state, for example "OK".
+    /// Returns two texts for each link of the local node: the link's number and address, and its
+    /// state, for example "OK".
     ///
     /// # Errors
     ///
@@ -201,7 +202,7 @@ impl<L: Link> Cfg<L> {
         self.with_link_status(|links| links.iter().map(texts).collect())
     }
 
-    /// [`Self::link_status`] that passes the reply to `read`.
+    /// Like [`Self::link_status`], but lends the reply to `read` instead of copying it.
     ///
     /// # Errors
     ///
@@ -234,7 +235,7 @@ impl<L: Link> Cfg<L> {
         self.with_node_status(node.into().0, |reply| reply.into())
     }
 
-    /// [`Self::node_status`] that passes the reply to `read`.
+    /// Like [`Self::node_status`], but lends the reply to `read` instead of copying it.
     ///
     /// # Errors
     ///
@@ -248,7 +249,7 @@ impl<L: Link> Cfg<L> {
         self.session.require(Feature::NodeStatusAndTracking)?;
         let request = NodeStatusGet::new(nodeid, 1);
         let id = reply_id::NODE_STATUS_GET;
-        // In place, because copies of the reply would exceed the stack that libcfg promises.
+        // The reply is read in place, because copies would need more stack than libcfg promises.
         let mut room = RecvArray::<{ size_of::<NodeStatusReply>() }>::new();
         let reply: &NodeStatusReply = self.session.call_in(request.as_bytes(), id, &mut room)?;
         Ok(read(&reply.status))
@@ -270,7 +271,7 @@ impl<L: Link> Cfg<L> {
         })
     }
 
-    /// [`Self::node_addresses`] that passes the family and the addresses to `read`.
+    /// Like [`Self::node_addresses`], but lends the address family and the raw addresses to `read`.
     ///
     /// # Errors
     ///
@@ -314,16 +315,17 @@ impl<L: Link> Cfg<L> {
         )
     }
 
-    /// Reloads the configuration on all nodes. Returns when they have it.
+    /// Makes all nodes read their corosync.conf again, and returns when they have done so.
     ///
     /// # Errors
     ///
-    /// Rejected: the configuration has an error; otherwise as any request: see [`Error`].
+    /// [`Error::Reply`]: the file has an error; otherwise as any request: see [`Error`].
     #[doc(alias = "corosync_cfg_reload_config")]
     pub fn reload(&self) -> Result<(), Error> {
         let (request, mut header) = (ReloadConfig::new(), ResponseHeader::new_zeroed());
         let reply = &mut RecvBuf::from(header.as_mut_bytes());
         let len = self.session.link.call(request.as_bytes(), reply)?;
+        // Corosync 2 gives this reply another id.
         let id = match header.id {
             id @ reply_id::RELOAD_CONFIG_OF_2 => id,
             _ => reply_id::RELOAD_CONFIG,
@@ -353,7 +355,7 @@ impl<L: Link> Cfg<L> {
         self.track_start(0)
     }
 
-    /// [`Self::track`], with flags that corosync does not use.
+    /// Like [`Self::track`], but also sends the flags of a C program, which corosync ignores.
     ///
     /// # Errors
     ///
@@ -364,7 +366,7 @@ impl<L: Link> Cfg<L> {
         self.status(TrackStart::new(flags).as_bytes(), reply_id::TRACK_START)
     }
 
-    /// Ends the events.
+    /// Stops the events that [`Self::track`] has requested.
     ///
     /// # Errors
     ///

@@ -18,14 +18,15 @@ use std::fmt;
 use std::sync::atomic::Ordering;
 use zerocopy::IntoBytes;
 
-/// Limit of a list of keys, so that a daemon whose list never ends cannot block the caller.
+/// The most keys that [`Cmap::keys`] reads, so that an endless list cannot block the caller.
 const KEYS_MAX: usize = 1 << 16;
 
-/// Bytes of the longest value of the map `stats`, the name of a process. Corosync writes such a value into its reply
-/// whatever length was requested, also 0.
+/// The size in bytes of the longest value in the map `stats`, which is the name of a process.
+/// Corosync writes such a value into its reply whatever length was requested, so a request for a
+/// statistic must always offer this much room.
 const STATISTIC_MAX: usize = 16;
 
-/// The connection's shared word, until a map is requested.
+/// The value of the connection's shared word until some process has selected a map.
 const NEVER_SELECTED: u32 = 0;
 
 /// Defines the types of values with a Rust type of their own.
@@ -109,15 +110,15 @@ impl From<&str> for Value {
     }
 }
 
-/// An event: a change of a key.
+/// A change of a key, which a session receives after [`Cmap::track`] or [`Cmap::track_add`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct Event {
-    /// The key.
+    /// The key's name.
     pub key: String,
-    /// Its value before the change; `None`: the key was added. For a changed statistic, corosync
-    /// sends the new value here too.
+    /// The value before the change, or `None` if the key was added. For a changed statistic,
+    /// corosync sends the new value here too.
     pub old: Option<Value>,
-    /// Its value; `None`: the key was deleted.
+    /// The value after the change, or `None` if the key was deleted.
     pub new: Option<Value>,
 }
 
@@ -140,23 +141,23 @@ impl From<RawEvent<'_>> for Event {
 flags! {
     /// `CMAP_TRACK_*`: the changes that a tracker reports.
     TrackFlags {
-        /// Deleted keys.
+        /// Reports a key that is deleted.
         DELETE = track::DELETE;
-        /// Changed values.
+        /// Reports a key whose value changes.
         MODIFY = track::MODIFY;
-        /// New keys.
+        /// Reports a key that is added.
         ADD = track::ADD;
-        /// The key is a prefix.
+        /// Tracks all keys that start with the given name, and not only the key with that name.
         PREFIX = track::PREFIX;
     }
 }
 
-/// A map of the service, with the number of `cmap_map_t`.
+/// `cmap_map_t`: one of cmap's two sets of keys, for [`Cmap::select_map`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Map(pub u32);
 
 impl Map {
-    /// The keys that programs share.
+    /// The default map, with the configuration, the daemon's state and the programs' own keys.
     pub const ICMAP: Self = Self(0);
     /// Corosync's statistics, which are read-only.
     pub const STATS: Self = Self(1);
@@ -192,11 +193,11 @@ pub struct Cmap<L = Connection> {
 }
 
 impl Cmap {
-    /// Connects.
+    /// Connects to the cmap service of the daemon that the options select.
     ///
     /// # Errors
     ///
-    /// Those of [`quorate_ipc::Connection::connect`].
+    /// [`Error::Ipc`] if corosync does not run, is still starting, or does not admit this user.
     #[doc(alias = "cmap_initialize")]
     pub fn connect(options: &Options) -> Result<Self, Error> {
         let session = Session::connect(Service::Cmap, options)?;
@@ -222,7 +223,7 @@ event_methods! {
 linked_session!(Cmap, Service::Cmap, RawEvent, CmapBuffer[EVENT_MAX]);
 
 impl<L: Link> Cmap<L> {
-    /// Selects the map of all later requests. It is [`Map::ICMAP`] at first.
+    /// Selects the map to which all later requests refer. A new session uses [`Map::ICMAP`].
     ///
     /// # Errors
     ///
@@ -270,8 +271,8 @@ impl<L: Link> Cmap<L> {
         }
     }
 
-    /// Passes the value of a key to `read`. `room` is the longest acceptable length; 0 requests only type and
-    /// length.
+    /// Lends the value of a key to `read`. `room` is the longest acceptable length. With 0, `read`
+    /// gets only the value's type and length.
     ///
     /// # Errors
     ///
@@ -284,11 +285,9 @@ impl<L: Link> Cmap<L> {
         room: usize,
         read: impl FnOnce(&GetReply<'_>) -> T,
     ) -> Result<T, Error> {
-        let key = checked(key.as_ref())?;
-        let least = match key.starts_with(b"stats.") {
-            true => STATISTIC_MAX,
-            false => 0,
-        };
+        let key = validate_key(key.as_ref())?;
+        let is_statistic = key.starts_with(b"stats.");
+        let least = if is_statistic { STATISTIC_MAX } else { 0 };
         let offered = room.clamp(least, STORED_MAX) as u64;
         let request = Get::new(key, offered);
         let mut reply = RecvArray::<{ GetReply::FIXED_LEN + STORED_MAX }>::new();
@@ -344,7 +343,8 @@ impl<L: Link> Cmap<L> {
         self.try_set_bytes(key.as_ref(), kind, value)
     }
 
-    /// [`Self::set_bytes`] that leaves it to the daemon to refuse a long value.
+    /// Like [`Self::set_bytes`], but sends a long value too, so that a C program gets the error
+    /// that corosync gives.
     ///
     /// # Errors
     ///
@@ -352,6 +352,7 @@ impl<L: Link> Cmap<L> {
     #[doc(hidden)]
     pub fn try_set_bytes(&self, key: &[u8], kind: u8, value: &[u8]) -> Result<(), Error> {
         let (size, limit) = (Set::FIXED_LEN.saturating_add(value.len()), MAX_MSG_SIZE);
+        // Only a value that corosync will refuse needs memory on the heap.
         let (mut small, mut large) = ([0; Set::MAX_LEN], Vec::new());
         let buffer = if (Set::MAX_LEN + 1..=limit).contains(&size) {
             large
@@ -362,12 +363,12 @@ impl<L: Link> Cmap<L> {
         } else {
             &mut small[..]
         };
-        let request = Set::encode(checked(key)?, kind, value, buffer);
+        let request = Set::encode(validate_key(key)?, kind, value, buffer);
         let request = request.ok_or(IpcError::TooBig { size, limit })?;
         self.session.status(request, reply_id::SET)
     }
 
-    /// Adds to an integer, on this node only. The result wraps.
+    /// Adds `step` to the integer in a key, on this node only. The sum wraps around on overflow.
     ///
     /// # Errors
     ///
@@ -376,7 +377,7 @@ impl<L: Link> Cmap<L> {
     #[doc(alias = "cmap_inc")]
     #[doc(alias = "cmap_dec")]
     pub fn adjust(&self, key: impl AsRef<[u8]>, step: i32) -> Result<(), Error> {
-        let request = AdjustInt::new(checked(key.as_ref())?, step);
+        let request = AdjustInt::new(validate_key(key.as_ref())?, step);
         self.session
             .status(request.as_bytes(), reply_id::ADJUST_INT)
     }
@@ -389,7 +390,7 @@ impl<L: Link> Cmap<L> {
     /// `CS_ERR_ACCESS`: it is read-only; otherwise as any request: see [`Error`].
     #[doc(alias = "cmap_delete")]
     pub fn delete(&self, key: impl AsRef<[u8]>) -> Result<(), Error> {
-        let request = Delete::new(checked(key.as_ref())?);
+        let request = Delete::new(validate_key(key.as_ref())?);
         self.session.status(request.as_bytes(), reply_id::DELETE)
     }
 
@@ -425,19 +426,19 @@ impl<L: Link> Cmap<L> {
         ended
     }
 
-    /// Starts a list of the keys with a prefix, and returns its number.
+    /// Starts an iteration over the keys with a prefix, and returns the daemon's handle for it.
     ///
     /// # Errors
     ///
     /// [`Error::Argument`]: the prefix has more than 255 bytes; otherwise as any request: see [`Error`].
     #[doc(hidden)]
     pub fn list(&self, prefix: impl AsRef<[u8]>) -> Result<u64, Error> {
-        let request = IterInit::new(checked(prefix.as_ref())?);
+        let request = IterInit::new(validate_key(prefix.as_ref())?);
         let list: HandleReply = self.session.call(request.as_bytes(), reply_id::ITER_INIT)?;
         Ok(list.handle)
     }
 
-    /// Returns the next key of a list.
+    /// Returns the next key of an iteration that [`Self::list`] has started.
     ///
     /// # Errors
     ///
@@ -449,7 +450,7 @@ impl<L: Link> Cmap<L> {
             .call(IterNext::new(list).as_bytes(), reply_id::ITER_NEXT)
     }
 
-    /// Frees a list.
+    /// Ends an iteration that [`Self::list`] has started, so that the daemon frees its memory.
     ///
     /// # Errors
     ///
@@ -486,12 +487,12 @@ impl<L: Link> Cmap<L> {
         flags: TrackFlags,
         cookie: u64,
     ) -> Result<u64, Error> {
-        let request = TrackAdd::new(checked(key.as_ref())?, flags.0, cookie);
+        let request = TrackAdd::new(validate_key(key.as_ref())?, flags.0, cookie);
         let tracker: HandleReply = self.session.call(request.as_bytes(), reply_id::TRACK_ADD)?;
         Ok(tracker.handle)
     }
 
-    /// Ends the events of a tracker. Queued ones remain.
+    /// Removes a tracker that [`Self::track_add`] has returned. Its queued events still arrive.
     ///
     /// # Errors
     ///
@@ -505,7 +506,7 @@ impl<L: Link> Cmap<L> {
     }
 }
 
-fn checked(key: &[u8]) -> Result<&[u8], Error> {
+fn validate_key(key: &[u8]) -> Result<&[u8], Error> {
     if key.len() > KEY_MAX {
         return Err(Error::Argument(KEY_TOO_LONG));
     }

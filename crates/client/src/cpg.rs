@@ -27,8 +27,8 @@ use quorate_proto::cpg::GROUP_NAME_MAX;
 use quorate_proto::{CsError, ReplyError};
 use state::ForkSafeMutex;
 
-/// A session with the cpg service. It is in one group at a time. Corosync 3.0.3 and later have a defect that keeps a
-/// connection from joining any group after it has left one.
+/// A session with the cpg service, which can be in one group at a time. A defect of corosync 3.0.3
+/// and later keeps a session that has left a group from joining any group, so connect again.
 ///
 /// Corosync discards the messages that it has not read when a connection ends. So dropping a session
 /// waits until corosync has read them, for at most a second. [`Self::finalize`] waits without that
@@ -56,10 +56,11 @@ use state::ForkSafeMutex;
 #[doc(alias = "cpg_context_set")]
 pub struct Cpg<L = Connection> {
     session: Session<L>,
-    /// Instead of the process id.
+    /// The number that [`Self::rename`] has set in place of the process id.
     pid: Option<u32>,
     state: CpgState,
-    /// Held while fragments are sent, because receivers can't tell those of two messages apart.
+    /// Locked while a message is sent in fragments, because receivers could not tell the fragments
+    /// of two messages apart.
     sending: ForkSafeMutex<()>,
 }
 
@@ -82,18 +83,19 @@ impl<L> Cpg<L> {
 }
 
 impl Cpg {
-    /// Connects.
+    /// Connects to the cpg service of the daemon that the options select.
     ///
     /// # Errors
     ///
-    /// Those of [`quorate_ipc::Connection::connect`].
+    /// [`Error::Ipc`] if corosync does not run, is still starting, or does not admit this user.
     #[doc(alias = "cpg_initialize")]
     #[doc(alias = "cpg_model_initialize")]
     pub fn connect(options: &Options) -> Result<Self, Error> {
         Session::connect(Service::Cpg, options).map(Self::new)
     }
 
-    /// [`Self::connect`] with small rings, for libncssdk's test of the ring. Internal to Quorate.
+    /// Like [`Self::connect`], but with small buffers. libncssdk joins and leaves a group on such a
+    /// connection, to test whether the cluster's ring delivers messages.
     ///
     /// # Errors
     ///
@@ -107,7 +109,7 @@ impl Cpg {
         Ok(Connection::connect(Service::Cpg, &options.endpoint, limits)?.into())
     }
 
-    /// [`Self::connect`] without blocking.
+    /// Starts to connect, and returns without waiting for the daemon.
     ///
     /// # Errors
     ///
@@ -117,20 +119,22 @@ impl Cpg {
         Session::start(Service::Cpg, options)
     }
 
-    /// Sets the number that identifies this process in the group, instead of its process id, which is
-    /// ambiguous if programs run in several containers on one node. Must be called before joining.
+    /// Sets the number that identifies this process in the group, in place of its process id.
+    /// Process ids are ambiguous if programs run in several containers on one node. Call this
+    /// before you join.
     pub fn rename(&mut self, pid: u32) {
         self.pid = Some(pid);
     }
 }
 
-fn checked(group: &[u8]) -> Result<&[u8], Error> {
+fn validate_group(group: &[u8]) -> Result<&[u8], Error> {
     if group.len() > GROUP_NAME_MAX {
         return Err(rejected(CsError::CS_ERR_NAME_TOO_LONG));
     }
     Ok(group)
 }
 
+/// Returns the error as if the daemon had rejected the request with this code.
 fn rejected(error: CsError) -> Error {
     ReplyError::Rejected(error).into()
 }

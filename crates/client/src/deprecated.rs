@@ -1,7 +1,7 @@
-//! Names of earlier releases.
+//! Keeps the names of earlier releases working.
 //!
-//! Types that have moved are re-exported, although rustc does not warn of those: a type alias would break
-//! `use Event::*`, and be ambiguous beside `use raw::*`.
+//! A type that has moved is re-exported, although rustc cannot warn of a deprecated re-export. A
+//! deprecated type alias would break `use Event::*`, and be ambiguous beside `use raw::*`.
 
 #![expect(deprecated, reason = "the old names refer to each other")]
 
@@ -17,13 +17,13 @@ pub use crate::raw::{
 pub use crate::votequorum::Info;
 use crate::{Cmap, Cpg, Error, Options, OptionsError, Quorum, TrackFlags, Value, VoteQuorum, cmap};
 
-/// A change of a key.
+/// A change of a cmap key, as `Cmap::next_change` returns it.
 #[deprecated(note = "use `cmap::Event`")]
 #[derive(Clone, Debug, PartialEq)]
 pub struct KeyChange {
-    /// The key.
+    /// The key's name.
     pub key: String,
-    /// Its new value; `None` if it was deleted.
+    /// The key's new value, or `None` if the key was deleted.
     pub value: Option<Value>,
 }
 
@@ -48,7 +48,7 @@ impl Quorum {
 
 #[doc(hidden)]
 impl Cmap {
-    /// `_more` was a hint that another call follows.
+    /// Returns the next queued change of a key. The argument `_more` is ignored.
     #[deprecated(note = "use `queued_events`")]
     pub fn next_change(
         &self,
@@ -65,7 +65,7 @@ impl Cmap {
 
 #[doc(hidden)]
 impl Cpg {
-    #[deprecated(note = "use `raw::CpgBuffer::new`")]
+    #[deprecated(note = "use `events`, which needs no buffer")]
     pub fn buffer(&self) -> CpgBuffer {
         CpgBuffer::new()
     }
@@ -75,7 +75,7 @@ macro_rules! poll {
     ($($Session:ident),*) => {$(
         #[doc(hidden)]
         impl $Session {
-            #[deprecated(note = "use `wait`, or `event_pause`")]
+            #[deprecated(note = "use `wait`")]
             pub fn poll(&self, limit: Option<Duration>) -> Result<Signal, Error> {
                 Ok(self.event_pause().wait(limit.unwrap_or(Duration::MAX)))
             }

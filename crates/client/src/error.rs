@@ -1,35 +1,38 @@
-//! Errors of sessions.
+//! Defines the error of all sessions, and translates it into the `cs_error_t` of the C API.
 
 use quorate_ipc::Error as IpcError;
 use quorate_proto::{CsError, ReplyError};
 
-/// The invalid arguments for which corosync's C functions have an error of their own.
+// For these two invalid arguments, corosync's C functions return `CS_ERR_NAME_TOO_LONG` in place of
+// `CS_ERR_INVALID_PARAM`.
 pub(crate) const KEY_TOO_LONG: &str = "the key has more than 255 bytes";
 pub(crate) const REASON_TOO_LONG: &str = "the reason has more than 255 bytes";
 
-/// An error of a session. [`Self::code`] is the `cs_error_t` that corosync's C functions return for it.
+/// An error of a session. [`Self::code`] returns the matching `cs_error_t` of corosync's C API.
 ///
-/// Any request can fail with [`Error::Ipc`] if the daemon has ended, does not reply within the session's
-/// timeout or applies flow control, and with [`Error::Reply`] if the daemon rejects it: the functions name the
-/// `cs_error_t` of [`ReplyError::Rejected`]. Any request can be rejected with `CS_ERR_TRY_AGAIN`.
+/// Any request can fail in these ways:
 ///
-/// Corosync crashes on a request that it does not know. A session that was made by `connect` finds out first which ones the
-/// daemon has, and fails with `CS_ERR_NOT_SUPPORTED` instead of sending another.
+/// * With [`Error::Ipc`], if the daemon has ended, does not reply within the session's timeout, or
+///   applies flow control.
+/// * With [`Error::Reply`], if the daemon rejects the request. A busy daemon can reject any request
+///   with `CS_ERR_TRY_AGAIN`, and the documentation of each method lists the other codes.
+/// * With `CS_ERR_NOT_SUPPORTED`, if the daemon is too old for the request. Corosync crashes on a
+///   request that it does not know, so a session that was made by `connect` does not send one.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The transport failed.
+    /// The connection to the daemon has failed, or the daemon does not accept requests now.
     #[error(transparent)]
     Ipc(#[from] IpcError),
     /// The daemon rejected the request, or its reply is malformed.
     #[error(transparent)]
     Reply(#[from] ReplyError),
-    /// An argument is invalid.
+    /// An argument is invalid, so no request was sent. The text says which rule it breaks.
     #[error("{0}")]
     Argument(&'static str),
 }
 
 impl Error {
-    /// The error's name in corosync's C API.
+    /// Returns the code that corosync's C functions return for this error.
     ///
     /// ```
     /// # use quorate_client::{Cmap, CsError, Error};
@@ -47,12 +50,12 @@ impl Error {
             Self::Argument(_) => CsError::CS_ERR_INVALID_PARAM,
             Self::Reply(ReplyError::Rejected(error)) => *error,
             Self::Reply(ReplyError::Malformed(_)) => CsError::CS_ERR_LIBRARY,
-            Self::Ipc(error) => of_transport(error),
+            Self::Ipc(error) => transport_code(error),
         }
     }
 }
 
-fn of_transport(error: &IpcError) -> CsError {
+fn transport_code(error: &IpcError) -> CsError {
     if let Some(errno) = error.errno() {
         return CsError::from_errno(errno);
     }
@@ -79,7 +82,7 @@ mod tests {
     #[test]
     fn transport_errors_map_to_cs_error() {
         let os = |errno| std::io::Error::from_raw_os_error(errno);
-        let refused = |errno| of_transport(&IpcError::Refused(os(errno)));
+        let refused = |errno| transport_code(&IpcError::Refused(os(errno)));
         assert_eq!(refused(libc::EACCES), CsError::CS_ERR_ACCESS);
         assert_eq!(refused(libc::EAGAIN), CsError::CS_ERR_TRY_AGAIN);
         assert_eq!(refused(libc::ENOSYS), CsError::CS_ERR_NOT_SUPPORTED);
@@ -88,7 +91,7 @@ mod tests {
             what: "mmap",
             source: os(libc::ENOMEM),
         };
-        assert_eq!(of_transport(&system), CsError::CS_ERR_NO_MEMORY);
+        assert_eq!(transport_code(&system), CsError::CS_ERR_NO_MEMORY);
         for (error, code) in [
             (IpcError::Closed, CsError::CS_ERR_BAD_HANDLE),
             (IpcError::Disconnected, CsError::CS_ERR_LIBRARY),
@@ -98,7 +101,7 @@ mod tests {
             (IpcError::UnknownTransport(3), CsError::CS_ERR_NOT_SUPPORTED),
             (IpcError::Untrusted("x"), CsError::CS_ERR_ACCESS),
         ] {
-            assert_eq!(of_transport(&error), code);
+            assert_eq!(transport_code(&error), code);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Flags of requests and replies.
+//! Defines the types for the bit flags in requests and replies.
 
 /// Defines a type for flags with corosync's numbers. Unknown bits are kept.
 macro_rules! flags {
@@ -43,13 +43,13 @@ macro_rules! flags {
 pub(crate) use flags;
 
 flags! {
-    /// `CS_TRACK_*`: the events that a session of votequorum or quorum requests.
+    /// `CS_TRACK_*`: selects the events that a quorum or votequorum session receives.
     TrackFlags {
-        /// The current state, once.
+        /// Reports the current state once, and no changes.
         CURRENT = quorate_proto::CS_TRACK_CURRENT;
-        /// The current state and every change.
+        /// Reports the current state, and then every change.
         CHANGES = quorate_proto::CS_TRACK_CHANGES;
-        /// Every change.
+        /// Reports every change, but not the current state.
         CHANGES_ONLY = quorate_proto::CS_TRACK_CHANGES_ONLY;
     }
 }

@@ -12,11 +12,15 @@
 //! | [`Cfg`] | libcfg | links and addresses of nodes, reload, shutdown |
 //! | [`Cpg`] | libcpg | ordered messages within groups of processes |
 //!
-//! [`Options`] select the daemon, which can be simulated. [`Error::code`] is the `cs_error_t` of the C functions.
+//! [`Options`] select the daemon, which can be simulated. [`Error::code`] returns the `cs_error_t`
+//! that the C function would return.
 //!
-//! This documentation hides what only Quorate's C libraries need, such as the module `raw` and the
-//! methods that borrow a reply or make a request in steps. These items are still public and stable,
-//! and their comments are in the source.
+//! # Stability
+//!
+//! Every item that this documentation shows is stable, and a program needs no other. The source has
+//! further public items, which are all marked `#[doc(hidden)]`: old names, and what Quorate's own C
+//! libraries need, such as the module `raw`. Hidden items of version 0.1.3 and earlier keep
+//! working. Those that were added later may change in any release.
 
 #![forbid(unsafe_code)]
 #![deny(missing_docs)]
@@ -50,7 +54,8 @@ pub use quorate_proto::{CsError, NodeId, NodeState, ReplyError, RingId};
 pub use quorum::Quorum;
 pub use votequorum::VoteQuorum;
 
-/// For C libraries, which must neither copy nor block: requests in steps, and messages as the daemon sends them.
+/// The types for Quorate's C libraries, which must neither copy nor block. With them, a caller
+/// makes a request in steps, and reads a message in the form in which the daemon has sent it.
 #[doc(hidden)]
 pub mod raw {
     pub use crate::cfg::CfgBuffer;
@@ -61,12 +66,9 @@ pub mod raw {
     pub use crate::quorum::QuorumBuffer;
     pub use crate::session::{Link, Resumable, Taken};
     pub use crate::votequorum::EventBuffer;
-    #[doc(hidden)]
     pub use crate::{cpg::CpgState, options::mark_thread_as_ncssdk};
     pub use quorate_ipc::Connection;
     pub use quorate_ipc::client::{Call, Connecting, EventWait, Pause, PollResult};
-    // The names of these two types in version 0.1.2.
-    #[doc(hidden)]
     pub use quorate_ipc::{Service as DaemonService, client::Offer, side_channels::CallbackSet};
     pub use quorate_proto::cfg::{
         Address as NodeAddress, Event as CfgEvent, LinkStatus as CfgLink, NodeStatus,
@@ -76,5 +78,6 @@ pub mod raw {
     pub use quorate_proto::quorum::Event as QuorumEvent;
     pub use quorate_proto::votequorum::{Event, InfoReply, Node, RingId};
     pub use quorate_proto::{CS_TRACK_CHANGES, CS_TRACK_CHANGES_ONLY, CS_TRACK_CURRENT};
+    // Version 0.1.2 had these two names.
     pub use {EventWait as EventPause, PollResult as Signal};
 }

@@ -1,4 +1,4 @@
-//! Connection options, and their environment variables.
+//! Defines the options with which a session connects, and reads them from the environment.
 
 use quorate_ipc::client::Connecting;
 use quorate_ipc::process::secure_variable;
@@ -8,53 +8,59 @@ use std::cell::Cell;
 use std::ffi::{OsStr, OsString};
 use std::time::Duration;
 
-/// The directory of a simulated node's sockets.
+/// The variable that names the directory of a simulated node's sockets.
 const RUN_DIR: &str = "QUORATE_RUN_DIR";
 
-/// The timeout for replies in milliseconds.
+/// The variable that sets the timeout for replies, in milliseconds.
 const TIMEOUT: &str = "QUORATE_TIMEOUT_MS";
 
-/// 0 turns busy polling off.
+/// The variable that turns busy polling off if its value is 0.
 const BUSY_POLL: &str = "QUORATE_BUSY_POLL";
 
-/// Bytes of the largest message, as corosync's libraries request them. Corosync allocates three rings
-/// of this size. Smaller ones would delay the bursts of cmap and cpg, because an idle corosync retries a
-/// full ring only every 50 ms.
+/// The largest message in bytes that a connection to cmap or cpg announces, as corosync's libraries
+/// do. Corosync allocates three rings of this size. Smaller rings would delay bursts of events,
+/// because an idle corosync retries a full ring only every 50 ms.
 pub(crate) const MAX_MSG_SIZE: usize = 1 << 20;
 
-/// The size for services whose events are small and rare. Most of the time to connect goes into
-/// clearing the rings. This size holds the events of about 500 membership changes of 32 nodes.
+/// The largest message in bytes for the other services, whose events are small and rare. Smaller
+/// rings connect faster, because corosync clears them. A ring of this size holds the events of
+/// about 500 membership changes of 32 nodes.
 const SMALL_MSG_SIZE: u32 = 256 << 10;
 
 thread_local! {
     static IS_THREAD_OF_NCSSDK: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Tells simulated nodes that the connections which this thread opens are libncssdk's. Internal to Quorate.
+/// Tells simulated nodes that the connections which this thread opens belong to libncssdk.
 #[doc(hidden)]
 pub fn mark_thread_as_ncssdk() {
     IS_THREAD_OF_NCSSDK.set(true);
 }
 
-/// Options of a session.
+/// Selects the daemon to which a session connects, and how the session waits for replies.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// The daemon's address.
+    /// The daemon's address: this machine's corosync, or a simulated node.
     pub endpoint: Endpoint,
-    /// The timeout for replies; `None`: until the daemon ends.
+    /// How long a request waits for its reply. With `None`, it waits as long as the daemon runs.
     pub timeout: Option<Duration>,
     /// Whether waits for quick replies may spin for some microseconds before they block.
     pub busy_poll: bool,
 }
 
-/// An environment variable has an invalid value.
+/// The error for a value of `QUORATE_TIMEOUT_MS` that is not a number.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{TIMEOUT}: expected a number of milliseconds, found {0:?}")]
 pub struct OptionsError(String);
 
 impl Options {
-    /// Reads `QUORATE_RUN_DIR`, `QUORATE_TIMEOUT_MS` (unset, empty or 0: no timeout) and
-    /// `QUORATE_BUSY_POLL` (0: off) from the environment. A set-user-ID or set-group-ID program ignores all three.
+    /// Reads the options from the environment, as Quorate's C libraries do.
+    ///
+    /// * `QUORATE_RUN_DIR` selects a simulated node in place of this machine's corosync.
+    /// * `QUORATE_TIMEOUT_MS` sets the timeout. If it is unset, empty or 0, there is none.
+    /// * `QUORATE_BUSY_POLL=0` turns busy polling off.
+    ///
+    /// A set-user-ID or set-group-ID program ignores all three variables.
     ///
     /// # Errors
     ///
@@ -67,12 +73,12 @@ impl Options {
         )
     }
 
-    /// [`Self::from_environment`] with values that the caller has read.
+    /// Parses values of the three variables of [`Self::from_environment`] that you have read from
+    /// elsewhere, such as a configuration file.
     ///
     /// # Errors
     ///
     /// As for [`Self::from_environment`].
-    #[doc(hidden)]
     pub fn with_values(
         run_dir: Option<OsString>,
         timeout: Option<&OsStr>,
@@ -89,7 +95,8 @@ impl Options {
         })
     }
 
-    /// Starts a connection for a C program with these callbacks.
+    /// Starts to connect without blocking, and tells a simulated node which callbacks the C program
+    /// has.
     #[doc(hidden)]
     pub fn start(
         &self,
@@ -105,7 +112,7 @@ impl Options {
         )?)
     }
 
-    /// The options of a connection.
+    /// Returns the transport's options for a connection to this service.
     pub(crate) fn for_connection(&self, service: Service) -> quorate_ipc::Options {
         let max_msg_size = match self.endpoint {
             Endpoint::RunDir(_) if IS_THREAD_OF_NCSSDK.get() => MARKED_MESSAGE_SIZE,

@@ -16,30 +16,30 @@ const MODEL_V0: u32 = 0;
 /// `QUORUM_MODEL_V1`, whose notifications contain the ring id.
 const MODEL_V1: u32 = 1;
 
-/// Bytes of the largest event: lists of members, joined and left nodes.
+/// The size in bytes of the largest event, which lists the members and the joined and left nodes.
 const EVENT_LEN: usize = 64 + 3 * 4 * NODES_MAX;
 
-/// An event.
+/// An event of the quorum service, which a session receives after [`Quorum::track`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// Quorum or the membership changed.
     Quorum {
-        /// Whether the partition is quorate.
+        /// Whether the local node's partition is quorate.
         quorate: bool,
-        /// The ring. Before corosync 3.1.0 its node is 0.
+        /// The id of the current ring (membership). Before corosync 3.1.0, the id's node is 0.
         ring: RingId,
-        /// Its members.
+        /// The nodes in the ring.
         members: Vec<NodeId>,
     },
-    /// The membership changed. Comes before [`Self::Quorum`], since corosync 3.1.0.
+    /// The membership changed. Corosync 3.1.0 and later send this event before [`Self::Quorum`].
     NodeList {
-        /// The new ring.
+        /// The id of the new ring (membership).
         ring: RingId,
-        /// Its members.
+        /// The nodes in the new ring.
         members: Vec<NodeId>,
-        /// Members that joined.
+        /// The nodes that were not in the previous ring.
         joined: Vec<NodeId>,
-        /// Nodes that left.
+        /// The nodes of the previous ring that are gone.
         left: Vec<NodeId>,
     },
 }
@@ -111,24 +111,23 @@ pub struct Quorum<L = Connection> {
 }
 
 impl Quorum {
-    /// Connects, and selects model 1 if the daemon has it.
+    /// Connects to the quorum service of the daemon that the options select. With corosync 3.1.0 or
+    /// later, the session uses `QUORUM_MODEL_V1`, which adds [`Event::NodeList`].
     ///
     /// # Errors
     ///
-    /// Those of [`quorate_ipc::Connection::connect`].
+    /// [`Error::Ipc`] if corosync does not run, is still starting, or does not admit this user.
     #[doc(alias = "quorum_initialize")]
     #[doc(alias = "quorum_model_initialize")]
     pub fn connect(options: &Options) -> Result<Self, Error> {
         let session = Session::connect(Service::Quorum, options)?;
         let quorum = Self { session };
-        quorum.select_model(match quorum.has_node_lists()? {
-            true => MODEL_V1,
-            false => MODEL_V0,
-        })?;
+        let has_model_v1 = quorum.has_node_lists()?;
+        quorum.select_model(if has_model_v1 { MODEL_V1 } else { MODEL_V0 })?;
         Ok(quorum)
     }
 
-    /// Whether the daemon sends [`Event::NodeList`].
+    /// Returns whether the daemon is new enough to send [`Event::NodeList`].
     ///
     /// # Errors
     ///
@@ -183,7 +182,7 @@ impl<L: Link> Quorum<L> {
         self.flag(GetQuorate::new().as_bytes(), reply_id::GET_QUORATE)
     }
 
-    /// Requests events.
+    /// Requests an [`Event`] for the current state, for each change, or for both.
     ///
     /// # Errors
     ///
@@ -195,7 +194,7 @@ impl<L: Link> Quorum<L> {
             .status(request.as_bytes(), reply_id::TRACK_START)
     }
 
-    /// Ends the events.
+    /// Stops the events that [`Self::track`] has requested.
     ///
     /// # Errors
     ///
@@ -206,6 +205,7 @@ impl<L: Link> Quorum<L> {
             .status(TrackStop::new().as_bytes(), reply_id::TRACK_STOP)
     }
 
+    /// Sends a request whose reply is one boolean.
     fn flag(&self, request: &[u8], id: i32) -> Result<bool, Error> {
         let reply: WordReply = self.session.call(request, id)?;
         Ok(reply.value.get() != 0)

@@ -1,4 +1,12 @@
-//! The common part of all sessions.
+//! Contains what the sessions of all five services share.
+//!
+//! The Rust API and the C libraries send the same requests, but they wait differently. A Rust
+//! method simply blocks. A C function must return to its caller's frame before it waits, because
+//! the program may cancel the thread or jump out of a signal handler. Each request is therefore
+//! written once, for any [`Link`]: a [`Connection`] blocks, and a [`Resumable`] returns
+//! [`IpcError::Pending`] and is called again.
+//!
+//! [`Session`] checks the replies, and the macros define the methods that all sessions have.
 
 mod features;
 
@@ -127,7 +135,8 @@ macro_rules! event_methods {
 }
 pub(crate) use event_methods;
 
-/// Repeats `take` until an error, and in between waits for events or ends.
+/// Iterates over the events that `take` returns, until the first error. When no event is queued,
+/// the iterator waits if `waits` is set, and otherwise ends.
 pub(crate) fn events<E>(
     connection: &Connection,
     waits: bool,
@@ -252,18 +261,19 @@ macro_rules! linked_session {
 }
 pub(crate) use linked_session;
 
-/// Typed ids.
+/// Converts the numbers in a message to node ids.
 pub(crate) fn nodes(ids: &[u32]) -> Vec<quorate_proto::NodeId> {
     ids.iter().copied().map(Into::into).collect()
 }
 
-/// A text from the daemon, which is UTF-8 unless the configuration is not.
+/// Converts a text from the daemon. Bytes that are not UTF-8, which corosync.conf may contain, are
+/// replaced.
 pub(crate) fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-/// Limit of events of unknown types that are skipped in a row, so that a daemon that sends nothing else
-/// cannot block the caller.
+/// The most events of unknown types that one call skips. Without a limit, a daemon that sends only
+/// such events would block the caller.
 pub(crate) const MAX_SKIPPED: usize = 1 << 10;
 
 /// The result of an attempt to take an event.
@@ -271,14 +281,15 @@ pub(crate) const MAX_SKIPPED: usize = 1 << 10;
 pub enum Taken<E> {
     /// The next event of a known type.
     Event(E),
-    /// Only events of unknown types, which were discarded. They have made the descriptor readable like any other.
+    /// Only events of unknown types were queued, and they were discarded. Such events also make the
+    /// descriptor readable.
     Skipped,
     /// No event is queued.
     Nothing,
 }
 
 impl<E> Taken<E> {
-    /// Converts the event.
+    /// Applies `convert` to the event, if one was taken.
     pub fn map<T>(self, convert: impl FnOnce(E) -> T) -> Taken<T> {
         match self {
             Self::Event(event) => Taken::Event(convert(event)),
@@ -287,7 +298,7 @@ impl<E> Taken<E> {
         }
     }
 
-    /// The event, if there is one.
+    /// Returns the event, if one was taken.
     pub fn into_event(self) -> Option<E> {
         match self {
             Self::Event(event) => Some(event),
@@ -319,7 +330,8 @@ pub trait Link {
     /// As [`Connection::call`].
     fn call(&self, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, IpcError>;
 
-    /// [`Self::call`] for a request that corosync must answer before the client disconnects.
+    /// Like [`Self::call`], but waits beyond the timeout. This is for a request that corosync must
+    /// answer before the client disconnects.
     ///
     /// # Errors
     ///
@@ -328,27 +340,28 @@ pub trait Link {
         self.call(request, reply)
     }
 
-    /// Sends a request that has no reply, in two parts.
+    /// Sends a request that has no reply. The two parts are its header and its data.
     ///
     /// # Errors
     ///
     /// As [`Connection::send_only`].
     fn send(&self, request: [&[u8]; 2]) -> Result<(), IpcError>;
 
-    /// [`Self::send`] for at most [`quorate_ipc::client::MAX_PARTS`] parts; `None` if this link
-    /// requires the caller to join them.
+    /// Like [`Self::send`], but for up to [`quorate_ipc::client::MAX_PARTS`] parts. Returns `None`
+    /// if this link requires the caller to join the parts first.
     fn send_parts(&self, _request: &[&[u8]]) -> Option<Result<(), IpcError>> {
         None
     }
 
-    /// Allows another request in the same function of a session, after a delay.
+    /// Waits for `delay`, and prepares the link for a further request. A method of a session that
+    /// sends several requests calls this between them.
     ///
     /// # Errors
     ///
     /// As [`Call::restart`].
     fn restart(&self, delay: Duration) -> Result<(), IpcError>;
 
-    /// The underlying connection.
+    /// Returns the connection that carries the requests.
     fn connection(&self) -> &Connection;
 
     /// Takes the next queued event without blocking; returns its length.
@@ -410,9 +423,10 @@ impl<L: Link> Link for &L {
     }
 }
 
-/// One non-blocking request: the session's method fails with [`IpcError::Pending`] when it must wait, and is
-/// called again afterwards with the same arguments. Its user waits for events as well, and learns from
-/// [`Connection::examine`] that the daemon has ended.
+/// A link that never blocks. When a session's method would have to wait, it fails with
+/// [`IpcError::Pending`]. The caller waits, and calls the method again with the same arguments. The
+/// caller also waits for events itself, and learns from [`Connection::examine`] that the daemon has
+/// ended.
 #[derive(Clone, Copy, Debug)]
 pub struct Resumable<'a> {
     connection: &'a Connection,
@@ -420,7 +434,7 @@ pub struct Resumable<'a> {
 }
 
 impl<'a> Resumable<'a> {
-    /// The next step of `call`.
+    /// Creates the link for the next step of a request, whose progress is stored in `call`.
     #[inline(always)]
     pub fn new(connection: &'a Connection, call: &'a Call) -> Self {
         Self { connection, call }
@@ -458,10 +472,12 @@ impl Link for Resumable<'_> {
     }
 }
 
+/// Sends requests over a link, and validates the replies and events.
 #[derive(Debug)]
 pub(crate) struct Session<L = Connection> {
     pub(crate) link: L,
-    /// `None` in a session that is made from a link: it sends every request, as corosync's C libraries do.
+    /// What the daemon is known to support. A session that is made from a link has `None`, and
+    /// sends every request, as corosync's C libraries do.
     features: Option<Box<Features>>,
 }
 
@@ -488,7 +504,7 @@ impl Session {
 }
 
 impl<L: Link> Session<L> {
-    /// Whether requests of a feature can be sent.
+    /// Returns whether the session may send the requests of a feature.
     pub(crate) fn has(&self, feature: Feature) -> Result<bool, Error> {
         let features = self.features.as_ref();
         features.map_or(Ok(true), |features| features.has(feature))
@@ -496,10 +512,10 @@ impl<L: Link> Session<L> {
 
     /// Fails with `CS_ERR_NOT_SUPPORTED` unless requests of a feature can be sent.
     pub(crate) fn require(&self, feature: Feature) -> Result<(), Error> {
-        match self.has(feature)? {
-            true => Ok(()),
-            false => Err(ReplyError::Rejected(CsError::CS_ERR_NOT_SUPPORTED).into()),
+        if self.has(feature)? {
+            return Ok(());
         }
+        Err(ReplyError::Rejected(CsError::CS_ERR_NOT_SUPPORTED).into())
     }
 
     /// Takes events until `is_known` accepts one, which is then in the buffer. `filled` returns
@@ -540,7 +556,8 @@ impl<L: Link> Session<L> {
         Ok(reply)
     }
 
-    /// Reads the reply into the caller's buffer, which is not cleared before.
+    /// Like [`Self::call`], but leaves the reply in the caller's buffer. That saves clearing and
+    /// copying a large reply.
     pub(crate) fn call_in<'a, R: FromBytes + KnownLayout + Immutable, const N: usize>(
         &self,
         request: &[u8],
@@ -558,8 +575,8 @@ impl<L: Link> Session<L> {
         }
     }
 
-    /// Sends a request and reads a reply of at least `least` bytes into a larger type; returns the number
-    /// of bytes.
+    /// Sends a request whose reply has a variable length of at least `least` bytes, and returns
+    /// that length.
     pub(crate) fn call_at_least<R: FromBytes + IntoBytes + Immutable>(
         &self,
         request: &[u8],
@@ -574,7 +591,8 @@ impl<L: Link> Session<L> {
         Ok(len)
     }
 
-    /// [`check_reply`] for a reply of `len` bytes.
+    /// Checks that a reply of `len` bytes reports success, and has this id and at least `least`
+    /// bytes.
     #[inline(always)]
     pub(crate) fn check(
         &self,
@@ -590,12 +608,12 @@ impl<L: Link> Session<L> {
         checked.map_err(|error| self.refused_or_malformed(error))
     }
 
-    /// Sends a request whose reply is a header with this id.
+    /// Sends a request whose reply is only a header with this id, which reports success or an error.
     pub(crate) fn status(&self, request: &[u8], id: i32) -> Result<(), Error> {
         self.call::<ResponseHeader>(request, id).map(drop)
     }
 
-    /// [`Self::status`] by [`Link::call_patiently`].
+    /// Like [`Self::status`], but waits beyond the timeout; see [`Link::call_patiently`].
     pub(crate) fn status_patiently(&self, request: &[u8], id: i32) -> Result<(), Error> {
         let mut reply = [0; size_of::<ResponseHeader>()];
         let room = &mut RecvBuf::from(&mut reply[..]);
@@ -603,7 +621,8 @@ impl<L: Link> Session<L> {
         self.check(&reply, len, id, reply.len())
     }
 
-    /// Passes a rejection on; closes the connection after a malformed message.
+    /// Converts the error of a reply. A malformed reply also closes the connection, because nothing
+    /// that the daemon sends afterwards can be trusted.
     pub(crate) fn refused_or_malformed(&self, error: ReplyError) -> Error {
         match error {
             ReplyError::Rejected(_) => error.into(),

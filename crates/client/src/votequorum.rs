@@ -20,8 +20,8 @@ pub use quorate_proto::{NodeId, NodeState, RingId};
 use zerocopy::{FromZeros, IntoBytes};
 
 flags! {
-    /// `VOTEQUORUM_INFO_*`. Those up to [`Self::ALLOW_DOWNSCALE`] describe the local node, the others the node in the
-    /// request.
+    /// `VOTEQUORUM_INFO_*`: the flags of an [`Info`]. The flags `QDEVICE_*` describe the node that
+    /// you have asked about. All others describe the local node.
     InfoFlags {
         /// The cluster runs with two_node.
         TWO_NODE = VOTEQUORUM_INFO_TWONODE;
@@ -48,24 +48,24 @@ flags! {
     }
 }
 
-/// Information about a node and about quorum.
+/// The votes of one node and of its partition, as [`VoteQuorum::info`] returns them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Info {
-    /// The node.
+    /// The node that you have asked about.
     pub node: NodeId,
-    /// Its state.
+    /// Whether the node is a member, is leaving, or is dead.
     pub state: NodeState,
-    /// Its votes.
+    /// The node's own votes.
     pub votes: u32,
-    /// Its expected votes.
+    /// The number of votes that the node expects the whole cluster to have.
     pub expected_votes: u32,
-    /// Maximum of the members' expected votes.
+    /// The highest number of expected votes among the members.
     pub highest_expected: u32,
     /// Votes of the members, and of the quorum device if the node's device casts its vote.
     pub total_votes: u32,
-    /// Votes required for quorum.
+    /// The number of votes that a partition needs to be quorate.
     pub quorum: u32,
-    /// What runs, and the state of the node's quorum device.
+    /// Whether the partition is quorate, votequorum's options, and the state of the quorum device.
     pub flags: InfoFlags,
     /// Votes of the quorum device.
     pub qdevice_votes: u32,
@@ -92,19 +92,19 @@ impl From<&InfoReply> for Info {
     }
 }
 
-/// An event.
+/// An event of the votequorum service, which a session receives after [`VoteQuorum::track`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// A new ring was formed.
+    /// The membership has changed, so the nodes have formed a new ring.
     NodeList {
-        /// The ring.
+        /// The id of the new ring.
         ring: RingId,
-        /// Its members.
+        /// The nodes in the new ring.
         members: Vec<NodeId>,
     },
     /// Quorum changed, or was confirmed after a membership change.
     Quorum {
-        /// Whether the partition is quorate.
+        /// Whether the local node's partition is quorate.
         quorate: bool,
         /// All known nodes, dead ones included, and the local quorum device as node 0.
         nodes: Vec<(NodeId, NodeState)>,
@@ -113,7 +113,7 @@ pub enum Event {
     ExpectedVotes(u32),
     /// The bytes attached to a node's quorum device changed.
     ExtraInfo {
-        /// The node.
+        /// The node whose quorum device has set the bytes.
         node: NodeId,
         /// The bytes; empty if they were cleared.
         info: Vec<u8>,
@@ -166,11 +166,11 @@ pub struct VoteQuorum<L = Connection> {
 }
 
 impl VoteQuorum {
-    /// Connects.
+    /// Connects to the votequorum service of the daemon that the options select.
     ///
     /// # Errors
     ///
-    /// Those of [`quorate_ipc::Connection::connect`].
+    /// [`Error::Ipc`] if corosync does not run, is still starting, or does not admit this user.
     #[doc(alias = "votequorum_initialize")]
     #[doc(alias = "votequorum_model_initialize")]
     pub fn connect(options: &Options) -> Result<Self, Error> {
@@ -202,7 +202,7 @@ linked_session!(
 );
 
 impl<L: Link> VoteQuorum<L> {
-    /// Returns information about a node; 0 is the local one.
+    /// Returns the votes of a node and of its partition. Node 0 means the local node.
     ///
     /// # Errors
     ///
@@ -212,7 +212,7 @@ impl<L: Link> VoteQuorum<L> {
         self.with_info(node.into().0, |reply| reply.into())
     }
 
-    /// [`Self::info`] that passes the reply itself to `look`.
+    /// Like [`Self::info`], but lends the reply to `look` instead of copying it.
     ///
     /// # Errors
     ///
@@ -255,7 +255,7 @@ impl<L: Link> VoteQuorum<L> {
         self.status(SetVotes::new(votes, node.into().0).as_bytes())
     }
 
-    /// Requests events.
+    /// Requests an [`Event`] for the current state, for each change, or for both.
     ///
     /// # Errors
     ///
@@ -266,7 +266,7 @@ impl<L: Link> VoteQuorum<L> {
         self.track_start(0, flags.0)
     }
 
-    /// [`Self::track`], with a number that every [`RawEvent`] contains.
+    /// Like [`Self::track`], but the daemon repeats `context` in every [`RawEvent`].
     ///
     /// # Errors
     ///
@@ -276,7 +276,7 @@ impl<L: Link> VoteQuorum<L> {
         self.status(TrackStart::new(context, flags).as_bytes())
     }
 
-    /// Ends the events.
+    /// Stops the events that [`Self::track`] has requested.
     ///
     /// # Errors
     ///
@@ -288,8 +288,8 @@ impl<L: Link> VoteQuorum<L> {
 
     /// Registers the local quorum device.
     ///
-    /// Once a real corosync has accepted the request, this function waits for the reply beyond the timeout, because
-    /// corosync writes to freed memory if the client disconnects earlier.
+    /// Once a real corosync has accepted the request, this function waits for the reply even beyond
+    /// the timeout, because corosync writes to freed memory if the client disconnects earlier.
     ///
     /// # Errors
     ///
@@ -298,7 +298,7 @@ impl<L: Link> VoteQuorum<L> {
     /// `CS_ERR_TRY_AGAIN`: a registration is in progress; otherwise as any request: see [`Error`].
     #[doc(alias = "votequorum_qdevice_register")]
     pub fn qdevice_register(&self, name: impl AsRef<[u8]>) -> Result<(), Error> {
-        let request = Register::new(checked(name.as_ref())?);
+        let request = Register::new(validate_name(name.as_ref())?);
         self.session
             .status_patiently(request.as_bytes(), reply_id::STATUS)
     }
@@ -311,7 +311,7 @@ impl<L: Link> VoteQuorum<L> {
     /// registered; `CS_ERR_INVALID_PARAM`: not by this name; otherwise as any request: see [`Error`].
     #[doc(alias = "votequorum_qdevice_unregister")]
     pub fn qdevice_unregister(&self, name: impl AsRef<[u8]>) -> Result<(), Error> {
-        self.status(Unregister::new(checked(name.as_ref())?).as_bytes())
+        self.status(Unregister::new(validate_name(name.as_ref())?).as_bytes())
     }
 
     /// Renames the quorum device.
@@ -326,7 +326,10 @@ impl<L: Link> VoteQuorum<L> {
         old_name: impl AsRef<[u8]>,
         new_name: impl AsRef<[u8]>,
     ) -> Result<(), Error> {
-        let (old, new) = (checked(old_name.as_ref())?, checked(new_name.as_ref())?);
+        let (old, new) = (
+            validate_name(old_name.as_ref())?,
+            validate_name(new_name.as_ref())?,
+        );
         self.status(Update::new(old, new).as_bytes())
     }
 
@@ -348,7 +351,7 @@ impl<L: Link> VoteQuorum<L> {
         self.try_qdevice_poll(name.as_ref(), cast_vote.into(), ring)
     }
 
-    /// [`Self::qdevice_poll`] with the number that a C program has passed.
+    /// Like [`Self::qdevice_poll`], but sends the integer of a C program unchanged.
     ///
     /// # Errors
     ///
@@ -359,7 +362,7 @@ impl<L: Link> VoteQuorum<L> {
             nodeid: ring.node.0,
             seq: ring.seq,
         };
-        self.status(Poll::new(checked(name)?, cast_vote, ring).as_bytes())
+        self.status(Poll::new(validate_name(name)?, cast_vote, ring).as_bytes())
     }
 
     /// Sets whether the device's vote makes a partition without quorum quorate.
@@ -374,14 +377,14 @@ impl<L: Link> VoteQuorum<L> {
         self.try_qdevice_master_wins(name.as_ref(), allow.into())
     }
 
-    /// [`Self::qdevice_master_wins`] with the number that a C program has passed.
+    /// Like [`Self::qdevice_master_wins`], but sends the integer of a C program unchanged.
     ///
     /// # Errors
     ///
     /// As [`Self::qdevice_master_wins`].
     #[doc(hidden)]
     pub fn try_qdevice_master_wins(&self, name: &[u8], allow: u32) -> Result<(), Error> {
-        self.status(MasterWins::new(checked(name)?, allow).as_bytes())
+        self.status(MasterWins::new(validate_name(name)?, allow).as_bytes())
     }
 
     /// Attaches bytes to the local quorum device; an empty slice clears them.
@@ -401,7 +404,8 @@ impl<L: Link> VoteQuorum<L> {
         self.status(message)
     }
 
-    /// Returns the bytes attached to a node's quorum device, at most 4,096. Node 0 is the quorum device, which has none.
+    /// Returns the bytes, at most 4,096, that are attached to a node's quorum device. Here node 0 is
+    /// not the local node but the quorum device's own entry, which has no bytes.
     ///
     /// # Errors
     ///
@@ -412,7 +416,7 @@ impl<L: Link> VoteQuorum<L> {
         self.with_qdevice_extra_info(node.into().0, <[u8]>::to_vec)
     }
 
-    /// [`Self::qdevice_extra_info`] that passes the bytes to `read`.
+    /// Like [`Self::qdevice_extra_info`], but lends the bytes to `read` instead of copying them.
     ///
     /// # Errors
     ///
@@ -444,7 +448,7 @@ impl<L: Link> VoteQuorum<L> {
     }
 }
 
-fn checked(name: &[u8]) -> Result<&[u8], Error> {
+fn validate_name(name: &[u8]) -> Result<&[u8], Error> {
     match name {
         // Corosync reads the name as a C string.
         [] | [0, ..] => Err(Error::Argument("the quorum device's name is empty")),

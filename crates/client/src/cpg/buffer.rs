@@ -31,13 +31,14 @@ impl CpgBuffer {
         }
     }
 
-    /// Frees the last message that was received in fragments, which can have any size. 1 MiB remains at most.
+    /// Frees the last message that was received in fragments, which can have any size. The buffer
+    /// then holds at most 1 MiB.
     pub fn shrink(&mut self) {
         self.message = Vec::new();
     }
 
     /// Decodes a whole message that is outside of a buffer. Other events must wait for their turn,
-    /// because they change the session's fragments. Internal to Quorate.
+    /// because they change the session's fragments.
     #[doc(hidden)]
     pub fn decode_ahead(bytes: &mut [u8]) -> Option<CpgEvent<'_>> {
         let RawEvent::Deliver { .. } = RawEvent::decode(bytes).ok()?? else {
@@ -70,8 +71,9 @@ impl CpgBuffer {
         Ok(())
     }
 
-    /// The last event, and the place for a message that it completes. A NUL follows the event,
-    /// because programs read a message as a string, which usually works with corosync's own library.
+    /// Returns the last event, and the vector that takes a message whose last fragment it is. A NUL
+    /// is written behind the event, because programs read a message as a string, which usually
+    /// works with corosync's own library.
     pub(super) fn parts(&mut self) -> (&mut [u8], &mut Vec<u8>) {
         let (event, rest) = self.words.as_mut_bytes().split_at_mut(self.len);
         if let Some(next) = rest.first_mut() {

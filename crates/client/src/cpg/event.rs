@@ -7,9 +7,9 @@ use quorate_proto::cpg::{Address, Message, RingId};
 /// A process in a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Member {
-    /// Its node.
+    /// The node on which the process runs.
     pub node: NodeId,
-    /// Its process id.
+    /// The process id, or the number that the process has chosen with [`rename`](super::Cpg::rename).
     pub pid: u32,
 }
 
@@ -26,17 +26,17 @@ impl From<&Address> for Member {
 /// `cpg_reason_t`: why a process has joined or left a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
-    /// It has joined.
+    /// The process has joined the group.
     Join,
-    /// It has left.
+    /// The process has asked to leave the group.
     Leave,
-    /// Its node has left the ring.
+    /// The process's node has left the cluster's membership.
     NodeDown,
-    /// Its node has joined the ring.
+    /// The process was in the group on a node that has joined the cluster's membership.
     NodeUp,
-    /// It has ended, or closed its connection.
+    /// The process has ended, or has closed its connection.
     ProcessDown,
-    /// A number that this version does not know.
+    /// Corosync has sent a reason that this version of the crate does not know.
     Unknown(u32),
 }
 
@@ -53,7 +53,7 @@ impl From<u32> for Reason {
     }
 }
 
-/// An event.
+/// An event of the cpg service, which a session receives after it has joined a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// A message to the group.
@@ -71,22 +71,22 @@ pub enum Event {
         group: String,
         /// The members after the change.
         members: Vec<Member>,
-        /// Former members.
+        /// The processes that have left the group in this change.
         left: Vec<(Member, Reason)>,
-        /// New members.
+        /// The processes that have joined the group in this change.
         joined: Vec<(Member, Reason)>,
     },
-    /// The ring changed.
+    /// The cluster's membership has changed, so the nodes have formed a new ring.
     TotemConfchg {
-        /// The ring.
+        /// The id of the new ring.
         ring: quorate_proto::RingId,
-        /// Its nodes.
+        /// The nodes in the new ring.
         nodes: Vec<NodeId>,
     },
 }
 
 impl Event {
-    /// `None` for a fragment.
+    /// Copies a borrowed event. Returns `None` for a fragment of an unfinished message.
     pub(super) fn new(event: CpgEvent<'_>) -> Option<Self> {
         let reason = |address: &Address| (address.into(), address.reason.get().into());
         Some(match event {
@@ -118,7 +118,7 @@ impl Event {
     }
 }
 
-/// An event that borrows the buffer.
+/// An [`Event`] whose data still lies in the buffer into which it was received.
 #[derive(Debug, PartialEq, Eq)]
 pub enum CpgEvent<'a> {
     /// A message to the group.
@@ -134,11 +134,11 @@ pub enum CpgEvent<'a> {
         /// New members, with the reason.
         joined: &'a [Address],
     },
-    /// The ring changed.
+    /// The cluster's membership has changed, so the nodes have formed a new ring.
     TotemConfchg {
-        /// The ring.
+        /// The id of the new ring.
         ring: RingId,
-        /// Its nodes.
+        /// The nodes in the new ring.
         nodes: &'a [u32],
     },
     /// A fragment of a message that is not complete yet.

@@ -1,11 +1,13 @@
 //! Ends a session, also in a forked child.
 //!
-//! Corosync removes a member when its connection closes. A child must not close the connection that it shares with its
-//! parent, so a child that has joined sends two requests instead. `Leave` removes the member. `Finalize` makes corosync
-//! forget the process id and the group, without which the child could not join again by another connection.
+//! Corosync removes a member when its connection closes. A child must not close the connection that
+//! it shares with its parent, so a child that has joined sends two requests instead. `Leave`
+//! removes the member. `Finalize` makes corosync forget the process id and the group, without which
+//! the child could not join again by another connection.
 //!
-//! After that the connection is *retired*: corosync answers its queries, but sends it no events. The connection's shared
-//! word tells all processes its state: [`NEVER_JOINED`], the id of the process that joined last, or [`RETIRED`].
+//! After that the connection is *retired*: corosync answers its queries, but sends it no events.
+//! The connection has one word of memory that all processes share, and that word holds the state:
+//! [`NEVER_JOINED`], the id of the process that joined last, or [`RETIRED`].
 
 use super::Cpg;
 use crate::Error;
@@ -19,13 +21,15 @@ use std::time::Duration;
 use zerocopy::IntoBytes;
 
 const NEVER_JOINED: u32 = 0;
-/// Neither a process id, nor the negative number that `getpid` returns if a sandbox refuses it.
+/// Marks a retired connection in its shared word. The value is neither a process id, nor the
+/// negative number that `getpid` returns if a sandbox refuses the call.
 const RETIRED: u32 = 1 << 31;
 
 /// The interval between attempts while the daemon is busy.
 const RETRY: Duration = Duration::from_millis(10);
 
-/// The progress of [`Cpg::try_finalize`] between its steps. It has no destructor.
+/// Stores the progress of [`Cpg::try_finalize`] between its steps. The type has no destructor, so a
+/// cancelled thread may abandon it.
 #[derive(Debug, Default)]
 pub struct CpgFinalizing(Cell<Step>);
 
@@ -45,11 +49,11 @@ enum Step {
 }
 
 impl<L: Link> Cpg<L> {
-    /// Tells the daemon that the session is about to end. Close or drop the session next, which removes the process
-    /// from its group.
+    /// Tells the daemon that the session is about to end, and waits until the daemon has read all
+    /// its messages. Close or drop the session next, which removes the process from its group.
     ///
-    /// In a forked child, this leaves a group that the child has joined, and does not affect a group that the parent has
-    /// joined.
+    /// In a forked child, this method leaves a group that the child has joined. It does not affect
+    /// a group that the parent has joined.
     ///
     /// # Errors
     ///
@@ -59,7 +63,8 @@ impl<L: Link> Cpg<L> {
         self.state.finalize(self, &CpgFinalizing::default())
     }
 
-    /// [`Self::finalize`] in steps. `group` is the group that the session has joined last, or empty.
+    /// Like [`Self::finalize`], but can be called again with `progress` after a wait. `group` is the
+    /// group that the session has joined last, or empty.
     ///
     /// # Errors
     ///
@@ -94,8 +99,8 @@ impl<L: Link> Cpg<L> {
         }
     }
 
-    /// Whether a forked child has joined a group by this connection and finalized it. The connection still answers
-    /// queries, but cannot join a group.
+    /// Returns whether a forked child has joined a group by this connection and then finalized it.
+    /// Such a connection still answers queries, but cannot join a group.
     #[doc(hidden)]
     pub fn is_retired(&self) -> bool {
         let connection = self.session.link.connection();
@@ -123,7 +128,7 @@ impl<L: Link> Cpg<L> {
     }
 
     fn remove_member(&self, group: &[u8], pid: u32) -> Result<(), Error> {
-        let request = Leave::new(super::checked(group)?, pid);
+        let request = Leave::new(super::validate_group(group)?, pid);
         match self.session.status(request.as_bytes(), reply_id::LEAVE) {
             // The program has already left the group.
             Err(error @ Error::Reply(_)) if error.code() == CsError::CS_ERR_NOT_EXIST => Ok(()),
@@ -143,7 +148,8 @@ impl<L: Link> Cpg<L> {
     }
 }
 
-/// Whether the daemon accepts no requests now, or has not completed the join.
+/// Returns whether the error means that the daemon accepts no requests now, or has not yet
+/// completed the join. Both pass with time.
 fn is_busy(error: &Error) -> bool {
     match error {
         Error::Reply(_) => matches!(

@@ -1,6 +1,11 @@
 //! Joins and leaves a group.
+//!
+//! Corosync answers a join with `CS_ERR_BUSY` while the connection is still leaving another group,
+//! and its own library repeats the request. But since corosync 3.0.3, a defect keeps a connection
+//! busy for ever once it has left a group. To avoid an endless loop, a busy join asks whether the
+//! old group still lists this process. If it does not, one last attempt decides.
 
-use super::{Cpg, Member, checked, rejected};
+use super::{Cpg, Member, rejected, validate_group};
 use crate::Error;
 use crate::session::Link;
 use quorate_proto::cpg::{Address, Join, Leave, reply_id};
@@ -9,13 +14,14 @@ use std::cell::Cell;
 use std::time::Duration;
 use zerocopy::IntoBytes;
 
-/// Requests the ring's membership when joining.
+/// The flag of a join that requests an event with the ring's current members.
 const INITIAL_TOTEM_CONFCHG: u32 = 1;
 
-/// The interval between attempts to leave a group while joining it, and to join one while leaving another.
-const JOINING: Duration = Duration::from_millis(1);
+/// The pause before a join or leave is repeated, while the daemon is busy with the previous one.
+const RETRY: Duration = Duration::from_millis(1);
 
-/// The progress of a join between its steps. It has no destructor.
+/// Stores the progress of [`Cpg::try_join`] between its steps. The type has no destructor, so a
+/// cancelled thread may abandon it.
 #[derive(Debug, Default)]
 pub struct CpgJoining(Cell<JoinStep>);
 
@@ -23,16 +29,18 @@ pub struct CpgJoining(Cell<JoinStep>);
 enum JoinStep {
     #[default]
     Join,
-    /// The daemon is busy with the earlier group. The next two steps find out whether it still has the member.
+    /// The daemon is busy with the earlier group. This step and the next find out whether that group
+    /// still lists this process.
     LocalNode,
     Members(NodeId),
-    /// It has not.
+    /// The earlier group no longer lists this process, so a daemon that stays busy has the defect.
     LastJoin,
 }
 
 impl<L: Link> Cpg<L> {
-    /// Requests to join a group, and events with the ring's members. The process has joined when a
-    /// membership event contains it.
+    /// Asks to join a group, and returns before the other nodes know of it. The process is a member
+    /// once an [`Event::Confchg`](super::Event::Confchg) lists it. The session also receives an
+    /// event with the nodes of the current ring.
     ///
     /// # Errors
     ///
@@ -43,7 +51,7 @@ impl<L: Link> Cpg<L> {
         self.join_with(group.as_ref(), INITIAL_TOTEM_CONFCHG)
     }
 
-    /// [`Self::join`] with flags: 1 requests an event with the ring's present members.
+    /// Like [`Self::join`], but the event with the ring's nodes only comes if `flags` is 1.
     ///
     /// # Errors
     ///
@@ -53,7 +61,8 @@ impl<L: Link> Cpg<L> {
         self.state.join(self, &CpgJoining::default(), group, flags)
     }
 
-    /// [`Self::join_with`] in steps. `left` is the group that the connection has left last, or empty.
+    /// Like [`Self::join_with`], but can be called again with `progress` after a wait. `left` is the
+    /// group that the connection has left last, or empty.
     ///
     /// # Errors
     ///
@@ -66,12 +75,12 @@ impl<L: Link> Cpg<L> {
         flags: u32,
         left: &[u8],
     ) -> Result<(), Error> {
-        // The daemon would keep the member after the connection has ended.
+        // In a group without a name, the daemon would keep the member after its connection has ended.
         if group.is_empty() {
             return Err(Error::Argument("the group's name is empty"));
         }
-        let request = Join::new(checked(group)?, self.pid(), flags);
-        // A daemon without the defect would accept the request, and never send an event.
+        let request = Join::new(validate_group(group)?, self.pid(), flags);
+        // A daemon without the defect would let a retired connection join, and never send it an event.
         if self.is_retired() {
             return Err(rejected(CsError::CS_ERR_EXIST));
         }
@@ -96,9 +105,10 @@ impl<L: Link> Cpg<L> {
                 JoinStep::Members(node) => {
                     let pid = self.pid();
                     let is_own = |address: &Address| Member::from(address) == Member { node, pid };
-                    match self.with_members(left, |members| members.iter().any(is_own))? {
-                        true => (JoinStep::Join, JOINING),
-                        false => (JoinStep::LastJoin, Duration::ZERO),
+                    if self.with_members(left, |members| members.iter().any(is_own))? {
+                        (JoinStep::Join, RETRY)
+                    } else {
+                        (JoinStep::LastJoin, Duration::ZERO)
                     }
                 }
             };
@@ -118,7 +128,7 @@ impl<L: Link> Cpg<L> {
         self.state.leave(self, group.as_ref())
     }
 
-    /// [`Self::leave`] for a caller that has joined by [`Self::try_join`]. `group` must be the joined
+    /// Leaves a group that the caller has joined by [`Self::try_join`]. `group` must be the joined
     /// group, or else the daemon keeps the member for ever.
     ///
     /// # Errors
@@ -126,11 +136,11 @@ impl<L: Link> Cpg<L> {
     /// As [`Self::leave`].
     #[doc(hidden)]
     pub fn try_leave(&self, group: &[u8]) -> Result<(), Error> {
-        let request = Leave::new(checked(group)?, self.pid());
+        let request = Leave::new(validate_group(group)?, self.pid());
         loop {
             match self.session.status(request.as_bytes(), reply_id::LEAVE) {
                 Err(Error::Reply(ReplyError::Rejected(CsError::CS_ERR_BUSY))) => {
-                    self.session.link.restart(JOINING)?;
+                    self.session.link.restart(RETRY)?;
                 }
                 done => return done,
             }

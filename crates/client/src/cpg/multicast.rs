@@ -1,8 +1,9 @@
 //! Sends messages, whole or in fragments.
 //!
-//! A fragment is sent only while corosync reads requests. Otherwise the call would block until corosync has formed the
-//! next ring, and the change of members would then interrupt the message. Giving up in the middle of a message is safe:
-//! receivers discard an unfinished message at the sender's next first fragment.
+//! A fragment is sent only while corosync reads requests. Otherwise the call would block until
+//! corosync has formed the next ring, and the change of members would then interrupt the message.
+//! Giving up in the middle of a message is safe: receivers discard an unfinished message when the
+//! sender's next message begins.
 
 use super::{Cpg, rejected};
 use crate::Error;
@@ -14,13 +15,14 @@ use quorate_proto::cpg::{Mcast, PartialMcast, fragment_kind, reply_id};
 use quorate_proto::{CsError, ReplyError};
 use std::time::Duration;
 
-/// Bytes of the longest message that is sent whole; longer ones are sent in fragments of this size.
+/// The size in bytes of the longest message that is sent whole. A longer message is sent in
+/// fragments of this size.
 pub const CPG_ATOMIC_MAX: usize = MAX_MSG_SIZE - 1024;
 
 /// The interval between attempts to send a fragment that the daemon does not accept.
 const RETRY: Duration = Duration::from_millis(10);
 
-/// The number of such attempts for each fragment, as in corosync's library.
+/// How often a fragment that the daemon does not accept is repeated, as in corosync's library.
 const MAX_TRIES: u32 = 100;
 
 /// `cpg_guarantee_t`: a delivery guarantee. Corosync gives the strongest one to every message.
@@ -28,17 +30,17 @@ const MAX_TRIES: u32 = 100;
 pub struct Guarantee(pub u32);
 
 impl Guarantee {
-    /// None.
+    /// Messages may arrive in any order.
     pub const UNORDERED: Self = Self(0);
     /// The messages of a sender arrive in order.
     pub const FIFO: Self = Self(1);
     /// All members receive messages in the same order.
     pub const AGREED: Self = Self(2);
-    /// Also, a message is delivered when all members have it.
+    /// Like [`Self::AGREED`], but a message is delivered only when all members have received it.
     pub const SAFE: Self = Self(3);
 }
 
-/// A message that is sent in fragments.
+/// Stores the progress of a message that is being sent in fragments.
 #[derive(Debug, Default)]
 pub struct CpgOutgoing {
     /// The current fragment's request.
@@ -52,7 +54,8 @@ pub struct CpgOutgoing {
 }
 
 impl Cpg {
-    /// Whether [`Self::multicast`] would send a small message without waiting. A stopped daemon's socket fills up.
+    /// Returns whether [`Self::multicast`] would send a small message without waiting. It would wait
+    /// if the daemon is stopped, and the connection's socket has filled up.
     ///
     /// To find out whether the daemon applies flow control, call [`Self::check_flow_control`].
     ///
@@ -94,7 +97,7 @@ impl Cpg {
 }
 
 impl<L: Link> Cpg<L> {
-    /// Sends parts as one message. The daemon ignores the guarantee.
+    /// Sends several slices as one message. Corosync ignores `guarantee`.
     ///
     /// # Errors
     ///
@@ -130,7 +133,8 @@ impl<L: Link> Cpg<L> {
         Ok(self.session.link.send([&header, data])?)
     }
 
-    /// Sends parts without joining them first; `None` if the link cannot take so many.
+    /// Sends the parts without first copying them into one buffer. Returns `None` if the link cannot
+    /// take so many parts.
     #[inline(always)]
     fn multicast_in_place<'p>(
         &self,
@@ -233,7 +237,8 @@ fn is_rejection(error: &Error, code: CsError) -> bool {
     matches!(error, Error::Reply(ReplyError::Rejected(found)) if *found == code)
 }
 
-/// Writes `len` bytes of the parts to a request, behind its fixed part. `skip` is their offset.
+/// Copies `len` bytes of a message into `request`, behind `fixed` bytes of room for the header. The
+/// message consists of `parts`, and the copy starts at its offset `skip`.
 fn gather<'p>(
     request: &mut Vec<u8>,
     fixed: usize,

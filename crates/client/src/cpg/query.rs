@@ -1,6 +1,6 @@
 //! Requests the local node's id, the groups and their members.
 
-use super::{Cpg, Member, checked};
+use super::{Cpg, Member, validate_group};
 use crate::Error;
 use crate::session::{Link, text};
 use quorate_ipc::client::RecvArray;
@@ -11,7 +11,7 @@ use quorate_proto::cpg::{
 use quorate_proto::{CsError, HandleReply, NodeId, ReplyError, WordReply};
 use zerocopy::IntoBytes;
 
-/// Limit of a list of processes, so that a daemon whose list never ends cannot block the caller.
+/// The most members that [`Cpg::groups`] reads, so that an endless list cannot block the caller.
 const MAX_PROCESSES: usize = 1 << 16;
 
 impl<L: Link> Cpg<L> {
@@ -27,7 +27,8 @@ impl<L: Link> Cpg<L> {
         Ok(reply.value.get().into())
     }
 
-    /// Returns the members of any group; none if it does not exist.
+    /// Returns the members of a group, which the session need not have joined. The list is empty if
+    /// the group does not exist.
     ///
     /// # Errors
     ///
@@ -73,7 +74,7 @@ impl<L: Link> Cpg<L> {
         ended
     }
 
-    /// [`Self::members`] that passes the reply to `read`.
+    /// Like [`Self::members`], but lends the reply to `read` instead of copying it.
     ///
     /// # Errors
     ///
@@ -85,7 +86,7 @@ impl<L: Link> Cpg<L> {
         read: impl FnOnce(&[Address]) -> T,
     ) -> Result<T, Error> {
         let mut reply = RecvArray::<{ MembershipReply::LEN }>::new();
-        let request = Membership::new(checked(group)?);
+        let request = Membership::new(validate_group(group)?);
         self.session
             .link
             .call(request.as_bytes(), &mut (&mut reply).into())?;
@@ -95,20 +96,21 @@ impl<L: Link> Cpg<L> {
         }
     }
 
-    /// Starts an iteration over groups or members, which are those of this moment. `kind` is one of
-    /// [`quorate_proto::cpg::iter_kind`]; only for one group `group` is not empty. Returns the iteration's number.
+    /// Starts an iteration over a snapshot of the groups or members, and returns the daemon's handle
+    /// for it. `kind` is one of [`quorate_proto::cpg::iter_kind`]. `group` is empty unless that kind
+    /// asks for the members of one group.
     ///
     /// # Errors
     ///
     /// As any request: see [`Error`].
     #[doc(hidden)]
     pub fn iteration_start(&self, kind: u32, group: &[u8]) -> Result<u64, Error> {
-        let request = IterInit::new(checked(group)?, kind);
+        let request = IterInit::new(validate_group(group)?, kind);
         let reply: HandleReply = self.session.call(request.as_bytes(), reply_id::ITER_INIT)?;
         Ok(reply.handle)
     }
 
-    /// Returns the next entry of an iteration. After the last one it starts again.
+    /// Returns the next entry of an iteration. After reporting its end, the iteration starts again.
     ///
     /// # Errors
     ///
@@ -119,7 +121,7 @@ impl<L: Link> Cpg<L> {
         self.session.call(request.as_bytes(), reply_id::ITER_NEXT)
     }
 
-    /// Ends an iteration.
+    /// Ends an iteration, so that the daemon frees its snapshot.
     ///
     /// # Errors
     ///

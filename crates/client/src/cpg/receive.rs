@@ -8,7 +8,8 @@ use quorate_ipc::client::{RecvArray, RecvBuf};
 use quorate_proto::ReplyError;
 use quorate_proto::cpg::{Event as RawEvent, Message};
 
-/// Bytes of a small event: a message of 8 KiB, or a change of a hundred members.
+/// The size in bytes up to which an event is received on the stack. That is enough for a message of
+/// 8 KiB, or for a change of a hundred members.
 const SMALL: usize = 8 * 1024 + 256;
 
 /// A buffer for a small event, without memory on the heap.
@@ -58,7 +59,8 @@ event_methods! {
 }
 
 impl<L: Link> Cpg<L> {
-    /// [`Cpg::next_event`] without blocking, with the unfinished messages of the connection.
+    /// Like [`Cpg::next_event`], but never blocks. `fragments` holds the connection's unfinished
+    /// messages.
     ///
     /// # Errors
     ///
@@ -92,8 +94,8 @@ impl<L: Link> Cpg<L> {
         })
     }
 
-    /// [`Self::try_next_event`] for small events, which are most of them. `large` returns the buffer for others, or
-    /// `None` if memory is out.
+    /// Like [`Self::try_next_event`], but receives a small event without allocating. For a larger
+    /// event it calls `large`, which returns a buffer, or `None` if memory has run out.
     ///
     /// # Errors
     ///

@@ -3,7 +3,7 @@
 //! A [`Cpg`] contains this state. libcpg keeps the state beside its connection, because it makes a
 //! new `Cpg` for each step of a call.
 
-use super::{Cpg, CpgFinalizing, CpgFragments, CpgJoining, checked};
+use super::{Cpg, CpgFinalizing, CpgFragments, CpgJoining, validate_group};
 use crate::Error;
 use crate::session::Link;
 use quorate_ipc::process;
@@ -11,7 +11,8 @@ use quorate_proto::cpg::GroupName;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// The state of a session. Its methods never abort for lack of memory. Internal to Quorate.
+/// The group and the unfinished messages of a cpg session. The methods never abort for lack of
+/// memory.
 #[derive(Debug, Default)]
 pub struct CpgState {
     fragments: ForkSafeMutex<CpgFragments>,
@@ -20,7 +21,7 @@ pub struct CpgState {
 }
 
 impl CpgState {
-    /// [`Cpg::try_join`], which also records the group.
+    /// Calls [`Cpg::try_join`], and remembers the group's name for leaving it.
     ///
     /// # Errors
     ///
@@ -46,11 +47,11 @@ impl CpgState {
     ///
     /// As [`Cpg::leave`].
     pub fn leave(&self, cpg: &Cpg<impl Link>, given: &[u8]) -> Result<(), Error> {
-        let given = checked(given)?;
+        let given = validate_group(given)?;
         self.with_group(|joined| cpg.try_leave(joined.unwrap_or(given)))
     }
 
-    /// [`Cpg::try_finalize`] with the joined group.
+    /// Calls [`Cpg::try_finalize`] with the name of the joined group.
     ///
     /// # Errors
     ///

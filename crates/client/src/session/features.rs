@@ -1,20 +1,22 @@
 //! Finds out whether a daemon has a request that not all versions of corosync have.
 //!
-//! Corosync uses the id of a request as an index without checking it, so trying an unknown request crashes it. It does not
-//! report its version either. Each feature is therefore recognized by a key of cmap that came with it or later.
+//! Corosync uses the id of a request as an index without checking it, so an unknown request crashes
+//! the daemon. Corosync does not report its version either. This module therefore recognizes each
+//! feature by a cmap key that corosync got in the same release or in a later one.
 
 use crate::{Cmap, CsError, Error, IpcError, Options, ReplyError};
 use std::io::ErrorKind;
 use std::sync::atomic::{AtomicU8, Ordering};
 
-/// Requests that older daemons lack.
+/// A group of requests that older versions of corosync lack.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Feature {
     /// Since 3.0.0: selecting a map of cmap, and reopening the log files.
     MapsAndLogFiles,
     /// Since 3.1.0: model 1 of the quorum service.
     QuorumModel1,
-    /// Since 3.1.1: the state of a node's links, and tracking of shutdowns. Nothing tells 3.1.1 and 3.1.2 from 3.1.0.
+    /// Since 3.1.1: the state of a node's links, and tracking of shutdowns. No key tells 3.1.1 and
+    /// 3.1.2 from 3.1.0, so these two count as lacking the feature.
     NodeStatusAndTracking,
     /// In no release yet: extra information of the quorum device.
     ExtraInfo,
@@ -22,7 +24,8 @@ pub(crate) enum Feature {
 
 impl Feature {
     fn is_in(self, cmap: &Cmap) -> Result<bool, Error> {
-        // Corosync has such a counter for each type of message between nodes.
+        // Corosync has a counter `runtime.services.SERVICE.N.tx` for each type of message between
+        // nodes, so a counter shows that the daemon knows the type.
         let has = |key| match cmap.with_value(key, 0, |_| true) {
             Err(error) if error.code() == CsError::CS_ERR_NOT_EXIST => Ok(false),
             found => found,
@@ -31,7 +34,7 @@ impl Feature {
             Self::MapsAndLogFiles => has("runtime.force_gather"),
             Self::QuorumModel1 => has("runtime.services.cfg.4.tx"),
             Self::ExtraInfo => has("runtime.services.votequorum.4.tx"),
-            // The key is read-only since 3.1.3, and never a number.
+            // This key is read-only since 3.1.3. It is never a number, so the attempt cannot change it.
             Self::NodeStatusAndTracking => match cmap.adjust("totem.crypto_model", 0) {
                 Err(Error::Reply(ReplyError::Rejected(error))) => match error {
                     CsError::CS_ERR_ACCESS => Ok(true),
@@ -44,13 +47,13 @@ impl Feature {
     }
 }
 
-/// The features of a session's daemon, as far as the session has required them.
+/// Caches which features a session's daemon has. A feature is looked up when it is first required.
 #[derive(Debug)]
 pub(crate) struct Features {
     options: Options,
     /// A bit for each feature that the daemon is known to have.
     present: AtomicU8,
-    /// The same for those that it lacks.
+    /// A bit for each feature that the daemon is known to lack.
     absent: AtomicU8,
 }
 
@@ -63,7 +66,7 @@ impl Features {
         }
     }
 
-    /// Whether the daemon has a feature. The first time, this connects to its cmap service.
+    /// Returns whether the daemon has a feature. The first call for each feature connects to cmap.
     pub(crate) fn has(&self, feature: Feature) -> Result<bool, Error> {
         let bit = 1 << feature as u8;
         let is_known = |features: &AtomicU8| features.load(Ordering::Relaxed) & bit != 0;
@@ -72,7 +75,8 @@ impl Features {
         }
         let is_present = match Cmap::connect(&self.options) {
             Ok(cmap) => feature.is_in(&cmap)?,
-            // Corosync serves cmap as long as any other service: it has ended, and the request will fail.
+            // Corosync serves cmap as long as any other service. So the daemon has ended, and the
+            // caller's request will report that.
             Err(Error::Ipc(IpcError::System { source, .. }))
                 if source.kind() == ErrorKind::ConnectionRefused =>
             {
