@@ -152,18 +152,24 @@ static void multicast(struct client *client, size_t len)
 	record_result(client, "cpg_mcast_joined", result);
 }
 
+/* Difference: while a burst still fills the socket, the original refuses a call, and ours waits. */
+static cs_error_t get_local_node(struct client *client, unsigned *id)
+{
+	cs_error_t result;
+
+	while ((result = cpg_local_get(client->handle, id)) == CS_ERR_TRY_AGAIN &&
+	       is_original && !client->has_lost_daemon) {
+		usleep(1000);
+	}
+	return result;
+}
+
 /* Returns when the client's messages are queued for their receivers. */
 static void flush(struct client *client)
 {
 	unsigned id;
-	cs_error_t result;
 
-	/* After a burst, it depends on timing whether the daemon's queue is still full. */
-	while ((result = cpg_local_get(client->handle, &id)) == CS_ERR_TRY_AGAIN &&
-	       !client->has_lost_daemon) {
-		usleep(1000);
-	}
-	if (record_result(client, "cpg_local_get", result)) {
+	if (record_result(client, "cpg_local_get", get_local_node(client, &id))) {
 		record(client, "node %u", id);
 		barrier(client);
 	}
@@ -197,6 +203,12 @@ void send_last_messages(struct client *client)
 	}
 	for (; messages > 0; messages--) {
 		multicast(client, below(41));
+	}
+	/* The original's finalize cannot be repeated if it is refused, so its socket must have room. */
+	if (is_original) {
+		unsigned id;
+
+		get_local_node(client, &id);
 	}
 	record(client, "finalize right after messages");
 }
