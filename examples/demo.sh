@@ -34,7 +34,7 @@ compile "$work/quorumd" examples/quorumd/quorumd.c -lvotequorum
 
 echo
 echo "3. A replicated log on three nodes promises one leader. We plant a bug in it:"
-bug=$PWD/tests/simulator/programs/replicated/frozen-corosync.patch
+bug=$PWD/examples/replicated/bugs/frozen-corosync.patch
 sed -n 's/^\([-+]\)  */     \1 /p' "$bug"
 mkdir -p "$work/replicated"
 cp examples/replicated/*.{c,h,awk,toml} "$work/replicated"

@@ -23,7 +23,7 @@ pub(crate) const MODE: &str = "finds";
 /// Names the only bug to measure.
 const ONLY: &str = "QUORATE_BUG";
 
-const BUGS: &str = "tests/simulator/programs/replicated";
+const BUGS: &str = "examples/replicated/bugs";
 const SEEDS: usize = 2;
 
 /// Sums over searches. The times are seconds from the start.
@@ -104,7 +104,7 @@ fn bugs() -> Vec<(String, String)> {
 
 fn build(bug: &str) -> Scratch {
     let service = Scratch::new("finds");
-    let script = r#"cp "$0"/examples/replicated/* . && patch --silent -i "$0/$1.patch" && make --silent --always-make"#;
+    let script = r#"cp -r "$0"/examples/replicated/* . && patch --silent -i "$0/$1.patch" && make --silent --always-make"#;
     let mut command = Command::new("sh");
     command
         .args(["-c", script])

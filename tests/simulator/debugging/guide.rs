@@ -21,7 +21,7 @@ fn commands_print_what_tutorial_shows() {
 fn follow(page: &str, example: &str) {
     let (shell, root) = (Shell::new("guide"), source_root());
     shell.expect(
-        &format!("mkdir examples; cp -r {root:?}/{example} examples; ln -s {root:?}/tests ."),
+        &format!("mkdir examples; cp -r {root:?}/{example} examples"),
         0,
         &[],
     );

@@ -1,8 +1,9 @@
 //! `examples/replicated` with bugs that programs on corosync have had: the search finds each one, and its find replays.
 //!
-//! `replicated/BUG.patch` plants a bug, and `replicated/BUG.toml` is what `quorate search` printed for it. A line
-//! `Operations:` in the patch names the kinds of steps, if the default ones do not find it, and a line `Nodes:` their number, if
-//! three are too few. A line `Deep:` says why a bug may take more runs and steps.
+//! The example's `bugs/BUG.patch` plants a bug, and `replicated/BUG.toml` here is what `quorate
+//! search` printed for it. A line `Operations:` in the patch names the kinds of steps, if the
+//! default ones do not find the bug. A line `Nodes:` gives the number of nodes, if three are too
+//! few. A line `Deep:` says why a bug may take more runs and steps.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -15,7 +16,8 @@ use quorate_testkit::random::is_long;
 use quorate_testkit::{Requirements, Shell, Suite, source_root};
 
 const EXAMPLE: &str = "examples/replicated";
-const BUGS: &str = "tests/simulator/programs/replicated";
+const BUGS: &str = "examples/replicated/bugs";
+const FINDS: &str = "tests/simulator/programs/replicated";
 
 /// The bugs that the short form searches for. The test of the guide to debugging searches for `frozen-corosync`.
 const ALWAYS_SEARCHED: [&str; 2] = ["lost-voter", "acknowledged-before-sync"];
@@ -65,7 +67,11 @@ fn bugs() -> Vec<String> {
 }
 
 fn file_of(bug: &str, extension: &str) -> PathBuf {
-    source_root().join(BUGS).join(bug).with_extension(extension)
+    let directory = if extension == "patch" { BUGS } else { FINDS };
+    source_root()
+        .join(directory)
+        .join(bug)
+        .with_extension(extension)
 }
 
 /// The rest of the line of a patch that begins in this way.
@@ -82,7 +88,7 @@ fn built_example(bug: Option<&str>) -> Shell {
     let files = fs::read_dir(source_root().join(EXAMPLE)).expect("the example has a directory");
     for file in files
         .flatten()
-        .filter(|file| file.file_name() != "replicated")
+        .filter(|file| file.file_name() != "replicated" && file.path().is_file())
     {
         let copy = shell.path(file.file_name());
         fs::copy(file.path(), copy).expect("the example can be copied");
@@ -263,7 +269,7 @@ fn stored_find_fails(bug: &str) {
     let first = run_scenario(&shell, &find);
     assert!(
         !first.status.success(),
-        "{BUGS}/{bug}.toml no longer fails. If the simulation was meant to change what a seed does, store a new find:\n\
+        "{FINDS}/{bug}.toml no longer fails. If the simulation was meant to change what a seed does, store a new find:\n\
         QUORATE_RECORD=1 cargo test --test sim -- search_finds_short_history/{bug}"
     );
     assert_eq!(first.status.code(), FAILED, "{}", errors(&first));
