@@ -52,7 +52,7 @@ fn link_targets(document: &str) -> impl Iterator<Item = &str> {
     targets.filter_map(|rest| rest.split(')').next())
 }
 
-/// The anchors that GitHub gives a document's headings.
+/// The anchors that GitHub gives a document's headings, and those that the document sets itself.
 fn anchors(document: &str) -> Vec<String> {
     let headings = document.lines().filter(|line| line.starts_with('#'));
     let anchor = |heading: &str| {
@@ -60,7 +60,9 @@ fn anchors(document: &str) -> Vec<String> {
         text.retain(|c| c.is_alphanumeric() || " -_".contains(c));
         text.replace(' ', "-")
     };
-    headings.map(anchor).collect()
+    let explicit = document.split("<a id=\"").skip(1);
+    let explicit = explicit.filter_map(|rest| Some(rest.split_once('"')?.0.to_owned()));
+    headings.map(anchor).chain(explicit).collect()
 }
 
 #[test]
@@ -95,6 +97,18 @@ fn index_links_every_page() {
     files_below(&docs, &["md"], &mut pages);
     pages.retain(|page| !linked.contains(page));
     assert_eq!(pages, [docs.join("README.md")]);
+}
+
+#[test]
+fn index_of_examples_links_every_entry() {
+    let examples = source_root().join("examples");
+    let index = fs::read_to_string(examples.join("README.md")).expect("the index is readable");
+    let linked = link_targets(&index).filter_map(|target| target.split('/').next());
+    let linked: HashSet<_> = linked.collect();
+    let entries = fs::read_dir(examples).expect("a directory").flatten();
+    let mut names = Vec::from_iter(entries.map(|entry| entry.file_name()));
+    names.retain(|name| !linked.contains(&*name.to_string_lossy()));
+    assert_eq!(names, ["README.md"]);
 }
 
 #[test]

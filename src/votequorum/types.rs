@@ -97,7 +97,8 @@ pub type votequorum_quorum_notification_fn_t = Option<
 /// members in ascending order, and is valid until the callback returns.
 ///
 /// Corosync's manual page votequorum_initialize(3) omits `ring_id`. A callback without that
-/// parameter reads the wrong arguments and crashes, with corosync's library too.
+/// parameter reads the wrong arguments, with corosync's library too. It then crashes, or silently
+/// takes the id of the ring's first node, usually 1, for the number of nodes.
 pub type votequorum_nodelist_notification_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: votequorum_handle_t,
