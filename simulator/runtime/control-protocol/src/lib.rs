@@ -25,13 +25,13 @@ mod client;
 mod cluster_name;
 mod deprecated;
 mod protocol;
-mod socket;
+mod server;
 mod summary;
 
 pub use client::{CONNECT_INTERVAL, Client, ClientError};
 pub use cluster_name::{ClusterName, ClusterNameError, SOCKET, base};
 pub use protocol::{Message, with_old_keys};
-pub use socket::{ConnectionId, ControlSocket};
+pub use server::{ConnectionId, ControlSocket};
 pub use summary::{Note, Summary};
 
 /// The file in a cluster's directory that has the lines of [`Client::warnings`].
