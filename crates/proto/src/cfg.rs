@@ -1,58 +1,62 @@
-//! The cfg service (node status, shutdown, configuration reload).
+//! The messages of corosync's cfg service, which `corosync-cfgtool` uses. The service reports the
+//! addresses and network links of nodes, shuts corosync down, and reloads its configuration.
 
-use crate::wire::{self, Decoder, Encoder, Fault, Field, Octet, Word, requests};
+use crate::reply::{Decoder, Encoder};
+use crate::wire::{self, Fault, Field, Octet, Word, requests};
 use crate::{CsError, ReplyError};
 use quorate_ipc::header::ResponseHeader;
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
 requests! {
-    /// A decoded request.
+    /// A request to the cfg service, as a daemon decodes it.
     pub enum Request<'a> {
-        /// The state of the local node's links.
+        /// Asks for the name and the status text of each network link of the local node.
         RING_STATUS_GET = 0: RingStatusGet[16];
-        /// Obsolete; always `CS_ERR_NOT_SUPPORTED`.
+        /// An obsolete request, which corosync always answers with `CS_ERR_NOT_SUPPORTED`.
         RING_REENABLE = 1: RingReenable[16];
         /// Kills corosync on another node.
         KILL_NODE = 2: KillNode[288] {
             nodeid: u32 as Word,
-            /// At most 255 bytes.
+            /// The explanation why the node is killed, a text of at most 255 bytes.
             reason: &'a [u8] as Reason,
         };
-        /// Requests the local node's shutdown.
+        /// Asks corosync on the local node to shut down.
         TRY_SHUTDOWN = 3: TryShutdown[24] {
-            /// 0 lets clients vote, 1 (REGARDLESS) only notifies them, 2 (IMMEDIATE) does neither.
+            /// How the subscribed clients take part: 0 lets them vote on the shutdown, 1
+            /// (REGARDLESS) only notifies them, and 2 (IMMEDIATE) does neither.
             flags: u32 as Word,
         };
-        /// A client's vote on a shutdown.
+        /// Casts a client's vote on a shutdown that an [`Event`] has announced.
         REPLY_TO_SHUTDOWN = 4: ReplyToShutdown[24] {
-            /// 0 no, 1 yes.
+            /// 1 agrees to the shutdown, and 0 vetoes it.
             response: u32 as Word,
         };
-        /// The addresses of a node; 0 is the local one.
+        /// Asks for the IP addresses of a node. Node id 0 means the local node.
         GET_NODE_ADDRS = 5: GetNodeAddrs[24] { nodeid: u32 as Word };
-        /// The local node's id.
+        /// Asks for the id of the local node.
         LOCAL_GET = 6: LocalGet[16];
-        /// Reloads the configuration on all nodes.
+        /// Makes corosync on all nodes read corosync.conf again.
         RELOAD_CONFIG = 7: ReloadConfig[16];
-        /// Reopens the log files.
+        /// Makes corosync on the local node reopen its log files.
         REOPEN_LOG_FILES = 8: ReopenLogFiles[16];
-        /// The state of the links to a node.
+        /// Asks whether a node is reachable, and for the state of each network link to that node.
         NODE_STATUS_GET = 9: NodeStatusGet[32] {
             nodeid: u32 as Word,
-            /// Requested version of the structure: 1.
+            /// The version of [`NodeStatus`] that the client expects. Only version 1 exists.
             version: u32 as Word,
         };
-        /// Subscribes to shutdown events.
+        /// Subscribes to the events that announce a shutdown of the local corosync.
         TRACK_START = 10: TrackStart[24] {
-            /// `CS_TRACK_*` bits.
+            /// A combination of the `CS_TRACK_*` flags, which corosync ignores in this request.
             flags: u8 as Octet,
         };
-        /// Unsubscribes from shutdown events.
+        /// Ends the subscription to the events that announce a shutdown.
         TRACK_STOP = 11: TrackStop[16];
     }
 }
 
-/// The reason of [`KillNode`]. Its length counts the terminating NUL.
+/// The layout of the explanatory text in a [`KillNode`] request. `length` counts the text's
+/// terminating NUL.
 #[derive(Clone, Copy, Debug, IntoBytes, Immutable)]
 #[repr(C)]
 struct Reason {
@@ -74,66 +78,75 @@ impl Field for Reason {
 
     fn read(message: &[u8], at: usize) -> Result<&[u8], Fault> {
         let length: u16 = wire::read(message, at)?;
+        // The 256 bytes of `value` follow the two bytes of `length`.
         let field = message.get(at + 2..at + 258).ok_or(Fault::Short)?;
         let field = field.get(..length.into()).ok_or(Fault::NameTooLong)?;
         Ok(wire::c_string(field).unwrap_or(field))
     }
 }
 
-/// `header.id` of each reply.
+/// The values of `header.id` that identify the cfg service's replies.
 pub mod reply_id {
-    /// [`super::RingStatusReply`].
+    /// The id of a [`super::RingStatusReply`].
     pub const RING_STATUS_GET: i32 = 0;
-    /// A bare header, always `CS_ERR_NOT_SUPPORTED`.
+    /// The id of the reply to [`super::RingReenable`], a header with `CS_ERR_NOT_SUPPORTED`.
     pub const RING_REENABLE: i32 = 1;
-    /// A bare header.
+    /// The id of the reply to [`super::TrackStart`], which is only a header.
     pub const TRACK_START: i32 = 2;
-    /// A bare header.
+    /// The id of the reply to [`super::TrackStop`], which is only a header.
     pub const TRACK_STOP: i32 = 3;
-    /// A bare header.
+    /// The id of the reply to [`super::KillNode`], which is only a header.
     pub const KILL_NODE: i32 = 8;
-    /// A bare header, possibly seconds later.
+    /// The id of the reply to [`super::TryShutdown`], which is only a header. The reply may take
+    /// seconds, because other clients vote first.
     pub const TRY_SHUTDOWN: i32 = 9;
-    /// [`super::NodeAddrsReply`].
+    /// The id of a [`super::NodeAddrsReply`].
     pub const GET_NODE_ADDRS: i32 = 11;
-    /// A [`WordReply`](crate::WordReply) with the local node's id.
+    /// The id of the [`WordReply`](crate::WordReply) that contains the local node's id.
     pub const LOCAL_GET: i32 = 12;
-    /// A bare header.
+    /// The id of the reply to [`super::ReplyToShutdown`], which is only a header.
     pub const REPLY_TO_SHUTDOWN: i32 = 13;
-    /// A bare header.
+    /// The id of the reply to [`super::ReloadConfig`], which is only a header.
     pub const RELOAD_CONFIG: i32 = 14;
-    /// The same from corosync 2.
+    /// The id with which corosync 2 replies to [`super::ReloadConfig`], in place of
+    /// [`RELOAD_CONFIG`].
     pub const RELOAD_CONFIG_OF_2: i32 = 15;
-    /// A bare header.
+    /// The id of the reply to [`super::ReopenLogFiles`], which is only a header.
     pub const REOPEN_LOG_FILES: i32 = 15;
-    /// [`super::NodeStatusReply`].
+    /// The id of a [`super::NodeStatusReply`].
     pub const NODE_STATUS_GET: i32 = 16;
 }
 
-/// Links that the status of the local node has room for.
+/// The number of network links for which a [`RingStatusReply`] has room.
 pub const INTERFACES_MAX: usize = 16;
 
-/// A link's status text.
+/// The texts that describe one network link of the local node in a [`RingStatusReply`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LinkStatus<'a> {
-    /// "LINK ADDRESS".
+    /// The link's number and its address, separated by a space.
     pub name: &'a [u8],
-    /// For example "OK".
+    /// The link's state in words, for example "OK".
     pub status: &'a [u8],
 }
 
-/// The state of the local node's links: their number, then names and status texts in arrays of fixed size.
+/// Encodes and decodes the reply to [`RingStatusGet`], which describes the local node's network
+/// links. The reply contains the number of links, an array of their names, and an array of their
+/// status texts. Both arrays have a fixed size.
 #[derive(Clone, Copy, Debug)]
 pub struct RingStatusReply;
 
 impl RingStatusReply {
     const NAME_LEN: usize = 128;
     const STATUS_LEN: usize = 512;
-    const STATUSES: usize = 32 + INTERFACES_MAX * Self::NAME_LEN;
-    /// Length of every reply.
-    pub const LEN: usize = Self::STATUSES + INTERFACES_MAX * Self::STATUS_LEN;
+    /// The byte offset of the array of names, which follows the header and the number of links.
+    const NAMES_AT: usize = 32;
+    /// The byte offset of the array of status texts.
+    const STATUSES_AT: usize = Self::NAMES_AT + INTERFACES_MAX * Self::NAME_LEN;
+    /// The length of the reply in bytes, whatever the number of links.
+    pub const LEN: usize = Self::STATUSES_AT + INTERFACES_MAX * Self::STATUS_LEN;
 
-    /// A successful reply with at most sixteen links. corosync has eight.
+    /// Encodes a successful reply. Links after the first [`INTERFACES_MAX`] are left out; corosync
+    /// itself has at most eight.
     pub fn message(links: &[LinkStatus<'_>]) -> Vec<u8> {
         let links = &links[..links.len().min(INTERFACES_MAX)];
         let mut reply = Encoder::reply(reply_id::RING_STATUS_GET, CsError::CS_OK)
@@ -141,24 +154,25 @@ impl RingStatusReply {
         for link in links {
             reply = reply.bytes(&wire::c_field::<{ Self::NAME_LEN }>(link.name));
         }
-        reply = reply.pad_to(Self::STATUSES);
+        reply = reply.pad_to(Self::STATUSES_AT);
         for link in links {
             reply = reply.bytes(&wire::c_field::<{ Self::STATUS_LEN }>(link.status));
         }
         reply.pad_to(Self::LEN).finish()
     }
 
-    /// An error reply, of the same size.
+    /// Encodes a reply that reports an error. It is as long as a successful reply.
     pub fn refusal(error: CsError) -> Vec<u8> {
         let reply = Encoder::reply(reply_id::RING_STATUS_GET, error);
         reply.pad_to(Self::LEN).finish()
     }
 
-    /// Decodes the links of a reply into `links`.
+    /// Decodes a reply into the array `links`, and returns the part of the array that was filled.
     ///
     /// # Errors
     ///
-    /// The daemon's error, or [`ReplyError::Malformed`].
+    /// [`ReplyError::Rejected`] if the reply reports an error, and [`ReplyError::Malformed`] if it
+    /// cannot be decoded.
     pub fn decode<'a, 'b>(
         bytes: &'b [u8],
         links: &'a mut [LinkStatus<'b>; INTERFACES_MAX],
@@ -169,22 +183,24 @@ impl RingStatusReply {
         let links = links.get_mut(..count).ok_or(WRONG)?;
         let field = |at: usize, len| wire::c_string(&bytes[at..at + len]).map_err(|_| WRONG);
         for (i, link) in links.iter_mut().enumerate() {
-            link.name = field(32 + i * Self::NAME_LEN, Self::NAME_LEN)?;
-            link.status = field(Self::STATUSES + i * Self::STATUS_LEN, Self::STATUS_LEN)?;
+            link.name = field(Self::NAMES_AT + i * Self::NAME_LEN, Self::NAME_LEN)?;
+            link.status = field(Self::STATUSES_AT + i * Self::STATUS_LEN, Self::STATUS_LEN)?;
         }
         Ok(links)
     }
 }
 
-/// An address: IPv4 in the first four bytes, or IPv6.
+/// An IP address in binary form. An IPv6 address fills the array, and an IPv4 address occupies the
+/// first four bytes.
 pub type Address = [u8; 16];
 
-/// A node's addresses, with their family (`AF_INET` or `AF_INET6`) and number.
+/// Encodes and decodes the reply to [`GetNodeAddrs`]. The reply contains the address family
+/// (`AF_INET` or `AF_INET6`), the number of addresses, and the node's addresses.
 #[derive(Clone, Copy, Debug)]
 pub struct NodeAddrsReply;
 
 impl NodeAddrsReply {
-    /// The reply with addresses of one family, or an error.
+    /// Encodes a reply from an address family and a node's addresses, or from an error code.
     pub fn message(addresses: Result<(u32, &[Address]), CsError>) -> Vec<u8> {
         let error = addresses.err().unwrap_or(CsError::CS_OK);
         let (family, list) = addresses.unwrap_or_default();
@@ -195,41 +211,44 @@ impl NodeAddrsReply {
             .finish()
     }
 
-    /// Family and addresses of a reply.
+    /// Decodes a reply into the address family and the node's addresses.
     ///
     /// # Errors
     ///
-    /// The daemon's error, or [`ReplyError::Malformed`].
+    /// [`ReplyError::Rejected`] if the reply reports an error, and [`ReplyError::Malformed`] if it
+    /// cannot be decoded.
     pub fn decode(bytes: &[u8]) -> Result<(u32, &[Address]), ReplyError> {
         let mut reply = Decoder::reply(bytes, reply_id::GET_NODE_ADDRS, 32)?;
         Ok((reply.field::<u32>()?, reply.counted_list()?))
     }
 }
 
-/// Maximum number of links between two nodes.
+/// The maximum number of network links between two nodes.
 pub const LINKS_MAX: usize = 8;
 
+/// The size of a field that holds an IP address as text, with its terminating NUL.
 const ADDRESS_LEN: usize = 256;
 
-/// One link to a node.
+/// The state of one network link from the local node to another node, as part of a [`NodeStatus`].
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct Link {
-    /// 1 if configured.
+    /// 1 if the link is configured, otherwise 0.
     pub enabled: u8,
-    /// 1 if connected.
+    /// 1 if the link reaches the other node, otherwise 0.
     pub connected: u8,
-    /// 1 if the remote address is dynamic.
+    /// 1 if the other node's address on this link is dynamic, otherwise 0.
     pub dynamic: u8,
     pad: u8,
-    /// MTU in bytes.
+    /// The link's maximum transmission unit, in bytes.
     pub mtu: u32,
     source: [u8; ADDRESS_LEN],
     destination: [u8; ADDRESS_LEN],
 }
 
 impl Link {
-    /// A configured link between two addresses in text form of at most 255 bytes.
+    /// Describes a configured link from the local address `source` to the remote address
+    /// `destination`. Each address is a text of at most 255 bytes.
     pub fn new(connected: bool, mtu: u32, source: &[u8], destination: &[u8]) -> Self {
         Self {
             enabled: 1,
@@ -242,44 +261,45 @@ impl Link {
         }
     }
 
-    /// The local address in text form.
+    /// Returns the local node's address on this link, as text.
     pub fn source(&self) -> &[u8] {
         wire::c_string(&self.source).unwrap_or(&self.source)
     }
 
-    /// The remote address in text form.
+    /// Returns the other node's address on this link, as text.
     pub fn destination(&self) -> &[u8] {
         wire::c_string(&self.destination).unwrap_or(&self.destination)
     }
 }
 
-/// Reachability of a node.
+/// Whether the local node can reach another node, and by which network links. The layout is that of
+/// `struct corosync_cfg_node_status_v1` in C.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct NodeStatus {
-    /// 1.
+    /// The version of this structure's layout, which is 1.
     pub version: u32,
-    /// Node id.
+    /// The id of the node that this status describes.
     pub nodeid: u32,
-    /// 1 if a link is connected.
+    /// 1 if at least one link to the node is connected, otherwise 0.
     pub reachable: u8,
-    /// 1 if reached through another node.
+    /// 1 if the node is reached through another node, otherwise 0.
     pub remote: u8,
-    /// 1 if the node is not part of the mesh.
+    /// 1 if the node is outside the mesh of knet, corosync's network layer, otherwise 0.
     pub external: u8,
-    /// Lowest packet version that both nodes support.
+    /// The lowest version of knet's packet format that both nodes support.
     pub onwire_min: u8,
-    /// Highest one.
+    /// The highest version of knet's packet format that both nodes support.
     pub onwire_max: u8,
-    /// The one in use.
+    /// The version of knet's packet format that the two nodes use.
     pub onwire_version: u8,
     pad: [u8; 2],
-    /// The links.
+    /// The state of each possible link to the node. A link that is not configured is all zeros.
     pub links: [Link; LINKS_MAX],
 }
 
 impl NodeStatus {
-    /// An unreachable node without links.
+    /// Returns the status of a node that is unreachable and has no links.
     pub fn of(nodeid: u32) -> Self {
         Self {
             version: 1,
@@ -289,24 +309,24 @@ impl NodeStatus {
     }
 }
 
-/// The reply with a node's status. An error reply has 32 bytes.
+/// The successful reply to [`NodeStatusGet`]. A reply that reports an error has only 32 bytes.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct NodeStatusReply {
-    /// [`reply_id::NODE_STATUS_GET`].
+    /// The reply's header, whose id is [`reply_id::NODE_STATUS_GET`].
     pub header: ResponseHeader,
-    /// The status.
+    /// The status of the node that the request has named.
     pub status: NodeStatus,
 }
 
 impl NodeStatusReply {
-    /// The message about a node.
+    /// Encodes a successful reply with a node's status.
     pub fn message(status: &NodeStatus) -> Vec<u8> {
         let reply = Encoder::reply(reply_id::NODE_STATUS_GET, CsError::CS_OK);
         reply.bytes(status).finish()
     }
 
-    /// An error reply.
+    /// Encodes a reply that reports an error, and contains no status.
     pub fn refusal(error: CsError) -> Vec<u8> {
         let reply = Encoder::reply(reply_id::NODE_STATUS_GET, error);
         reply.pad_to(32).finish()
@@ -315,20 +335,21 @@ impl NodeStatusReply {
 
 const _: () = assert!(size_of::<Link>() == 520 && size_of::<NodeStatusReply>() == 4200);
 
-/// `header.id` of [`Event`].
+/// The value of `header.id` that identifies an [`Event`].
 const TEST_SHUTDOWN: i32 = 10;
 
-/// The only event: the client is asked to vote on the node's shutdown.
+/// The only event of the cfg service. It announces a shutdown of the local corosync, and asks the
+/// client to vote with [`ReplyToShutdown`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// `CS_OK`, or `CS_ERR_TIMEOUT` if the vote is over.
+    /// `CS_OK`, or `CS_ERR_TIMEOUT` if the time for voting on the shutdown has expired.
     pub error: CsError,
-    /// Flags of the shutdown request.
+    /// The flags of the [`TryShutdown`] request that has started the shutdown.
     pub flags: u32,
 }
 
 impl Event {
-    /// Encodes the message.
+    /// Encodes the event as the daemon sends it.
     pub fn encode(&self) -> Vec<u8> {
         let event = Encoder::reply(TEST_SHUTDOWN, self.error);
         event.field::<Word>(self.flags).finish()

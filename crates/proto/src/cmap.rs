@@ -1,13 +1,16 @@
-//! The cmap service (configuration map).
+//! The messages of corosync's cmap service, the configuration map.
+//!
+//! The map holds a node's configuration and runtime state as typed values under keys such as
+//! `totem.token`. A client can read and write keys, iterate over them, and add a *tracker*: a
+//! subscription to the changes of one key, or of all keys with a prefix.
 
-use crate::wire::{
-    self, Data64, Decoder, Encoder, Fault, Field, Octet, SignedWord, Word, requests,
-};
+use crate::reply::{Decoder, Encoder};
+use crate::wire::{self, Data64, Fault, Field, Octet, SignedWord, Word, requests};
 use crate::{CsError, ReplyError};
 use quorate_ipc::header::ResponseHeader;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// `cmap_value_types_t`.
+/// The numbers that identify the type of a key's value, as in `cmap_value_types_t` in C.
 pub mod value_type {
     pub const I8: u8 = 1;
     pub const U8: u8 = 2;
@@ -23,127 +26,132 @@ pub mod value_type {
     pub const BINARY: u8 = 12;
 }
 
-/// `CMAP_TRACK_*`: changes that a tracker is notified of.
+/// The flags that select which changes of keys a client is notified of, as `CMAP_TRACK_*` in C.
 pub mod track {
     pub const DELETE: u32 = 1;
     pub const MODIFY: u32 = 2;
     pub const ADD: u32 = 4;
-    /// The tracker's name is a prefix.
+    /// Tracks all keys that begin with the given name, instead of the one key with that name.
     pub const PREFIX: u32 = 8;
 }
 
-/// Maximum length of a key in bytes.
+/// The maximum length of a cmap key's name, in bytes and without a terminating NUL.
 pub const KEY_MAX: usize = 255;
 
-/// Maximum length of a value in bytes.
+/// The maximum length of a value that a client can store under a cmap key, in bytes.
 pub const VALUE_MAX: usize = 16 * 1024;
 
-/// Maximum length of a value that is read or reported: corosync adds a NUL to a string.
+/// The maximum length of a value in a reply or an event. It exceeds [`VALUE_MAX`] by one byte,
+/// because corosync appends a NUL when it stores a string.
 pub const STORED_MAX: usize = VALUE_MAX + 1;
 
-/// Length of [`GetReply`] without the value.
+/// The length of an encoded [`GetReply`] without the value, in bytes.
 const GET_REPLY_LEN: usize = 40;
 
-/// Maximum length that a client can request for a value: with the reply's header it fits the C library's
-/// messages of 1 MiB.
+/// The largest buffer size that a [`Get`] request may state. The reply is padded to that size, and
+/// must fit into the 1 MiB that corosync's C library allows for a message.
 pub const GET_MAX: u64 = (1 << 20) - GET_REPLY_LEN as u64;
 
-/// Maximum length of an event.
+/// The maximum length of an encoded [`Event`] in bytes: the fixed fields, the new value and the old
+/// value.
 pub const EVENT_MAX: usize = 336 + 2 * STORED_MAX;
 
 requests! {
-    /// A decoded request. The map checks names and types.
+    /// A request to the cmap service, as a daemon decodes it. Decoding does not check that key
+    /// names and value types are valid: the daemon's map does that.
     pub enum Request<'a> {
-        /// Sets a key.
+        /// Stores a value under a key, and creates the key if it does not exist.
         SET = 0: Set[296] {
-            name: &'a [u8] as Name,
+            name: &'a [u8] as KeyName,
             value: &'a [u8] as Data64,
             value_type: u8 as Octet,
         };
-        /// Removes a key.
-        DELETE = 1: Delete[280] { name: &'a [u8] as Name };
-        /// Requests a value. The reply has exactly the requested length.
+        /// Removes a key and its value from the map.
+        DELETE = 1: Delete[280] { name: &'a [u8] as KeyName };
+        /// Asks for the value of a key. The reply is padded to the buffer size that the request
+        /// states.
         GET = 2: Get[288] {
-            name: &'a [u8] as Name,
-            /// Length of the caller's buffer, at most [`GET_MAX`]; 0 requests only length and type.
-            room: u64 as Room,
+            name: &'a [u8] as KeyName,
+            /// The size of the client's buffer for the value, at most [`GET_MAX`]. With 0, the
+            /// reply contains only the value's length and type.
+            room: u64 as Capacity,
         };
-        /// Adds to an integer value.
-        ADJUST_INT = 3: AdjustInt[288] { name: &'a [u8] as Name, step: i32 as SignedWord };
-        /// Starts an iteration over keys.
-        ITER_INIT = 4: IterInit[280] { prefix: &'a [u8] as OptionalName };
-        /// Requests the next key of an iteration.
+        /// Adds `step`, which may be negative, to the integer value of a key.
+        ADJUST_INT = 3: AdjustInt[288] { name: &'a [u8] as KeyName, step: i32 as SignedWord };
+        /// Starts an iteration over the keys that begin with `prefix`.
+        ITER_INIT = 4: IterInit[280] { prefix: &'a [u8] as OptionalKeyName };
+        /// Asks for the next key of the iteration with this handle.
         ITER_NEXT = 5: IterNext[24] { handle: u64 as u64 };
-        /// Ends an iteration.
+        /// Ends the iteration with this handle.
         ITER_FINALIZE = 6: IterFinalize[24] { handle: u64 as u64 };
-        /// Requests events about a key or a prefix.
+        /// Adds a tracker, which subscribes to the changes of one key or of all keys with a prefix.
         TRACK_ADD = 7: TrackAdd[296] {
-            /// The key; empty for all keys.
-            name: &'a [u8] as OptionalName,
-            /// Bits of [`track`].
+            /// The key or prefix to track. An empty prefix matches all keys.
+            name: &'a [u8] as OptionalKeyName,
+            /// The kinds of changes to report, as a combination of the flags in [`track`].
             track_type: u32 as Word,
-            /// Returned in every event.
+            /// A number of the client's choice, which the daemon repeats in every event of this
+            /// tracker.
             cookie: u64 as u64,
         };
-        /// Stops the events about a key.
+        /// Deletes a tracker, which ends the subscription that [`TrackAdd`] has started.
         TRACK_DELETE = 8: TrackDelete[24] {
-            /// The handle from the reply to [`TrackAdd`].
+            /// The tracker's handle, from the reply to [`TrackAdd`].
             handle: u64 as u64,
         };
-        /// Selects the map for later requests.
+        /// Selects which of corosync's two maps the connection's later requests use.
         SET_CURRENT_MAP = 9: SetCurrentMap[24] {
-            /// 0 for icmap, 1 for statistics.
+            /// 0 selects the configuration map (icmap), and 1 selects the map of statistics.
             map: u32 as Word,
         };
     }
 }
 
 impl Set {
-    /// The message that sets a key.
+    /// Encodes the complete request that stores `value` under the key `name`.
     pub fn message(name: &[u8], value_type: u8, value: &[u8]) -> Vec<u8> {
         wire::with_data(Self::new(name, value, value_type), value)
     }
 
-    /// Length of the message without the value.
+    /// The length of a [`Set`] request without the value, in bytes.
     pub const FIXED_LEN: usize = size_of::<Self>();
 
-    /// Length of the longest message that corosync accepts.
+    /// The length of the longest [`Set`] request that corosync accepts, in bytes.
     pub const MAX_LEN: usize = Self::FIXED_LEN + VALUE_MAX;
 
-    /// [`Self::message`] in `buffer`. Returns `None` if it does not fit.
+    /// Encodes the request that stores `value` under the key `name` into `buffer`, without
+    /// allocating. Returns the used part of the buffer, or `None` if the request does not fit.
     pub fn encode<'a>(
         name: &[u8],
         value_type: u8,
         value: &[u8],
         buffer: &'a mut [u8],
     ) -> Option<&'a [u8]> {
-        let fixed = Self::FIXED_LEN;
-        let message = buffer.get_mut(..fixed + value.len())?;
-        message[..fixed].copy_from_slice(Self::new(name, value, value_type).as_bytes());
-        message[8..12].copy_from_slice(&((fixed + value.len()) as i32).to_ne_bytes());
-        message[fixed..].copy_from_slice(value);
+        let message = buffer.get_mut(..Self::FIXED_LEN + value.len())?;
+        wire::write_fixed(message, 0, Self::new(name, value, value_type));
+        message[Self::FIXED_LEN..].copy_from_slice(value);
         Some(message)
     }
 }
 
-/// A key's name. The daemon reads up to the terminating NUL. It uses the length only to tell whether an
-/// optional name is missing.
+/// The layout of a key's name in a message. The daemon reads the name up to its terminating NUL,
+/// and uses `length` only to tell whether an optional name is absent.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
-pub struct Name {
+pub struct KeyName {
     length: u16,
     pad: [u8; 6],
     value: [u8; KEY_MAX + 1],
 }
 
-impl Name {
-    /// The name, if it is terminated.
+impl KeyName {
+    /// Returns the name without its terminating NUL, or `None` if the NUL is missing.
     pub fn get(&self) -> Option<&[u8]> {
         wire::c_string(&self.value).ok()
     }
 }
 
-impl Field for Name {
+impl Field for KeyName {
     type Value<'a> = &'a [u8];
 
     fn new(name: &[u8]) -> Self {
@@ -155,40 +163,38 @@ impl Field for Name {
     }
 
     fn read(message: &[u8], at: usize) -> Result<&[u8], Fault> {
-        wire::c_string(
-            message
-                .get(at + 8..at + size_of::<Self>())
-                .ok_or(Fault::Short)?,
-        )
+        let value = message.get(at + 8..at + size_of::<Self>());
+        wire::c_string(value.ok_or(Fault::Short)?)
     }
 }
 
-/// A name that is missing if its length is 0.
+/// The layout of a key name or prefix that a request may omit. A length of 0 means that the name is
+/// absent, and the field is then read as an empty name.
 #[derive(Clone, Copy, Debug, IntoBytes, Immutable)]
 #[repr(transparent)]
-struct OptionalName(Name);
+struct OptionalKeyName(KeyName);
 
-impl Field for OptionalName {
+impl Field for OptionalKeyName {
     type Value<'a> = &'a [u8];
 
     fn new(name: &[u8]) -> Self {
-        Self(Name::new(name))
+        Self(KeyName::new(name))
     }
 
     fn read(message: &[u8], at: usize) -> Result<&[u8], Fault> {
         match wire::read::<u16>(message, at)? {
             0 => Ok(&[]),
-            _ => Name::read(message, at),
+            _ => KeyName::read(message, at),
         }
     }
 }
 
-/// A length of at most [`GET_MAX`].
+/// The layout of the buffer size in a [`Get`] request. Decoding rejects a size above [`GET_MAX`].
 #[derive(Clone, Copy, Debug, IntoBytes, Immutable)]
 #[repr(transparent)]
-struct Room(u64);
+struct Capacity(u64);
 
-impl Field for Room {
+impl Field for Capacity {
     type Value<'a> = u64;
 
     fn new(room: u64) -> Self {
@@ -203,46 +209,52 @@ impl Field for Room {
     }
 }
 
-/// `header.id` of each reply.
+/// The values of `header.id` that identify the cmap service's replies.
 pub mod reply_id {
-    /// A bare header.
+    /// The id of the reply to [`super::Set`], which is only a header.
     pub const SET: i32 = 0;
-    /// A bare header.
+    /// The id of the reply to [`super::Delete`], which is only a header.
     pub const DELETE: i32 = 1;
-    /// [`super::GetReply`].
+    /// The id of a [`super::GetReply`].
     pub const GET: i32 = 2;
-    /// A bare header.
+    /// The id of the reply to [`super::AdjustInt`], which is only a header.
     pub const ADJUST_INT: i32 = 3;
-    /// A [`HandleReply`](crate::HandleReply) with the iteration.
+    /// The id of the [`HandleReply`](crate::HandleReply) that contains a new iteration's handle.
     pub const ITER_INIT: i32 = 4;
-    /// [`super::NextReply`].
+    /// The id of a [`super::NextReply`].
     pub const ITER_NEXT: i32 = 5;
-    /// A bare header.
+    /// The id of the reply to [`super::IterFinalize`], which is only a header.
     pub const ITER_FINALIZE: i32 = 6;
-    /// A [`HandleReply`](crate::HandleReply) with the tracker.
+    /// The id of the [`HandleReply`](crate::HandleReply) that contains a new tracker's handle.
     pub const TRACK_ADD: i32 = 7;
-    /// A [`HandleReply`](crate::HandleReply) with the tracker's cookie.
+    /// The id of the [`HandleReply`](crate::HandleReply) that confirms a tracker's deletion. In
+    /// place of a handle, it contains the cookie that the client passed to [`super::TrackAdd`].
     pub const TRACK_DELETE: i32 = 8;
-    /// A bare header.
+    /// The id of the reply to [`super::SetCurrentMap`], which is only a header.
     pub const SET_CURRENT_MAP: i32 = 10;
 }
 
-/// The reply to [`Get`]. The requested length follows the fixed part, even if the value is shorter.
+/// The reply to [`Get`], which contains a key's value. In the encoded reply, the value is padded to
+/// the buffer size that the request has stated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GetReply<'a> {
-    /// Type of the value.
+    /// The value's type, one of the numbers in [`value_type`].
     pub value_type: u8,
-    /// Its length, even if it exceeds the requested length.
+    /// The length of the stored value in bytes, even if the request has stated a smaller buffer
+    /// size.
     pub value_len: u64,
-    /// Its bytes; empty if only length and type were requested.
+    /// The value's bytes. The slice is empty if the request has asked only for the length and the
+    /// type.
     pub value: &'a [u8],
 }
 
 impl<'a> GetReply<'a> {
-    /// Length of the message without the value.
+    /// The length of the encoded reply without the value, in bytes.
     pub const FIXED_LEN: usize = GET_REPLY_LEN;
 
-    /// The reply to a request for `room` bytes. `CS_ERR_INVALID_PARAM` if the value is longer.
+    /// Encodes the reply to a client whose buffer has `room` bytes. If `room` is 0, the reply has
+    /// only the value's length and type. If the value is longer than a buffer of any other size,
+    /// the reply reports `CS_ERR_INVALID_PARAM`.
     pub fn message(value_type: u8, value: &[u8], room: u64) -> Vec<u8> {
         if room != 0 && value.len() as u64 > room {
             return Self::refusal(CsError::CS_ERR_INVALID_PARAM);
@@ -255,17 +267,18 @@ impl<'a> GetReply<'a> {
             .finish()
     }
 
-    /// An error reply.
+    /// Encodes a reply that reports an error, and contains no value.
     pub fn refusal(error: CsError) -> Vec<u8> {
         let reply = Encoder::reply(reply_id::GET, error);
         reply.pad_to(Self::FIXED_LEN).finish()
     }
 
-    /// Decodes the reply in `bytes` to a request for `room` bytes.
+    /// Decodes the reply to a [`Get`] request that has stated a buffer size of `room` bytes.
     ///
     /// # Errors
     ///
-    /// The daemon's error, or [`ReplyError::Malformed`].
+    /// [`ReplyError::Rejected`] if the reply reports an error, and [`ReplyError::Malformed`] if it
+    /// cannot be decoded.
     pub fn decode(bytes: &'a [u8], room: u64) -> Result<Self, ReplyError> {
         let mut reply = Decoder::reply(bytes, reply_id::GET, Self::FIXED_LEN)?;
         let value_len = reply.field::<u64>()?;
@@ -277,39 +290,40 @@ impl<'a> GetReply<'a> {
     }
 }
 
-/// A key of an iteration.
+/// The reply to [`IterNext`], which describes the next key of an iteration.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct NextReply {
-    /// [`reply_id::ITER_NEXT`]; `CS_ERR_NO_SECTIONS` at the end.
+    /// The reply's header, whose id is [`reply_id::ITER_NEXT`]. After the last key, its error code
+    /// is `CS_ERR_NO_SECTIONS`.
     pub header: ResponseHeader,
-    /// The key.
-    pub name: Name,
-    /// Length of its value.
+    pub name: KeyName,
+    /// The length of the key's value, in bytes.
     pub value_len: u64,
-    /// Type of its value.
+    /// The type of the key's value, one of the numbers in [`value_type`].
     pub value_type: Octet,
 }
 
-/// A key, for [`NextReply::new`].
+/// The description of a key that an iteration yields, from which [`NextReply::new`] builds a reply.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Entry<'a> {
-    /// The key.
+    /// The key's name, without a terminating NUL.
     pub name: &'a [u8],
-    /// Length of its value.
+    /// The length of the key's value, in bytes.
     pub value_len: u64,
-    /// Type of its value.
+    /// The type of the key's value, one of the numbers in [`value_type`].
     pub value_type: u8,
 }
 
 impl NextReply {
-    /// The next key, or why there is none.
+    /// Builds the reply that describes an iteration's next key, or that reports an error such as
+    /// the end of the iteration.
     pub fn new(entry: Result<Entry<'_>, CsError>) -> Self {
         let error = entry.err().unwrap_or(CsError::CS_OK);
         let entry = entry.unwrap_or_default();
         Self {
             header: ResponseHeader::new(reply_id::ITER_NEXT, size_of::<Self>(), error as i32),
-            name: Name::new(entry.name),
+            name: KeyName::new(entry.name),
             value_len: entry.value_len,
             value_type: Octet::new(entry.value_type),
         }
@@ -318,39 +332,42 @@ impl NextReply {
 
 const _: () = assert!(size_of::<NextReply>() == 304);
 
-/// `header.id` of [`Event`].
+/// The value of `header.id` that identifies an [`Event`].
 const CHANGE: i32 = 9;
 
-/// A value with its type. Type 0 with no bytes stands for a missing value.
+/// The old or new value of a key in an [`Event`]. If the key did not exist before the change, or
+/// does not exist after it, that value has type 0 and no bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Value<'a> {
-    /// Its type.
+    /// The value's type, one of the numbers in [`value_type`], or 0 if there is no value.
     pub value_type: u8,
-    /// Its bytes.
+    /// The value as corosync stores it. A string includes its terminating NUL.
     pub bytes: &'a [u8],
 }
 
-/// A key was added, changed or deleted.
+/// The only event of the cmap service. It reports that a tracked key was added, modified or
+/// deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Event<'a> {
-    /// Cookie of the [`TrackAdd`] request.
+    /// The number that the client has passed in [`TrackAdd`], by which it recognizes the
+    /// subscription.
     pub cookie: u64,
-    /// The key.
+    /// The name of the key that has changed.
     pub name: &'a [u8],
-    /// 1 deleted, 2 modified, 4 added.
+    /// What has happened to the key: [`track::DELETE`], [`track::MODIFY`] or [`track::ADD`].
     pub change: u32,
-    /// The new value.
+    /// The key's value after the change.
     pub new: Value<'a>,
-    /// The old value.
+    /// The key's value before the change.
     pub old: Value<'a>,
 }
 
 impl<'a> Event<'a> {
-    /// Encodes the message.
+    /// Encodes the event as the daemon sends it.
     pub fn encode(&self) -> Vec<u8> {
         Encoder::event(CHANGE)
             .field::<u64>(self.cookie)
-            .field::<Name>(self.name)
+            .field::<KeyName>(self.name)
             .field::<Word>(self.change)
             .field::<Octet>(self.new.value_type)
             .field::<Octet>(self.old.value_type)
@@ -370,10 +387,11 @@ impl<'a> Event<'a> {
         let (CHANGE, mut event) = Decoder::event(bytes)? else {
             return Ok(None);
         };
-        let (cookie, name) = (event.field::<u64>()?, event.field::<Name>()?);
+        let cookie = event.field::<u64>()?;
+        let name = event.field::<KeyName>()?;
         let change = event.field::<Word>()?;
-        let types = (event.field::<Octet>()?, event.field::<Octet>()?);
-        let lengths = (event.field::<u64>()?, event.field::<u64>()?);
+        let (new_type, old_type) = (event.field::<Octet>()?, event.field::<Octet>()?);
+        let (new_len, old_len) = (event.field::<u64>()?, event.field::<u64>()?);
         let mut value = |value_type, len: u64| {
             let bytes = event.list(len)?;
             Ok(Value { value_type, bytes })
@@ -382,8 +400,8 @@ impl<'a> Event<'a> {
             cookie,
             name,
             change,
-            new: value(types.0, lengths.0)?,
-            old: value(types.1, lengths.1)?,
+            new: value(new_type, new_len)?,
+            old: value(old_type, old_len)?,
         }))
     }
 }

@@ -1,14 +1,16 @@
-//! What the messages of all services share with `corosync/corotypes.h`, which is generated from
-//! this file and `src/corotypes.rs`.
+//! The error codes and tracking flags that all of corosync's services use.
+//!
+//! The C header `corosync/corotypes.h` is generated from this file and `src/corotypes.rs`, so the
+//! comments of the constants and of the enum also appear there.
 
 use std::ffi::CStr;
 use std::fmt;
 
-/// Notify once of the current state.
+/// A flag for the trackstart functions: report the current state once.
 pub const CS_TRACK_CURRENT: u32 = 0x01;
-/// Notify of the current state and of every change.
+/// A flag for the trackstart functions: report the current state, and then every change.
 pub const CS_TRACK_CHANGES: u32 = 0x02;
-/// Notify of every change.
+/// A flag for the trackstart functions: report every change, but not the current state.
 pub const CS_TRACK_CHANGES_ONLY: u32 = 0x04;
 
 /// Result of a function of corosync's client libraries.
@@ -78,13 +80,14 @@ pub enum CsError {
     CS_ERR_SECURITY = 100,
 }
 
+/// Defines `CsError::ALL` and `CsError::name` from a list of the enum's variants.
 macro_rules! names {
     ($($error:ident)*) => {
         impl CsError {
-            /// All errors, in the order of their numbers.
+            /// All result codes, `CS_OK` included, in the order of their numbers.
             pub const ALL: &[Self] = &[$(Self::$error),*];
 
-            /// The name of the constant in C.
+            /// Returns the name that the code has in C, such as `CS_ERR_ACCESS`.
             #[doc(alias = "cs_strerror")]
             pub const fn name(self) -> &'static CStr {
                 // The names are converted at compile time, so that `cs_strerror` cannot panic.
@@ -96,6 +99,7 @@ macro_rules! names {
     };
 }
 
+/// Converts a text that ends with its only NUL to a C string.
 const fn c_string(text: &str) -> &CStr {
     match CStr::from_bytes_with_nul(text.as_bytes()) {
         Ok(string) => string,
@@ -114,18 +118,20 @@ names! {
 }
 
 impl CsError {
-    /// The error with this number.
+    /// Returns the code that has this number in C, or `None` if no code has it.
     pub fn from_number(number: i32) -> Option<Self> {
         let mut all = Self::ALL.iter().copied();
         all.find(|error| *error as i32 == number)
     }
 
-    /// The error that a daemon reports. An unknown number becomes `CS_ERR_LIBRARY`.
+    /// Converts the error number in a daemon's reply to a code. An unknown number becomes
+    /// `CS_ERR_LIBRARY`.
     pub fn from_reply(number: i32) -> Self {
         Self::from_number(number).unwrap_or(Self::CS_ERR_LIBRARY)
     }
 
-    /// The error for an errno, as corosync's libraries report those of libqb.
+    /// Converts an errno to a code, in the way that corosync's libraries convert the errors of
+    /// libqb, their IPC library. An errno without a counterpart becomes `CS_ERR_LIBRARY`.
     ///
     /// Pass a positive errno. Rust programs use no handles of libqb, so this function also takes
     /// the place of `hdb_error_to_cs`, which maps some numbers differently.
@@ -153,14 +159,15 @@ impl CsError {
         }
     }
 
-    /// The error with this name, such as `CS_ERR_ACCESS`.
+    /// Returns the code that has this name in C, such as `CS_ERR_ACCESS`, or `None` if no code has
+    /// it.
     pub fn from_name(name: &str) -> Option<Self> {
         let mut all = Self::ALL.iter().copied();
         all.find(|error| error.name().to_bytes() == name.as_bytes())
     }
 }
 
-/// Writes the name of the constant.
+/// Writes the name that the code has in C, such as `CS_ERR_ACCESS`.
 impl fmt::Display for CsError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(self, f)

@@ -1,129 +1,144 @@
-//! The cpg service (closed process groups).
+//! The messages of corosync's cpg service, which provides closed process groups.
+//!
+//! Processes on any nodes join a group by its name, and multicast messages to it. All members
+//! receive the messages and the changes of the group's membership in the same order. A message that
+//! is too long for one request travels in *fragments*, which the receivers reassemble.
 
 pub use crate::votequorum::RingId;
 
-use crate::reply::MALFORMED;
-use crate::votequorum::{NODES_MAX, Ring};
-use crate::wire::{self, Data, Decoder, Encoder, Fault, Field, Word, requests};
+use crate::reply::{Decoder, Encoder, MALFORMED};
+use crate::votequorum::{NODES_MAX, WireRingId};
+use crate::wire::{self, Data, Fault, Field, Word, requests};
 use crate::{CsError, ReplyError};
 use quorate_ipc::header::ResponseHeader;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// Maximum length of a group name in bytes. It may contain any bytes and is not terminated.
+/// The maximum length of a group's name in bytes. A name may contain any bytes, and has no
+/// terminating NUL.
 pub const GROUP_NAME_MAX: usize = 128;
 
-/// The most members that a group can safely have. Corosync admits more, and then overflows its heap
-/// when more than this number appear or disappear in one membership change.
+/// The most members that a group can safely have. Corosync admits more, but overflows its heap when
+/// more than this number appear or disappear in one membership change.
 pub const MEMBERS_MAX: usize = 128;
 
-/// Kinds of iterations.
+/// The values that select what an iteration lists, as in `cpg_iteration_type_t` in C.
 pub mod iter_kind {
-    /// Groups, without members.
+    /// Lists the name of each group, without its members.
     pub const NAMES: u32 = 1;
-    /// The members of one group.
+    /// Lists the members of the group that the request names.
     pub const ONE_GROUP: u32 = 2;
-    /// The members of all groups.
+    /// Lists the members of all groups.
     pub const ALL: u32 = 3;
 }
 
 requests! {
-    /// A decoded request. `pid` is the client's process id.
+    /// A request to the cpg service, as a daemon decodes it. A field `pid` is the process id that
+    /// the client states for itself.
     pub enum Request<'a> {
-        /// Joins a group.
+        /// Makes the client a member of a process group.
         JOIN = 0: Join[168] {
             group: &'a [u8] as GroupName,
             pid: u32 as Word,
-            /// 1 requests the ring's membership.
+            /// With 1, the daemon also reports the present nodes of the ring, by an
+            /// [`Event::TotemConfchg`].
             flags: u32 as Word,
         };
-        /// Leaves a group.
+        /// Ends the client's membership of a process group.
         LEAVE = 1: Leave[160] { group: &'a [u8] as GroupName, pid: u32 as Word };
-        /// Sends a message to the group. It has a reply's header, and no reply follows.
+        /// Sends a message to the group that the client has joined. The daemon does not reply.
+        /// Unlike most requests, this one begins with the longer header of a reply.
         MCAST = 2: Mcast[40] {
-            /// 0 unordered, 1 fifo, 2 agreed, 3 safe. corosync always uses agreed.
+            /// The requested delivery order: 0 unordered, 1 FIFO, 2 agreed or 3 safe. Corosync
+            /// ignores the value, and always uses agreed order.
             guarantee: u32 as Guarantee,
             data: &'a [u8] as Data,
         };
-        /// The members of a group.
+        /// Asks for the present members of a group.
         MEMBERSHIP = 3: Membership[152] { group: &'a [u8] as GroupName };
-        /// The local node's id.
+        /// Asks for the id of the local node.
         LOCAL_GET = 4: LocalGet[16];
-        /// Starts an iteration over groups or members.
+        /// Starts an iteration over the names of groups, or over their members.
         ITER_INIT = 5: IterInit[160] {
-            /// Empty unless the list is of one group.
+            /// The group whose members are listed. It is empty unless `kind` is
+            /// [`iter_kind::ONE_GROUP`].
             group: &'a [u8] as IterGroup,
-            /// One of [`iter_kind`].
+            /// What the iteration lists: one of the values in [`iter_kind`].
             kind: u32 as Word,
         };
-        /// Requests the next entry of an iteration.
+        /// Asks for the next group or member of the iteration with this handle.
         ITER_NEXT = 6: IterNext[24] { handle: u64 as u64 };
-        /// Ends an iteration.
+        /// Ends the iteration with this handle.
         ITER_FINALIZE = 7: IterFinalize[24] { handle: u64 as u64 };
-        /// The client is about to disconnect.
+        /// Tells the daemon that the client is about to disconnect.
         FINALIZE = 8: Finalize[16];
-        /// Sends a fragment of a message, with a reply's header.
+        /// Sends one fragment of a message that is too long for an [`Mcast`]. Unlike most requests,
+        /// this one begins with the longer header of a reply.
         PARTIAL_MCAST = 12: PartialMcast[56] {
-            /// As in [`Mcast`].
+            /// The requested delivery order, from 0 (unordered) to 3 (safe). Corosync ignores the
+            /// value.
             guarantee: u32 as Guarantee,
-            /// Bytes of the whole message.
+            /// The length of the whole message in bytes, over all its fragments.
             total: u32 as Word,
             data: &'a [u8] as Data,
-            /// 1 first fragment, 2 continued, 3 last.
+            /// The fragment's position in its message: one of the values in [`fragment_kind`].
             kind: u32 as Word,
         };
     }
-    /// Zero-copy requests of old versions, in which the daemon opened a path that the client named. The
-    /// reply must be `CS_ERR_NOT_SUPPORTED`.
+    /// One of the zero-copy requests of old corosync versions, for which the daemon opened a path
+    /// that the client named. The reply must be `CS_ERR_NOT_SUPPORTED`.
     9..=11 => ZeroCopy;
     without reply: MCAST;
 }
 
 impl Mcast {
-    /// Bytes before the data.
+    /// The length of an [`Mcast`] request without the payload, in bytes.
     pub const FIXED_LEN: usize = size_of::<Self>();
 
-    /// The part of the message before data of `len` bytes.
+    /// Encodes the part of the request that precedes a payload of `len` bytes, for a caller that
+    /// sends the payload from its own buffers.
     pub fn header(guarantee: u32, len: usize) -> [u8; Self::FIXED_LEN] {
         let mut header = [0; Self::FIXED_LEN];
         let mut fixed = Self::new(guarantee, &[]);
         fixed.data = Data(Word::new(len as u32));
-        wire::complete(&mut header, len, fixed);
+        wire::write_fixed(&mut header, len, fixed);
         header
     }
 
-    /// The message that sends `data` to the group.
+    /// Encodes the complete request that multicasts `data` to the client's group.
     pub fn message(guarantee: u32, data: &[u8]) -> Vec<u8> {
         wire::with_data(Self::new(guarantee, data), data)
     }
 }
 
 impl PartialMcast {
-    /// Bytes before the data.
+    /// The length of a [`PartialMcast`] request without the fragment's data, in bytes.
     pub const FIXED_LEN: usize = size_of::<Self>();
 
-    /// Completes a request whose data starts at [`Self::FIXED_LEN`].
+    /// Fills in the first [`Self::FIXED_LEN`] bytes of `request`. The rest of `request` must be the
+    /// fragment's data.
     pub fn complete(request: &mut [u8], guarantee: u32, total: u32, kind: u32) {
         let fixed = Self::new(guarantee, total, &request[Self::FIXED_LEN..], kind);
-        wire::complete(request, 0, fixed);
+        wire::write_fixed(request, 0, fixed);
     }
 
-    /// The message that sends a fragment of a message of `total` bytes.
+    /// Encodes the complete request that sends `data` as one fragment of a message of `total`
+    /// bytes.
     pub fn message(guarantee: u32, total: u32, kind: u32, data: &[u8]) -> Vec<u8> {
         wire::with_data(Self::new(guarantee, total, data, kind), data)
     }
 }
 
-/// Kinds of fragments.
+/// The values that mark a fragment's position in a long message.
 pub mod fragment_kind {
-    /// The first one of a message.
+    /// Marks the first fragment of a message.
     pub const FIRST: u32 = 1;
-    /// One in the middle.
+    /// Marks a fragment that is neither the first nor the last of its message.
     pub const CONTINUED: u32 = 2;
-    /// The last one.
+    /// Marks the last fragment of a message.
     pub const LAST: u32 = 3;
 }
 
-/// A group's name.
+/// The layout of a group's name in a message: a length, and a buffer of fixed size.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct GroupName {
@@ -132,7 +147,8 @@ pub struct GroupName {
 }
 
 impl GroupName {
-    /// `name` must have at most [`GROUP_NAME_MAX`] bytes.
+    /// Copies a name into the layout. A name of more than [`GROUP_NAME_MAX`] bytes panics in a
+    /// debug build, and is truncated otherwise.
     pub fn new(name: &[u8]) -> Self {
         debug_assert!(name.len() <= GROUP_NAME_MAX);
         let name = &name[..name.len().min(GROUP_NAME_MAX)];
@@ -144,7 +160,7 @@ impl GroupName {
         }
     }
 
-    /// The name, or `None` if its length exceeds the field.
+    /// Returns the name, or `None` if the stated length exceeds [`GROUP_NAME_MAX`].
     pub fn get(&self) -> Option<&[u8]> {
         self.value.get(..self.length.get() as usize)
     }
@@ -165,8 +181,9 @@ impl Field for GroupName {
     }
 }
 
-/// The group of [`IterInit`], which the C library leaves uninitialized unless the kind that follows is
-/// [`iter_kind::ONE_GROUP`].
+/// The layout of the group's name in an [`IterInit`] request. Corosync's C library leaves the name
+/// uninitialized unless the next field is [`iter_kind::ONE_GROUP`], so decoding looks at that field
+/// first.
 #[derive(Clone, Copy, Debug, IntoBytes, Immutable)]
 #[repr(transparent)]
 struct IterGroup(GroupName);
@@ -186,7 +203,9 @@ impl Field for IterGroup {
     }
 }
 
-/// Delivery guarantee of a multicast, after the error field of a reply's header.
+/// The layout of the requested delivery order in a multicast. A multicast begins with a reply's
+/// header, which is a request's header plus an error code, so this layout includes the unused error
+/// code.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, Immutable)]
 #[repr(C)]
 struct Guarantee {
@@ -209,20 +228,20 @@ impl Field for Guarantee {
     }
 }
 
-/// A member of a group.
+/// A process that is a member of a group, or that has just joined or left it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct Address {
-    /// Node id.
+    /// The id of the node on which the process runs.
     pub nodeid: Word,
-    /// Process id.
+    /// The id of the process on its node.
     pub pid: Word,
-    /// Reason of a change: 1 join, 2 leave, 3 node down, 4 node up, 5 process ended.
+    /// Why the process has joined or left the group: 1 it called join, 2 it called leave, 3 its
+    /// node went down, 4 its node came up, 5 it ended.
     pub reason: Word,
 }
 
 impl Address {
-    /// A member.
     pub const fn new(nodeid: u32, pid: u32, reason: u32) -> Self {
         Self {
             nodeid: Word::new(nodeid),
@@ -232,39 +251,42 @@ impl Address {
     }
 }
 
-/// `header.id` of each reply.
+/// The values of `header.id` that identify the cpg service's replies.
 pub mod reply_id {
-    /// A bare header.
+    /// The id of the reply to [`super::Join`], which is only a header.
     pub const JOIN: i32 = 0;
-    /// A bare header.
+    /// The id of the reply to [`super::Leave`], which is only a header.
     pub const LEAVE: i32 = 1;
-    /// [`super::MembershipReply`].
+    /// The id of a [`super::MembershipReply`].
     pub const MEMBERSHIP: i32 = 3;
-    /// A [`WordReply`](crate::WordReply) with the local node's id.
+    /// The id of the [`WordReply`](crate::WordReply) that contains the local node's id.
     pub const LOCAL_GET: i32 = 7;
-    /// A [`HandleReply`](crate::HandleReply).
+    /// The id of the [`HandleReply`](crate::HandleReply) that contains a new iteration's handle.
     pub const ITER_INIT: i32 = 9;
-    /// [`super::NextReply`].
+    /// The id of a [`super::NextReply`].
     pub const ITER_NEXT: i32 = 10;
-    /// A bare header.
+    /// The id of the reply to [`super::IterFinalize`], which is only a header.
     pub const ITER_FINALIZE: i32 = 11;
-    /// A bare header; then the client disconnects.
+    /// The id of the reply to [`super::Finalize`], which is only a header. The client disconnects
+    /// after this reply.
     pub const FINALIZE: i32 = 12;
-    /// A bare header, always `CS_ERR_NOT_SUPPORTED`.
+    /// The id of the reply to the obsolete zero-copy requests, a header with
+    /// `CS_ERR_NOT_SUPPORTED`.
     pub const ZERO_COPY: i32 = 14;
-    /// A bare header.
+    /// The id of the reply to [`super::PartialMcast`], which is only a header.
     pub const PARTIAL_MCAST: i32 = 18;
 }
 
-/// The members of a group, without reasons. The message always has room for 384.
+/// Encodes and decodes the reply to [`Membership`], which lists a group's members. The members'
+/// `reason` has no meaning here. The reply always has room for 384 members.
 #[derive(Clone, Copy, Debug)]
 pub struct MembershipReply;
 
 impl MembershipReply {
-    /// Bytes of the message.
+    /// The length of the reply in bytes, whatever the number of members.
     pub const LEN: usize = 32 + NODES_MAX * size_of::<Address>();
 
-    /// The message with a group's members, of which there is room for 384.
+    /// Encodes a successful reply. Members after the first 384 are left out.
     pub fn message(members: &[Address]) -> Vec<u8> {
         let members = &members[..members.len().min(NODES_MAX)];
         Encoder::reply(reply_id::MEMBERSHIP, CsError::CS_OK)
@@ -274,11 +296,12 @@ impl MembershipReply {
             .finish()
     }
 
-    /// The members of a reply, which must be aligned to four.
+    /// Returns the members that a reply lists. `bytes` must be aligned to four bytes.
     ///
     /// # Errors
     ///
-    /// The daemon's error, or [`ReplyError::Malformed`].
+    /// [`ReplyError::Rejected`] if the reply reports an error, and [`ReplyError::Malformed`] if it
+    /// cannot be decoded.
     pub fn decode(bytes: &[u8]) -> Result<&[Address], ReplyError> {
         let mut reply = Decoder::reply(bytes, reply_id::MEMBERSHIP, Self::LEN)?;
         let count = reply.field::<Word>()?;
@@ -286,22 +309,23 @@ impl MembershipReply {
     }
 }
 
-/// An entry of an iteration.
+/// The reply to [`IterNext`], which names the next group or group member of an iteration.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct NextReply {
-    /// [`reply_id::ITER_NEXT`]; `CS_ERR_NO_SECTIONS` at the end.
+    /// The reply's header, whose id is [`reply_id::ITER_NEXT`]. After the last entry, its error
+    /// code is `CS_ERR_NO_SECTIONS`.
     pub header: ResponseHeader,
-    /// The group.
     pub group: GroupName,
-    /// The member's node.
+    /// The id of the member's node, or 0 if the iteration lists only the names of groups.
     pub nodeid: u32,
-    /// The member's process id.
+    /// The member's process id, or 0 if the iteration lists only the names of groups.
     pub pid: u32,
 }
 
 impl NextReply {
-    /// The next entry (group, node, process id), or why there is none.
+    /// Builds the reply from an iteration's next group name, node id and process id, or from an
+    /// error such as the end of the iteration.
     pub fn new(entry: Result<(&[u8], u32, u32), CsError>) -> Self {
         let error = entry.err().unwrap_or(CsError::CS_OK);
         let (group, nodeid, pid) = entry.unwrap_or_default();
@@ -316,7 +340,7 @@ impl NextReply {
 
 const _: () = assert!(size_of::<NextReply>() == 168 && size_of::<Address>() == 24);
 
-/// `header.id` of each event.
+/// The values of `header.id` that identify the cpg service's events.
 mod event_id {
     pub(super) const CONFCHG: i32 = 4;
     pub(super) const DELIVER: i32 = 5;
@@ -324,24 +348,25 @@ mod event_id {
     pub(super) const PARTIAL_DELIVER: i32 = 17;
 }
 
-/// An event.
+/// An event that the cpg service sends to the members of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event<'a> {
-    /// The group's members changed.
+    /// Processes have joined or left the group. `members` lists the members after the change.
     Confchg {
         group: &'a [u8],
         members: &'a [Address],
         left: &'a [Address],
         joined: &'a [Address],
     },
-    /// A message to the group.
+    /// Delivers a message that the process `pid` on the node `nodeid` has multicast to the group.
     Deliver {
         group: &'a [u8],
         nodeid: u32,
         pid: u32,
         data: &'a [u8],
     },
-    /// A fragment of a message to the group.
+    /// Delivers one fragment of a message of `total` bytes, which the process `pid` on the node
+    /// `nodeid` has multicast. `kind` is one of the values in [`fragment_kind`].
     PartialDeliver {
         group: &'a [u8],
         total: u32,
@@ -350,29 +375,29 @@ pub enum Event<'a> {
         kind: u32,
         data: &'a [u8],
     },
-    /// The ring changed. The list starts in the second half of its length's slot, and four unused bytes
-    /// follow it.
+    /// The cluster's membership has changed, and `nodes` have formed a new ring.
     TotemConfchg { ring: RingId, nodes: &'a [u32] },
 }
 
-/// A message to the group, which the receiver may change in place.
+/// A multicast message as a member of the group receives it. Unlike in [`Event::Deliver`], the
+/// payload is mutable, because C programs may change it in place.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Message<'a> {
-    /// The group's name.
+    /// The name of the group to which the message was sent.
     pub group: &'a [u8],
-    /// The sender's node.
+    /// The id of the sender's node.
     pub nodeid: u32,
     /// The sender's process id.
     pub pid: u32,
-    /// The content.
+    /// The payload that the sender has multicast.
     pub data: &'a mut [u8],
 }
 
 impl<'a> Message<'a> {
-    /// Bytes of the event before the data.
+    /// The length of an encoded [`Event::Deliver`] without the payload, in bytes.
     const FIXED_LEN: usize = 184;
 
-    /// Decodes an [`Event::Deliver`].
+    /// Decodes the bytes of an [`Event::Deliver`]. The caller must have checked the event's id.
     ///
     /// # Errors
     ///
@@ -393,7 +418,7 @@ impl<'a> Message<'a> {
 }
 
 impl<'a> Event<'a> {
-    /// Encodes the message.
+    /// Encodes the event as the daemon sends it.
     pub fn encode(&self) -> Vec<u8> {
         match *self {
             Self::Confchg {
@@ -435,8 +460,10 @@ impl<'a> Event<'a> {
                 .field::<Word>(pid)
                 .field::<Word>(kind)
                 .bytes(data),
+            // Corosync counts eight bytes for the number of nodes, but starts the list after four
+            // of them. So the event ends with four unused bytes.
             Self::TotemConfchg { ring, nodes } => Encoder::event(event_id::TOTEM_CONFCHG)
-                .field::<Ring>(ring)
+                .field::<WireRingId>(ring)
                 .field::<u32>(nodes.len() as u32)
                 .bytes(nodes)
                 .field::<u32>(0),
@@ -444,8 +471,8 @@ impl<'a> Event<'a> {
         .finish()
     }
 
-    /// Decodes an event. `bytes` must be aligned to four. Returns `None` for an unknown event, which a
-    /// newer daemon may send.
+    /// Decodes an event. `bytes` must be aligned to four bytes. Returns `None` for an unknown
+    /// event, which a newer daemon may send.
     ///
     /// # Errors
     ///
@@ -455,6 +482,8 @@ impl<'a> Event<'a> {
         Ok(Some(match id {
             event_id::CONFCHG => {
                 let group = event.field::<GroupName>()?;
+                // The counts are in the order members, joined, left. The lists are in the order
+                // members, left, joined.
                 let members = event.field::<Word>()?;
                 let joined = event.field::<Word>()?;
                 let left = event.field::<Word>()?;
@@ -489,7 +518,7 @@ impl<'a> Event<'a> {
                 }
             }
             event_id::TOTEM_CONFCHG => Self::TotemConfchg {
-                ring: event.field::<Ring>()?,
+                ring: event.field::<WireRingId>()?,
                 nodes: event.counted_list()?,
             },
             _ => return Ok(None),

@@ -1,12 +1,16 @@
-//! Messages of corosync's client protocol, `cs_error_t` and flags.
+//! The messages that corosync exchanges with its client libraries, and the error codes and flags
+//! that these messages contain.
 //!
 //! Internal to Quorate: any release may change its interface.
 //!
-//! Each service has a module with its requests, replies and events, for both sides: a client encodes
-//! requests and decodes replies and events, a server does the reverse. A table defines the requests.
+//! Corosync offers five services: cfg, cmap, cpg, quorum and votequorum. Each service has a module
+//! with its requests, replies and events. The modules serve both sides: a client encodes requests
+//! and decodes replies and events, and a simulated daemon does the reverse. A table near the top of
+//! each module defines the requests.
 //!
-//! Integers are in host byte order, because the protocol is local. Decoding checks all lengths. Replies have
-//! exactly the documented sizes, because C clients have receive buffers of exactly those sizes.
+//! Integers are in host byte order, because the messages never leave the machine. Decoding checks
+//! all lengths. Replies have exactly the sizes that this crate's README lists, because C clients
+//! have receive buffers of exactly those sizes.
 
 #![forbid(unsafe_code)]
 

@@ -1,25 +1,30 @@
-//! What libncssdk tells a simulated cluster about the program's calls and callbacks.
+//! The reports by which libncssdk tells a simulated cluster about a program's calls and callbacks.
 //!
-//! Epochs and locks exist only inside the library, so a simulated daemon cannot see them in its traffic. On a simulated node
-//! the library therefore writes one line for each [`Report`] into the cluster's FIFO. Unlike a connection, the FIFO also works
-//! while the node's corosync is down. On a real corosync the library reports nothing.
+//! libncssdk implements Novell's Cluster Services SDK on corosync. The SDK's locks and epochs (its
+//! numbered memberships) exist only inside the library, so a simulated daemon cannot see them in
+//! the library's requests. On a simulated node the library therefore writes one line for each
+//! [`Report`] into a FIFO of the cluster. Unlike a connection, the FIFO also works while the node's
+//! corosync is down. On a real corosync the library reports nothing.
 //!
-//! If a scenario has a fault or an `on_call` for one of the [`FUNCTIONS`], the node's directory has a
-//! stream socket with the function's name. The library connects to that socket before it does
-//! anything for the call, and reads until the end. The answer is the name of the error to return,
-//! or nothing.
+//! A scenario can also act on a call. If it has a fault or an `on_call` step for one of the
+//! [`FUNCTIONS`], the node's directory contains a stream socket with the function's name. The
+//! library connects to that socket before it does anything for the call, and reads until end of
+//! file. The answer is the name of the error that the call must return, or empty if the call may
+//! proceed.
 
 use std::fmt;
 
 pub use quorate_ipc::side_channels::{MARKED_MESSAGE_SIZE, PROBE_MESSAGE_SIZE};
 
-/// The name of the FIFO, which is beside the directories of the nodes.
+/// The file name of the FIFO to which libncssdk writes its reports. The FIFO is in the simulated
+/// cluster's directory, beside the directories of the nodes.
 pub const FIFO: &str = "ncssdk-reports";
 
-/// The start of the names of libncssdk's threads.
+/// The prefix of the names of libncssdk's own threads, by which the simulator tells them from the
+/// program's threads.
 pub const THREAD_PREFIX: &str = "ncs-";
 
-/// The functions of Novell's SDK.
+/// The functions of libncssdk that a scenario can name in a fault or an `on_call` step.
 pub const FUNCTIONS: [&str; 9] = [
     "NCS_Register",
     "NCS_Deregister",
@@ -32,7 +37,7 @@ pub const FUNCTIONS: [&str; 9] = [
     "ncs_timed_lock",
 ];
 
-/// The errors of Novell's SDK.
+/// The names of libncssdk's error codes, which a scenario's fault can make a call return.
 pub const ERRORS: [&str; 10] = [
     "NCS_FAILURE",
     "NCS_BAD_PARAMETER",
@@ -46,45 +51,50 @@ pub const ERRORS: [&str; 10] = [
     "NCS_TIMED_OUT",
 ];
 
-/// A line of the FIFO.
+/// A notice from libncssdk to the simulator about what a thread is doing. Each report is one line
+/// of tab-separated fields in the cluster's FIFO.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
-    /// The node of the program.
+    /// The id of the simulated node on which the program runs.
     pub node: u32,
-    /// The id of the process in its own PID namespace.
+    /// The program's process id, in the program's own PID namespace.
     pub process: u32,
-    /// The id of the thread in that namespace.
+    /// The id of the reporting thread, in the program's own PID namespace.
     pub thread: u32,
-    /// What has happened.
     pub kind: ReportKind,
 }
 
-/// What libncssdk reports.
+/// The activity of a thread that libncssdk reports to the simulator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ReportKind {
-    /// The thread begins a call.
+    /// The thread begins a call of one of libncssdk's functions.
     Call {
-        /// As in `NCS_Lock`.
+        /// The function's name in C, such as `NCS_Lock`.
         function: String,
-        /// The key of the lock in printable ASCII, or nothing.
+        /// The key of the lock that the call concerns, escaped to printable ASCII. It is empty if
+        /// the call concerns no lock.
         key: String,
     },
-    /// The thread's call returns this result, as in `NCS_SUCCESS`.
+    /// The thread's call of libncssdk returns the result with this name, such as `NCS_SUCCESS`.
     Return(String),
-    /// The thread runs an epoch callback with these arguments: `GroupEpoch`, `Members`, `FailedMask` and `MasterMask`.
+    /// The thread runs the program's callback for a new epoch (a new membership). The numbers are
+    /// the callback's arguments `GroupEpoch`, `Members`, `FailedMask` and `MasterMask`.
     Epoch([u32; 4]),
-    /// The library's thread has unfinished work although it may be asleep: a callback, or a request to repeat.
+    /// A thread of the library has unfinished work, although it may be asleep: it runs a callback,
+    /// or must repeat a request.
     Busy,
-    /// The library's thread has finished that work.
+    /// A thread of the library has finished the work that it reported with [`Self::Busy`].
     Idle,
 }
 
 impl Report {
-    /// Parses a line without its end. `None` for what a later release has added.
+    /// Parses a line of the FIFO, without its newline. Returns `None` if the line is malformed, or
+    /// is a kind of report that a later release has added.
     #[must_use]
     pub fn parse(line: &str) -> Option<Self> {
         let fields = Vec::from_iter(line.split('\t'));
         let number = |index: usize| fields.get(index)?.parse().ok();
+        // The node, the process and the thread come first. The fourth field names the kind.
         let kind = match *fields.get(3..)? {
             ["call", function, key] => ReportKind::Call {
                 function: function.to_owned(),
@@ -105,6 +115,7 @@ impl Report {
     }
 }
 
+/// Writes the report as a line of the FIFO, without the newline.
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}\t{}\t{}\t", self.node, self.process, self.thread)?;

@@ -1,91 +1,107 @@
-//! The quorum service, with the callbacks of model 0 and model 1.
+//! The messages of corosync's quorum service, which tells a client whether its partition is quorate
+//! and which nodes are members.
+//!
+//! A client chooses a *model*, which is a version of the callback interface. With model 0 it gets
+//! one kind of event for all changes. With model 1 it gets separate events for quorum and for
+//! membership, and learns which nodes have joined and left.
 
 pub use crate::votequorum::RingId;
 
 use crate::ReplyError;
-use crate::votequorum::Ring;
-use crate::wire::{Decoder, Encoder, Word, list_mut, requests};
+use crate::reply::{Decoder, Encoder, list_mut};
+use crate::votequorum::WireRingId;
+use crate::wire::{Word, requests};
 
 requests! {
-    /// A decoded request.
+    /// A request to the quorum service, as a daemon decodes it.
     pub enum Request {
-        /// Whether the partition is quorate.
+        /// Asks whether the local node's partition is quorate.
         GET_QUORATE = 0: GetQuorate[16];
-        /// Requests events.
+        /// Subscribes to the events about quorum and membership.
         TRACK_START = 1: TrackStart[24] {
-            /// `CS_TRACK_*` bits.
+            /// A combination of the `CS_TRACK_*` flags, which select the current state, later
+            /// changes, or both.
             flags: u32 as Word,
         };
-        /// Stops the events.
+        /// Ends the subscription to the events about quorum and membership.
         TRACK_STOP = 2: TrackStop[16];
-        /// The quorum provider's type; the first request of a model 0 client.
+        /// Asks whether a quorum provider, such as votequorum, is configured. This is the first
+        /// request of a client that uses model 0 of the callback interface.
         GET_TYPE = 3: GetType[16];
-        /// The same; sets the model of the client's events.
+        /// Asks whether a quorum provider is configured, and selects the model (the version of the
+        /// callback interface) for the client's events.
         MODEL_GET_TYPE = 4: ModelGetType[24] {
-            /// 0 or 1; the daemon rejects other models.
+            /// The version of the callback interface, 0 or 1. The daemon rejects other values.
             model: u32 as Word,
         };
     }
 }
 
-/// `header.id` of each reply.
+/// The values of `header.id` that identify the quorum service's replies.
 pub mod reply_id {
-    /// A [`WordReply`](crate::WordReply): 1 if the partition is quorate.
+    /// The id of the [`WordReply`](crate::WordReply) whose value is 1 if the partition is quorate.
     pub const GET_QUORATE: i32 = 0;
-    /// A bare header.
+    /// The id of the reply to [`super::TrackStart`], which is only a header.
     pub const TRACK_START: i32 = 1;
-    /// A bare header.
+    /// The id of the reply to [`super::TrackStop`], which is only a header.
     pub const TRACK_STOP: i32 = 2;
-    /// A [`WordReply`](crate::WordReply): `QUORUM_FREE` (0, always quorate) or `QUORUM_SET` (1).
+    /// The id of the [`WordReply`](crate::WordReply) to [`super::GetType`]. Its value is
+    /// `QUORUM_SET` (1) if a quorum provider is configured, or `QUORUM_FREE` (0) if the cluster is
+    /// always quorate.
     pub const GET_TYPE: i32 = 4;
-    /// The same.
+    /// The id of the [`WordReply`](crate::WordReply) to [`super::ModelGetType`]. Its value is 1 if
+    /// a quorum provider is configured, and otherwise 0.
     pub const MODEL_GET_TYPE: i32 = 5;
 }
 
-/// `header.id` of each event.
+/// The values of `header.id` that identify the quorum service's events.
 mod event_id {
     pub(super) const NOTIFICATION: i32 = 3;
     pub(super) const QUORUM: i32 = 6;
     pub(super) const NODE_LIST: i32 = 7;
 }
 
-/// An event. Its lists start in the second half of the last length's slot, and four unused bytes follow
-/// them.
+/// An event of the quorum service. Which variants a client receives depends on the model (the
+/// version of the callback interface) that it has selected.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Event<'a> {
-    /// Model 0: quorum or membership changed.
+    /// Tells a client of model 0 that quorum or the membership has changed.
     Notification {
-        /// Whether the partition is quorate.
+        /// Whether the local node's partition is quorate.
         quorate: bool,
-        /// Sequence number of the ring.
+        /// The sequence number of the current ring, which grows with every membership change.
         ring_seq: u64,
-        /// Node ids of the members; mutable, as the C callback requires.
+        /// The ids of the member nodes. The list is mutable, because the C callback takes a pointer
+        /// that is not `const`.
         members: &'a mut [u32],
     },
-    /// Model 1: quorum or membership changed.
+    /// Tells a client of model 1 that quorum or the membership has changed.
     Quorum {
-        /// Whether the partition is quorate.
+        /// Whether the local node's partition is quorate.
         quorate: bool,
-        /// The ring.
+        /// The id of the current ring, which identifies this membership.
         ring: RingId,
-        /// Node ids of the members.
+        /// The ids of the member nodes.
         members: &'a [u32],
     },
-    /// Model 1: membership changed.
+    /// Tells a client of model 1 which nodes have joined or left in a membership change.
     NodeList {
-        /// The ring.
+        /// The id of the new ring, which identifies this membership.
         ring: RingId,
-        /// Node ids of the members.
+        /// The ids of the member nodes after the change.
         members: &'a [u32],
-        /// Members that joined.
+        /// The ids of the nodes that have become members in this change.
         joined: &'a [u32],
-        /// Nodes that left.
+        /// The ids of the nodes that have ceased to be members in this change.
         left: &'a [u32],
     },
 }
 
 impl<'a> Event<'a> {
-    /// Encodes the message.
+    /// Encodes the event as the daemon sends it.
+    ///
+    /// Corosync counts eight bytes for the last list length, but starts the lists after four of
+    /// them. So that length is unpadded here, and every event ends with four unused bytes.
     pub fn encode(&self) -> Vec<u8> {
         let len = |list: &[u32]| list.len() as u32;
         match *self {
@@ -104,7 +120,7 @@ impl<'a> Event<'a> {
                 members,
             } => Encoder::event(event_id::QUORUM)
                 .field::<Word>(quorate.into())
-                .field::<Ring>(ring)
+                .field::<WireRingId>(ring)
                 .field::<u32>(len(members))
                 .bytes(members),
             Self::NodeList {
@@ -113,7 +129,7 @@ impl<'a> Event<'a> {
                 joined,
                 left,
             } => Encoder::event(event_id::NODE_LIST)
-                .field::<Ring>(ring)
+                .field::<WireRingId>(ring)
                 .field::<Word>(len(members))
                 .field::<Word>(len(joined))
                 .field::<u32>(len(left))
@@ -125,8 +141,8 @@ impl<'a> Event<'a> {
         .finish()
     }
 
-    /// Decodes an event. `bytes` must be aligned to four. Returns `None` for an unknown event, which a
-    /// newer daemon may send.
+    /// Decodes an event. `bytes` must be aligned to four bytes. Returns `None` for an unknown
+    /// event, which a newer daemon may send.
     ///
     /// # Errors
     ///
@@ -143,15 +159,17 @@ impl<'a> Event<'a> {
                 },
             }));
         }
+        // The other events keep `bytes` borrowed in their lists. They need a second decoder,
+        // because that borrow would conflict with the mutable list above.
         let (_, mut event) = Decoder::event(bytes)?;
         Ok(Some(match id {
             event_id::QUORUM => Self::Quorum {
                 quorate: event.field::<Word>()? != 0,
-                ring: event.field::<Ring>()?,
+                ring: event.field::<WireRingId>()?,
                 members: event.counted_list()?,
             },
             event_id::NODE_LIST => {
-                let ring = event.field::<Ring>()?;
+                let ring = event.field::<WireRingId>()?;
                 let members = event.field::<Word>()?;
                 let joined = event.field::<Word>()?;
                 let left = event.field::<u32>()?;

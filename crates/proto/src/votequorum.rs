@@ -1,98 +1,117 @@
-//! The votequorum service.
+//! The messages of corosync's votequorum service, which counts the votes of nodes to decide quorum.
+//!
+//! A client can read and change votes, and subscribe to events. It can also act as the node's
+//! *quorum device*: an arbiter that adds votes, as corosync-qdevice does. Since libvotequorum
+//! 8.1.0, a device can attach *extra information*, which is opaque bytes that the clients on all
+//! nodes can read.
 
 mod info_flags;
 
 pub use info_flags::*;
 
-use crate::wire::{self, Decoder, Encoder, Fault, Field, Word, list_mut, requests};
+use crate::reply::{Decoder, Encoder, list_mut};
+use crate::wire::{self, Fault, Field, Word, requests};
 use crate::{CsError, ReplyError};
 use quorate_ipc::header::ResponseHeader;
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
-/// Length of a quorum device's name field in bytes, terminating NUL included.
+/// The size of the field for a quorum device's name, in bytes. It includes the terminating NUL, so
+/// a name has at most 254 bytes.
 pub const NAME_LEN: usize = 255;
 
-/// Maximum length of a quorum device's extra information in bytes.
+/// The maximum length of the extra information that a quorum device can publish to the cluster, in
+/// bytes.
 pub const EXTRA_INFO_MAX: usize = 4096;
 
-/// Maximum number of nodes in corosync.
+/// The maximum number of nodes that corosync supports in a cluster.
 pub const NODES_MAX: usize = 384;
 
-/// Maximum length of an event: that with extra information.
+/// The length of the longest encoded event in bytes, which is an [`Event::ExtraInfo`] with the most
+/// information.
 pub const EVENT_MAX: usize = 48 + EXTRA_INFO_MAX;
 
 requests! {
-    /// A decoded request. `name` is the quorum device's, at most 254 bytes.
+    /// A request to the votequorum service, as a daemon decodes it. A field `name` is the quorum
+    /// device's name, which has at most 254 bytes.
     pub enum Request<'a> {
-        /// Requests a node's `struct votequorum_info`; node 0 is the local one.
+        /// Asks for a node's votes and the state of quorum, as in `struct votequorum_info`. Node id
+        /// 0 means the local node.
         GET_INFO = 0: GetInfo[24] { nodeid: u32 as Word };
-        /// Changes the expected votes.
+        /// Changes the cluster's expected votes, from which the votes required for quorum are
+        /// calculated.
         SET_EXPECTED = 1: SetExpected[24] { expected_votes: u32 as Word };
-        /// Changes the votes of a node; node 0 is the quorum device.
+        /// Changes the number of votes that a node has. Node id 0 means the quorum device.
         SET_VOTES = 2: SetVotes[24] { votes: u32 as u32, nodeid: u32 as u32 };
-        /// Requests events.
+        /// Subscribes to votequorum's events.
         TRACK_START = 3: TrackStart[32] {
-            /// Returned in every event.
+            /// A number of the client's choice, which the daemon repeats in every event.
             context: u64 as u64,
-            /// `CS_TRACK_*` bits.
+            /// A combination of the `CS_TRACK_*` flags, which select the current state, later
+            /// changes, or both.
             flags: u32 as Word,
         };
-        /// Stops the events.
+        /// Ends the subscription to votequorum's events.
         TRACK_STOP = 4: TrackStop[16];
-        /// Registers the local quorum device.
-        REGISTER = 5: Register[272] { name: &'a [u8] as Name<1> };
-        /// Unregisters the local quorum device.
-        UNREGISTER = 6: Unregister[272] { name: &'a [u8] as Name<1> };
+        /// Registers a quorum device with this name on the local node.
+        REGISTER = 5: Register[272] { name: &'a [u8] as DeviceName<1> };
+        /// Unregisters the local node's quorum device.
+        UNREGISTER = 6: Unregister[272] { name: &'a [u8] as DeviceName<1> };
         /// Renames the quorum device.
         UPDATE = 7: Update[528] {
-            old_name: &'a [u8] as Name<0>,
-            new_name: &'a [u8] as Name<2>,
+            old_name: &'a [u8] as DeviceName<0>,
+            new_name: &'a [u8] as DeviceName<2>,
         };
-        /// The quorum device's heartbeat, with its vote.
+        /// Tells the daemon that the quorum device is alive, and whether it votes for the local
+        /// node.
         POLL = 8: Poll[296] {
-            name: &'a [u8] as Name<1>,
-            /// Non-zero if the device casts its vote.
+            name: &'a [u8] as DeviceName<1>,
+            /// Non-zero if the quorum device casts its votes for the local node.
             cast_vote: u32 as Word,
-            /// The device's current ring.
-            ring: RingId as Ring,
+            /// The id of the ring (the membership) for which the quorum device has decided its
+            /// vote.
+            ring: RingId as WireRingId,
         };
-        /// Sets `master_wins`: whether the device's vote can make a minority quorate.
+        /// Sets the quorum device's mode `master_wins`, in which the device's vote can make a
+        /// minority partition quorate.
         MASTER_WINS = 9: MasterWins[280] {
-            name: &'a [u8] as Name<1>,
-            /// Non-zero to allow it.
+            name: &'a [u8] as DeviceName<1>,
+            /// Non-zero turns the mode `master_wins` on, and 0 turns it off.
             allow: u32 as Word,
         };
-        /// Sets the extra information of the local quorum device (8.1.0).
+        /// Publishes the extra information of the local quorum device (since libvotequorum 8.1.0).
         SET_EXTRA_INFO = 10: SetExtraInfo[24] {
-            /// At most [`EXTRA_INFO_MAX`] bytes.
-            info: &'a [u8] as Info,
+            /// The bytes to publish, at most [`EXTRA_INFO_MAX`] of them.
+            info: &'a [u8] as ExtraInfoField,
         };
-        /// Requests the extra information of a node's quorum device (8.1.0).
+        /// Asks for the extra information that a node's quorum device has published (since
+        /// libvotequorum 8.1.0).
         GET_EXTRA_INFO = 11: GetExtraInfo[24] { nodeid: u32 as Word };
     }
 }
 
 impl SetExtraInfo {
-    /// Length of the longest message.
-    pub const MAX_LEN: usize = 24 + EXTRA_INFO_MAX;
+    /// The length of the longest [`SetExtraInfo`] request, in bytes.
+    pub const MAX_LEN: usize = size_of::<Self>() + EXTRA_INFO_MAX;
 
-    /// Encodes the message in `buffer`. Returns `None` if `info` is longer than [`EXTRA_INFO_MAX`].
+    /// Encodes the request that publishes `info` into `buffer`, and returns the used part of the
+    /// buffer. Returns `None` if `info` is longer than [`EXTRA_INFO_MAX`].
     pub fn encode<'a>(info: &[u8], buffer: &'a mut [u8; Self::MAX_LEN]) -> Option<&'a [u8]> {
-        let size = 24 + info.len();
-        let message = buffer.get_mut(..size)?;
-        message[..24].copy_from_slice(Self::new(info).as_bytes());
-        message[8..12].copy_from_slice(&(size as i32).to_ne_bytes());
+        let message = buffer.get_mut(..size_of::<Self>() + info.len())?;
+        wire::write_fixed(message, 0, Self::new(info));
+        // The information follows the header and four bytes of length: see `ExtraInfoField`.
         message[20..20 + info.len()].copy_from_slice(info);
         Some(message)
     }
 }
 
-/// Length of extra information, which starts in the second half of this slot. Four unused bytes follow it.
+/// The layout of the information in a [`SetExtraInfo`] request. The request counts eight bytes for
+/// the length, but the information starts after four of them. So the request ends with four unused
+/// bytes.
 #[derive(Clone, Copy, Debug, IntoBytes, Immutable)]
 #[repr(transparent)]
-struct Info(Word);
+struct ExtraInfoField(Word);
 
-impl Field for Info {
+impl Field for ExtraInfoField {
     type Value<'a> = &'a [u8];
 
     fn new(info: &[u8]) -> Self {
@@ -112,15 +131,16 @@ impl Field for Info {
     }
 }
 
-/// A quorum device's name, NUL-terminated, with padding.
+/// The layout of a quorum device's name in a request: a NUL-terminated text, followed by `PAD`
+/// bytes that align the next field or the end of the request.
 #[derive(Clone, Copy, Debug, IntoBytes, Immutable)]
 #[repr(C)]
-struct Name<const PAD: usize> {
+struct DeviceName<const PAD: usize> {
     value: [u8; NAME_LEN],
     pad: [u8; PAD],
 }
 
-impl<const PAD: usize> Field for Name<PAD> {
+impl<const PAD: usize> Field for DeviceName<PAD> {
     type Value<'a> = &'a [u8];
 
     fn new(name: &[u8]) -> Self {
@@ -135,12 +155,13 @@ impl<const PAD: usize> Field for Name<PAD> {
     }
 }
 
-/// A ring id.
+/// The id of a ring, which is one membership of the cluster, with the plain integers that messages
+/// and the C API use. It converts to the typed [`crate::RingId`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RingId {
-    /// Node id of the ring's representative.
+    /// The id of the node that represents the ring, normally the lowest id among the members.
     pub nodeid: u32,
-    /// Sequence number, which grows with every membership change.
+    /// The ring's sequence number, which grows with every membership change.
     pub seq: u64,
 }
 
@@ -151,15 +172,15 @@ impl From<RingId> for crate::RingId {
     }
 }
 
-/// Layout of a [`RingId`].
+/// The layout of a [`RingId`] in a message, where the node id is padded to eight bytes.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, Immutable)]
 #[repr(C)]
-pub(crate) struct Ring {
+pub(crate) struct WireRingId {
     nodeid: Word,
     seq: u64,
 }
 
-impl Field for Ring {
+impl Field for WireRingId {
     type Value<'a> = RingId;
 
     fn new(ring: RingId) -> Self {
@@ -178,54 +199,57 @@ impl Field for Ring {
     }
 }
 
-/// `header.id` of each reply.
+/// The values of `header.id` that identify the votequorum service's replies.
 pub mod reply_id {
-    /// A bare header: the reply to all requests without a result.
+    /// The id of the reply to every request that returns only an error code. The reply is only a
+    /// header.
     pub const STATUS: i32 = 0;
-    /// [`super::InfoReply`].
+    /// The id of an [`super::InfoReply`].
     pub const GET_INFO: i32 = 1;
-    /// [`super::ExtraInfoReply`].
+    /// The id of an [`super::ExtraInfoReply`].
     pub const GET_EXTRA_INFO: i32 = 6;
 }
 
-/// `struct votequorum_info`.
+/// The reply to [`GetInfo`], with a node's votes and the state of quorum. The C API returns these
+/// fields as `struct votequorum_info`.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct InfoReply {
-    /// [`reply_id::GET_INFO`].
+    /// The reply's header, whose id is [`reply_id::GET_INFO`].
     pub header: ResponseHeader,
-    /// Node id.
+    /// The id of the node that the reply describes.
     pub nodeid: u32,
-    /// 1 member, 2 dead, 3 leaving.
+    /// The node's [state](crate::NodeState) as a number: 1 member, 2 dead or 3 leaving.
     pub state: u32,
-    /// Votes of the node.
+    /// The number of votes that the node has.
     pub votes: u32,
-    /// The node's expected votes.
+    /// The total number of votes that the node expects the whole cluster to have.
     pub expected_votes: u32,
-    /// Maximum of the members' expected votes.
+    /// The highest `expected_votes` of any member node.
     pub highest_expected: u32,
-    /// Total votes of the members, and of the quorum device if the requested node casts its vote.
+    /// The sum of the member nodes' votes. It includes the quorum device's votes if the device
+    /// casts them for the requested node.
     pub total_votes: u32,
-    /// Votes required for quorum.
+    /// The number of votes that a partition needs to be quorate.
     pub quorum: u32,
-    /// `VOTEQUORUM_INFO_*` bits.
+    /// A combination of the `VOTEQUORUM_INFO_*` flags, such as [`VOTEQUORUM_INFO_QUORATE`].
     pub flags: u32,
-    /// Votes of the quorum device.
+    /// The number of votes that the quorum device has.
     pub qdevice_votes: u32,
-    /// Name of the quorum device, NUL-terminated.
+    /// The name of the quorum device, terminated by a NUL.
     pub qdevice_name: [u8; NAME_LEN],
     pad: [u8; 5],
 }
 
 impl InfoReply {
-    /// A reply with this error and otherwise zero fields.
+    /// Builds a reply with this error code, in which all fields after the header are zero.
     pub fn new(error: CsError) -> Self {
         let mut reply = Self::new_zeroed();
         reply.header = ResponseHeader::new(reply_id::GET_INFO, size_of::<Self>(), error as i32);
         reply
     }
 
-    /// Sets the name of the quorum device, at most 254 bytes.
+    /// Stores the name of the quorum device, which must have at most 254 bytes.
     pub fn set_qdevice_name(&mut self, name: &[u8]) {
         self.qdevice_name = wire::c_field(name);
     }
@@ -233,23 +257,25 @@ impl InfoReply {
 
 const _: () = assert!(size_of::<InfoReply>() == 320);
 
-/// Extra information of a node's quorum device (8.1.0).
+/// The reply to [`GetExtraInfo`], with the bytes that a node's quorum device has published (since
+/// libvotequorum 8.1.0). This struct has room for the longest reply, and serves as a receive
+/// buffer.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct ExtraInfoReply {
-    /// [`reply_id::GET_EXTRA_INFO`].
+    /// The reply's header, whose id is [`reply_id::GET_EXTRA_INFO`].
     pub header: ResponseHeader,
-    /// Length of the information.
+    /// The number of bytes of extra information at the start of `data`.
     pub len: u32,
-    /// The information; four unused bytes follow it.
+    /// The extra information in the first `len` bytes. The daemon sends four unused bytes after it.
     pub data: [u8; EXTRA_INFO_MAX + 4],
 }
 
 impl ExtraInfoReply {
-    /// Size of the message without information.
+    /// The length of a reply that contains no extra information, in bytes.
     pub const EMPTY_LEN: usize = 32;
 
-    /// The reply with a node's extra information.
+    /// Encodes a successful reply with a node's extra information.
     pub fn message(info: &[u8]) -> Vec<u8> {
         Encoder::reply(reply_id::GET_EXTRA_INFO, CsError::CS_OK)
             .field::<u32>(info.len() as u32)
@@ -258,20 +284,22 @@ impl ExtraInfoReply {
             .finish()
     }
 
-    /// An error reply.
+    /// Encodes a reply that reports an error, and contains no information.
     pub fn refusal(error: CsError) -> Vec<u8> {
         let reply = Encoder::reply(reply_id::GET_EXTRA_INFO, error);
         reply.pad_to(Self::EMPTY_LEN).finish()
     }
 
-    /// The information, or `None` if the message of `len` bytes is truncated.
+    /// Returns the extra information, given that `len` bytes of the reply were received. Returns
+    /// `None` if the reply states more information than was received.
     pub fn info(&self, len: usize) -> Option<&[u8]> {
-        let end = 28_usize.checked_add(self.len as usize)?;
-        self.as_bytes()[..len.min(size_of::<Self>())].get(28..end)
+        let start = std::mem::offset_of!(Self, data);
+        let end = start.checked_add(self.len as usize)?;
+        self.as_bytes()[..len.min(size_of::<Self>())].get(start..end)
     }
 }
 
-/// `header.id` of each event.
+/// The values of `header.id` that identify the votequorum service's events.
 mod event_id {
     pub(super) const QUORUM: i32 = 3;
     pub(super) const EXPECTED_VOTES: i32 = 4;
@@ -279,57 +307,60 @@ mod event_id {
     pub(super) const EXTRA_INFO: i32 = 7;
 }
 
-/// A node and its state.
+/// An element of the node list in an [`Event::Quorum`]: a node's id and state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct Node {
-    /// Node id; 0 is the local quorum device.
+    /// The node's id. The id 0 stands for the local quorum device.
     pub nodeid: u32,
-    /// 1 member, 2 dead, 3 leaving; 0 for the device.
+    /// The node's [state](crate::NodeState) as a number: 1 member, 2 dead or 3 leaving. The quorum
+    /// device has state 0.
     pub state: u32,
 }
 
-/// A decoded event. Lists borrow the message mutably, as the C callbacks require.
+/// An event of the votequorum service. The lists borrow the received message mutably, because the C
+/// callbacks take pointers that are not `const`.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Event<'a> {
-    /// Quorum changed, or was confirmed after a membership change.
+    /// The local partition has gained or lost quorum, or its quorum was confirmed after a
+    /// membership change.
     Quorum {
-        /// Context of the [`TrackStart`] request.
+        /// The number that the client has passed in its [`TrackStart`] request.
         context: u64,
-        /// 1 if quorate.
+        /// 1 if the local node's partition is quorate, otherwise 0.
         quorate: u32,
-        /// All known nodes, dead ones included.
+        /// All nodes that votequorum knows, dead nodes included.
         nodes: &'a mut [Node],
     },
-    /// The expected votes changed.
+    /// The cluster's expected votes have changed.
     ExpectedVotes {
-        /// Context of the [`TrackStart`] request.
+        /// The number that the client has passed in its [`TrackStart`] request.
         context: u64,
-        /// Votes.
+        /// The new total of votes that the whole cluster is expected to have.
         expected_votes: u32,
     },
-    /// A new ring was formed.
+    /// The cluster's membership has changed, and the members have formed a new ring.
     NodeList {
-        /// Context of the [`TrackStart`] request.
+        /// The number that the client has passed in its [`TrackStart`] request.
         context: u64,
-        /// The ring.
+        /// The id of the new ring, which identifies this membership.
         ring: RingId,
-        /// Node ids of its members.
+        /// The ids of the nodes in the new ring.
         members: &'a mut [u32],
     },
-    /// A node's extra information was set or cleared.
+    /// A node's quorum device has published or cleared its extra information.
     ExtraInfo {
-        /// Context of the [`TrackStart`] request.
+        /// The number that the client has passed in its [`TrackStart`] request.
         context: u64,
-        /// The node that the information belongs to.
+        /// The id of the node whose quorum device the information belongs to.
         nodeid: u32,
-        /// The information; empty if it was cleared.
+        /// The bytes that the quorum device has published. The slice is empty if they were cleared.
         info: &'a mut [u8],
     },
 }
 
 impl<'a> Event<'a> {
-    /// Encodes the message.
+    /// Encodes the event as the daemon sends it.
     pub fn encode(&self) -> Vec<u8> {
         match self {
             Self::Quorum {
@@ -353,7 +384,7 @@ impl<'a> Event<'a> {
                 members,
             } => Encoder::event(event_id::NODE_LIST)
                 .field::<u64>(*context)
-                .field::<Ring>(*ring)
+                .field::<WireRingId>(*ring)
                 .field::<Word>(members.len() as u32)
                 .bytes(&**members),
             Self::ExtraInfo {
@@ -369,8 +400,8 @@ impl<'a> Event<'a> {
         .finish()
     }
 
-    /// Decodes an event. `bytes` must be aligned to eight. Returns `None` for an unknown event, which a
-    /// newer daemon may send.
+    /// Decodes an event. `bytes` must be aligned to eight bytes. Returns `None` for an unknown
+    /// event, which a newer daemon may send.
     ///
     /// # Errors
     ///
@@ -392,7 +423,7 @@ impl<'a> Event<'a> {
             },
             event_id::NODE_LIST => Self::NodeList {
                 context: event.field::<u64>()?,
-                ring: event.field::<Ring>()?,
+                ring: event.field::<WireRingId>()?,
                 members: {
                     let position = event.list_position::<Word>()?;
                     list_mut(bytes, position)?

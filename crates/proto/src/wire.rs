@@ -1,34 +1,49 @@
-//! Building blocks of all services' messages.
+//! The field types of corosync's messages, and the macro that defines a service's requests.
+//!
+//! Corosync sends C structs as they lie in memory. Most members are aligned to eight bytes, so a
+//! 32-bit integer usually occupies an eight-byte *slot*, whose other half is undefined. Data of
+//! variable length follows the struct. This crate calls the struct the *fixed part* of a message,
+//! and the data its *tail*. For example, cpg's multicast of the two bytes `hi` is:
+//!
+//! ```text
+//! offset  0      8        16       24          32         40
+//!         id 2   size 42  (error)  guarantee   length 2   h i
+//!         └──────────── fixed part: five slots ─────────┘ tail
+//! ```
+//!
+//! A client must write these layouts, and a simulated daemon must read them from bytes that it
+//! cannot trust. So that the two sides cannot disagree, each layout is a type that implements
+//! [`Field`], and the macro `requests!` generates both sides from one table.
 
-use crate::reply::{self, ReplyError};
-use crate::{CsError, reply::MALFORMED};
+use crate::CsError;
 use quorate_ipc::header::{RequestHeader, ResponseHeader};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// A field of a message: its layout, and the value that it stands for.
+/// The layout of one field of a message, with the conversions between that layout and a Rust value.
 pub(crate) trait Field: IntoBytes + Immutable {
-    /// The value. Names exclude their NUL.
+    /// The Rust value that the field represents. A name is a slice without its terminating NUL.
     type Value<'a>;
 
     fn new(value: Self::Value<'_>) -> Self;
 
-    /// Reads the field at offset `at` of a message.
+    /// Reads the field that begins at byte offset `at` of a message.
     fn read(message: &[u8], at: usize) -> Result<Self::Value<'_>, Fault>;
 
-    /// Number of bytes that follow the message's fixed part because of this field.
+    /// Returns how many bytes follow the message's fixed part because of the field at offset `at`.
+    /// Only a field that holds the length of variable data returns more than 0.
     fn tail(_message: &[u8], _at: usize) -> u64 {
         0
     }
 }
 
-/// The value at offset `at`, which need not be aligned.
+/// Copies a `T` out of a message, from byte offset `at`. The offset need not be aligned.
 pub(crate) fn read<T: FromBytes>(message: &[u8], at: usize) -> Result<T, Fault> {
-    let value = message.get(at..).map(T::read_from_prefix);
-    value
-        .and_then(Result::ok)
-        .map_or(Err(Fault::Short), |(value, _)| Ok(value))
+    let rest = message.get(at..).ok_or(Fault::Short)?;
+    let (value, _) = T::read_from_prefix(rest).map_err(|_| Fault::Short)?;
+    Ok(value)
 }
 
+/// Implements [`Field`] for integers that a message contains without padding.
 macro_rules! integers {
     ($($integer:ty)*) => {$(
         impl Field for $integer {
@@ -47,6 +62,7 @@ macro_rules! integers {
 
 integers!(u32 u64);
 
+/// Defines integer types that are padded to eight bytes: `Name(integer, bytes of padding)`.
 macro_rules! slots {
     ($($(#[$doc:meta])* $Slot:ident($value:ty, $pad:literal);)*) => {$(
         $(#[$doc])*
@@ -58,18 +74,18 @@ macro_rules! slots {
         }
 
         impl $Slot {
-            /// The integer in its slot.
+            /// Pads the integer with zeros to eight bytes.
             pub const fn new(value: $value) -> Self {
                 Self { value, pad: [0; $pad] }
             }
 
-            /// The integer.
+            /// Returns the integer without its padding.
             pub const fn get(self) -> $value {
                 self.value
             }
         }
 
-        /// Ignores the slot's padding.
+        /// Compares only the integers, because the padding of a received message is undefined.
         impl PartialEq for $Slot {
             fn eq(&self, other: &Self) -> bool {
                 self.value == other.value
@@ -93,14 +109,17 @@ macro_rules! slots {
 }
 
 slots! {
-    /// A 32-bit integer in an eight-byte slot. The other half is sent as zeros and never read.
+    /// A 32-bit integer, padded to the eight bytes that it occupies in corosync's messages. The
+    /// padding is sent as zeros, and ignored on receipt.
     Word(u32, 4);
-    /// A signed 32-bit integer in an eight-byte slot.
+    /// A signed 32-bit integer, padded to the eight bytes that it occupies in corosync's messages.
     SignedWord(i32, 4);
-    /// A byte in an eight-byte slot.
+    /// A byte, padded to the eight bytes that it occupies in corosync's messages.
     Octet(u8, 7);
 }
 
+/// Defines field types for data of variable length. The field itself holds only the length, and the
+/// data is at the end of the message.
 macro_rules! data {
     ($($(#[$doc:meta])* $Data:ident($Length:ty);)*) => {$(
         $(#[$doc])*
@@ -121,6 +140,7 @@ macro_rules! data {
             }
 
             fn tail(message: &[u8], at: usize) -> u64 {
+                // If the length is missing, an impossible length makes `check_length` fail.
                 <$Length as Field>::read(message, at).map_or(u64::MAX, u64::from)
             }
         }
@@ -128,60 +148,63 @@ macro_rules! data {
 }
 
 data! {
-    /// Length of the data that follows the message's fixed part.
+    /// A field that holds the 32-bit length of the data that follows the message's fixed part.
     Data(Word);
-    /// The same with 64 bits.
+    /// A field that holds the 64-bit length of the data that follows the message's fixed part.
     Data64(u64);
 }
 
-/// Why a request can't be decoded.
+/// The reason why a simulated daemon cannot decode a client's request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
     /// The request is shorter than its header.
     #[error("a request is shorter than its header")]
     Short,
-    /// The size in the header differs from the length of the message.
+    /// The size that the request's header states differs from the number of bytes received.
     #[error("a request of {actual} bytes claims to have {claimed}")]
     Size {
-        /// Size in the header.
+        /// The size that the header states, in bytes.
         claimed: i32,
-        /// Length of the message.
+        /// The number of bytes received.
         actual: usize,
     },
-    /// Unknown request id.
+    /// The service has no request with the id that the header contains.
     #[error("no request has the number {0}")]
     UnknownId(i32),
-    /// The length does not match the request's id or fields.
+    /// The request is longer or shorter than its id and its length fields require.
     #[error("a request of kind {id} can't have {actual} bytes")]
     Length {
-        /// Request id.
+        /// The id in the request's header.
         id: i32,
-        /// Length of the message.
+        /// The number of bytes received.
         actual: usize,
     },
-    /// A name has no terminating NUL in its field.
+    /// A name fills its whole field, and so lacks the terminating NUL.
     #[error("a name is not terminated")]
     Unterminated,
-    /// A name's length exceeds its field.
+    /// The length that the request states for a name exceeds the size of the name's field.
     #[error("a name is longer than its field")]
     NameTooLong,
-    /// A field has an impossible value.
+    /// A field's value is out of range. The string describes the problem.
     #[error("{0}")]
     Value(&'static str),
 }
 
-/// A malformed request and the reply to it.
+/// The error of decoding a malformed request. [`Self::reply`] returns the daemon's answer to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{fault}")]
 pub struct BadRequest {
-    /// The reason.
+    /// What is wrong with the request.
     pub fault: Fault,
+    /// Whether the client expects no reply to this kind of request, so that none may be sent.
     pub(crate) silent: bool,
 }
 
 impl BadRequest {
-    /// The reply: a bare header with id 0 and an error. `None` for requests without a reply, such as
-    /// cpg's multicast: the client would take a reply for that of its next request.
+    /// Returns the reply to the malformed request: a header with id 0 and an error code.
+    ///
+    /// Returns `None` for a request that never gets a reply, such as cpg's multicast. The client
+    /// would mistake a reply for the answer to its next request.
     pub fn reply(&self) -> Option<[u8; 24]> {
         let error = match self.fault {
             Fault::NameTooLong => CsError::CS_ERR_NAME_TOO_LONG,
@@ -191,13 +214,24 @@ impl BadRequest {
     }
 }
 
-/// A bare reply header. With id 0 and an error it is a valid reply to every request.
+/// Encodes a reply that consists only of a header. With id 0 and an error code other than `CS_OK`,
+/// it is a valid reply to every request.
 pub fn status(id: i32, error: CsError) -> [u8; 24] {
     zerocopy::transmute!(ResponseHeader::new(id, 24, error as i32))
 }
 
-/// Defines a service's requests from one table: the ids, a struct with the layout of each request, and the
-/// enum that a daemon decodes them to. `NAME = id: Struct[size] { field: value as layout }`
+/// Defines a service's requests from one table. A row has this form:
+///
+/// ```text
+/// CONSTANT = id: Struct[size of the fixed part] { field: Rust type as layout, ... };
+/// ```
+///
+/// Each row generates a constant in the module `request_id`, a struct that a client sends, and a
+/// variant of the enum `Request`, into which a daemon decodes the bytes. A layout is a type that
+/// implements [`Field`]. The compiler checks that the layouts add up to the stated size.
+///
+/// Two optional lines may follow the table. `ids => Variant;` decodes further ids without reading
+/// their fields. `without reply: CONSTANT;` names a request that never gets a reply.
 macro_rules! requests {
     (
         $(#[$enum_doc:meta])*
@@ -212,7 +246,7 @@ macro_rules! requests {
         $($(#[$other_doc:meta])* $other_ids:pat => $Other:ident;)?
         $(without reply: $SILENT:ident;)?
     ) => {
-        /// `header.id` of each request.
+        /// The values of `header.id` that identify this service's requests.
         pub mod request_id {
             $(pub const $ID: i32 = $id;)*
         }
@@ -227,7 +261,8 @@ macro_rules! requests {
             }
 
             impl $Name {
-                /// The request. Data that follows the fixed part must be appended.
+                /// Builds the fixed part of the request. If the request carries data of variable
+                /// length, the caller must append the data and correct the size in the header.
                 #[allow(clippy::new_without_default, reason = "some requests have no fields")]
                 #[allow(clippy::extra_unused_lifetimes, reason = "some have only integers")]
                 pub fn new<'a>($($($field: $value),*)?) -> Self {
@@ -249,11 +284,11 @@ macro_rules! requests {
         }
 
         impl $(<$lt>)? Request $(<$lt>)? {
-            /// Decodes a request.
+            /// Decodes the bytes that a daemon has received from a client.
             ///
             /// # Errors
             ///
-            /// If the message is malformed.
+            /// Fails if the request's id is unknown, or its length or a field is invalid.
             pub fn decode(bytes: &$($lt)? [u8]) -> Result<Self, $crate::BadRequest> {
                 Self::parse(bytes).map_err(|fault| $crate::BadRequest {
                     fault,
@@ -265,6 +300,8 @@ macro_rules! requests {
                 use $crate::wire::{Field, check_length};
                 Ok(match $crate::wire::request_id(bytes)? {
                     $(request_id::$ID => {
+                        // Check the total length first: variable data is located from the end of
+                        // the message.
                         let tail = [0 $($(, <$layout>::tail(bytes, std::mem::offset_of!($Name, $field)))*)?];
                         check_length(bytes, $size, tail.iter().sum())?;
                         Self::$Name $({
@@ -280,7 +317,7 @@ macro_rules! requests {
 }
 pub(crate) use requests;
 
-/// Reads a request's id and checks the size in its header.
+/// Returns the id in a request's header. Fails if the header states a wrong size.
 pub(crate) fn request_id(bytes: &[u8]) -> Result<i32, Fault> {
     let header: RequestHeader = read(bytes, 0)?;
     if usize::try_from(header.size) != Ok(bytes.len()) {
@@ -292,7 +329,8 @@ pub(crate) fn request_id(bytes: &[u8]) -> Result<i32, Fault> {
     Ok(header.id)
 }
 
-/// Checks the length of a request with a fixed part of `fixed` bytes and `tail` further ones.
+/// Checks that a request is exactly as long as its fixed part of `fixed` bytes, plus `tail` bytes
+/// of variable data.
 pub(crate) fn check_length(bytes: &[u8], fixed: u64, tail: u64) -> Result<(), Fault> {
     if fixed.checked_add(tail) != Some(bytes.len() as u64) {
         return Err(Fault::Length {
@@ -303,137 +341,40 @@ pub(crate) fn check_length(bytes: &[u8], fixed: u64, tail: u64) -> Result<(), Fa
     Ok(())
 }
 
-/// A request with the data that follows its fixed part.
+/// Joins the fixed part of a request and its variable data, and stores the total size in the
+/// header.
 pub(crate) fn with_data(fixed: impl IntoBytes + Immutable, data: &[u8]) -> Vec<u8> {
-    Encoder([fixed.as_bytes(), data].concat()).finish()
+    let mut request = [fixed.as_bytes(), data].concat();
+    set_size(&mut request, 0);
+    request
 }
 
-/// Writes the fixed part of a request, which `more` bytes will follow.
-pub(crate) fn complete(request: &mut [u8], more: usize, fixed: impl IntoBytes + Immutable) {
-    let size = (request.len() + more) as i32;
+/// Writes the fixed part of a request to the start of the buffer `request`. The size in the header
+/// counts the whole buffer, plus `more` bytes that the caller will send after it.
+pub(crate) fn write_fixed(request: &mut [u8], more: usize, fixed: impl IntoBytes + Immutable) {
     request[..size_of_val(&fixed)].copy_from_slice(fixed.as_bytes());
-    request[8..12].copy_from_slice(&size.to_ne_bytes());
+    set_size(request, more);
 }
 
-/// The name in a NUL-terminated field.
+/// Stores a message's size in its header: the length of `message`, plus `more` bytes that are sent
+/// after it. Requests, replies and events all have their size at offset 8.
+pub(crate) fn set_size(message: &mut [u8], more: usize) {
+    let size = (message.len() + more) as i32;
+    message[8..12].copy_from_slice(&size.to_ne_bytes());
+}
+
+/// Returns the bytes of a field up to the first NUL. Fails if the field contains no NUL.
 pub(crate) fn c_string(field: &[u8]) -> Result<&[u8], Fault> {
     let end = field.iter().position(|byte| *byte == 0);
     Ok(&field[..end.ok_or(Fault::Unterminated)?])
 }
 
-/// A NUL-terminated field of `N` bytes; truncates `name` to fit.
+/// Copies `name` into a field of `N` bytes, and fills the rest with NULs. The name must be shorter
+/// than the field: a longer name panics in a debug build, and is truncated otherwise.
 pub(crate) fn c_field<const N: usize>(name: &[u8]) -> [u8; N] {
     debug_assert!(name.len() < N);
     let mut field = [0; N];
     let len = name.len().min(N - 1);
     field[..len].copy_from_slice(&name[..len]);
     field
-}
-
-/// Encodes a reply or an event, field by field.
-pub(crate) struct Encoder(Vec<u8>);
-
-impl Encoder {
-    pub(crate) fn event(id: i32) -> Self {
-        Self::reply(id, CsError::CS_OK)
-    }
-
-    pub(crate) fn reply(id: i32, error: CsError) -> Self {
-        Self(status(id, error).to_vec())
-    }
-
-    pub(crate) fn field<F: Field>(self, value: F::Value<'_>) -> Self {
-        self.bytes(F::new(value).as_bytes())
-    }
-
-    /// A list without its length.
-    pub(crate) fn bytes(mut self, bytes: &(impl IntoBytes + Immutable + ?Sized)) -> Self {
-        self.0.extend_from_slice(bytes.as_bytes());
-        self
-    }
-
-    /// Adds zeros up to offset `end`.
-    pub(crate) fn pad_to(mut self, end: usize) -> Self {
-        self.0.resize(end, 0);
-        self
-    }
-
-    pub(crate) fn finish(mut self) -> Vec<u8> {
-        let size = self.0.len() as i32;
-        self.0[8..12].copy_from_slice(&size.to_ne_bytes());
-        self.0
-    }
-}
-
-/// Decodes a reply or an event, field by field.
-#[derive(Clone, Copy)]
-pub(crate) struct Decoder<'a> {
-    message: &'a [u8],
-    at: usize,
-}
-
-impl<'a> Decoder<'a> {
-    /// The id and the fields of an event.
-    pub(crate) fn event(message: &'a [u8]) -> Result<(i32, Self), ReplyError> {
-        let header: ResponseHeader = read(message, 0).map_err(|_| MALFORMED)?;
-        let at = size_of::<ResponseHeader>();
-        Ok((header.id, Self { message, at }))
-    }
-
-    /// The fields of a reply of at least `size` bytes, after [`reply::check`].
-    pub(crate) fn reply(message: &'a [u8], id: i32, size: usize) -> Result<Self, ReplyError> {
-        let header = read(message, 0).map_err(|_| MALFORMED)?;
-        reply::check(&header, message.len(), id, size)?;
-        let at = size_of::<ResponseHeader>();
-        Ok(Self { message, at })
-    }
-
-    pub(crate) fn field<F: Field>(&mut self) -> Result<F::Value<'a>, ReplyError> {
-        let value = F::read(self.message, self.at).map_err(|_| MALFORMED)?;
-        self.at += size_of::<F>();
-        Ok(value)
-    }
-
-    /// The next `count` elements, which must be aligned.
-    pub(crate) fn list<T: FromBytes + Immutable + KnownLayout>(
-        &mut self,
-        count: impl TryInto<usize>,
-    ) -> Result<&'a [T], ReplyError> {
-        let rest = self.message.get(self.at..).ok_or(MALFORMED)?;
-        let count = count.try_into().map_err(|_| MALFORMED)?;
-        let (list, _) = <[T]>::ref_from_prefix_with_elems(rest, count).map_err(|_| MALFORMED)?;
-        self.at += size_of_val(list);
-        Ok(list)
-    }
-
-    /// The next field is the length of the list that follows it.
-    pub(crate) fn counted_list<T: FromBytes + Immutable + KnownLayout>(
-        &mut self,
-    ) -> Result<&'a [T], ReplyError> {
-        let count = self.field::<u32>()?;
-        self.list(count)
-    }
-
-    /// Length and offset of the next list. Its length is the next field.
-    pub(crate) fn list_position<Len>(&mut self) -> Result<(usize, usize), ReplyError>
-    where
-        Len: for<'b> Field<Value<'b> = u32>,
-    {
-        let count = self.field::<Len>()?;
-        Ok((count as usize, self.at))
-    }
-
-    /// Error in the event's header.
-    pub(crate) fn error(&self) -> CsError {
-        read(self.message, 16).map_or(CsError::CS_ERR_LIBRARY, CsError::from_reply)
-    }
-}
-
-/// The list of `count` elements at offset `at`.
-pub(crate) fn list_mut<T: FromBytes + IntoBytes + Immutable + KnownLayout>(
-    bytes: &mut [u8],
-    (count, at): (usize, usize),
-) -> Result<&mut [T], ReplyError> {
-    let list = <[T]>::mut_from_prefix_with_elems(&mut bytes[at..], count);
-    list.map_or(Err(MALFORMED), |(list, _)| Ok(list))
 }

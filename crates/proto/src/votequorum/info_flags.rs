@@ -1,27 +1,29 @@
-//! `flags` of `struct votequorum_info`. `corosync/votequorum.h` is generated from this file.
+//! The bits of the field `flags` in `struct votequorum_info`. The C header `corosync/votequorum.h`
+//! is generated from this file, among others.
 //!
-//! The flags up to `VOTEQUORUM_INFO_ALLOW_DOWNSCALE` describe the node that replies, the others the
-//! node in the request.
+//! The flags up to `VOTEQUORUM_INFO_ALLOW_DOWNSCALE` describe the local node, which sends the
+//! reply. The other flags describe the node that the request has named.
 
-/// The cluster runs with two_node.
+/// The option two_node of votequorum(5) is in effect on the local node.
 pub const VOTEQUORUM_INFO_TWONODE: u32 = 1;
 /// The partition of the local node is quorate.
 pub const VOTEQUORUM_INFO_QUORATE: u32 = 2;
-/// The cluster runs with wait_for_all.
+/// The option wait_for_all of votequorum(5) is in effect on the local node.
 pub const VOTEQUORUM_INFO_WAIT_FOR_ALL: u32 = 4;
-/// The cluster runs with last_man_standing.
+/// The option last_man_standing of votequorum(5) is in effect on the local node.
 pub const VOTEQUORUM_INFO_LAST_MAN_STANDING: u32 = 8;
-/// The cluster runs with auto_tie_breaker.
+/// The option auto_tie_breaker of votequorum(5) is in effect on the local node.
 pub const VOTEQUORUM_INFO_AUTO_TIE_BREAKER: u32 = 16;
-/// The cluster runs with allow_downscale.
+/// The option allow_downscale of votequorum(5) is in effect on the local node.
 pub const VOTEQUORUM_INFO_ALLOW_DOWNSCALE: u32 = 32;
-/// The node has a quorum device registered.
+/// A quorum device is registered on the queried node.
 pub const VOTEQUORUM_INFO_QDEVICE_REGISTERED: u32 = 64;
-/// The node's quorum device is polling in time.
+/// The queried node's quorum device has called votequorum_qdevice_poll() within its timeout.
 pub const VOTEQUORUM_INFO_QDEVICE_ALIVE: u32 = 128;
-/// The node's quorum device casts its votes.
+/// The queried node's quorum device casts its votes for that node.
 pub const VOTEQUORUM_INFO_QDEVICE_CAST_VOTE: u32 = 256;
-/// The node's quorum device lets the partition with its vote win.
+/// The queried node's quorum device is in master-wins mode: its vote alone makes a partition
+/// quorate.
 pub const VOTEQUORUM_INFO_QDEVICE_MASTER_WINS: u32 = 512;
-/// The node's quorum device has extra information attached (since 8.1.0).
+/// The queried node's quorum device has published extra information (since 8.1.0).
 pub const VOTEQUORUM_INFO_QDEVICE_HAS_EXTRA_INFO: u32 = 1024;
