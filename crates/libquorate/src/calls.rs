@@ -1,4 +1,8 @@
-//! Operations on nodes, network, votes, configuration and virtual time.
+//! The C functions that change a cluster's nodes, network, votes and configuration, or advance its
+//! virtual time.
+//!
+//! Each function sends one request to the cluster's process. Its body is a closure, which runs
+//! again after each wait for that process (see the module `resumable`).
 
 use std::ffi::CStr;
 use std::time::Duration;
@@ -10,13 +14,16 @@ use quorate_scenario::{
     Signalling, Target, Votes,
 };
 
-use crate::error::{Error, status};
+use crate::error::Error;
 use crate::registry;
+use crate::resumable::call_status;
 use crate::types::{quorate_error_t, quorate_t};
 
-/// Runs an operation.
+/// Implements the C function named `function` by making the cluster run a scenario's operation. The
+/// operation is built by a closure, because no value with a destructor may exist while the function
+/// waits.
 #[inline(always)]
-fn change(
+fn apply(
     function: &str,
     cluster: *mut quorate_t,
     operation: impl Fn() -> Operation,
@@ -24,96 +31,104 @@ fn change(
     ask(function, cluster, || Request::from(&operation()))
 }
 
-fn device(node: u32, action: DeviceAction) -> Operation {
+/// Builds the operation that applies `action` to a node's simulated quorum device.
+fn qdevice_operation(node: u32, action: DeviceAction) -> Operation {
     let node = NodeId(node);
     Operation::Qdevice(Device { node, action })
 }
 
-/// Carries out a request.
+/// Implements the C function named `function` by sending a request to the cluster. Only the reply's
+/// success or failure is returned.
 #[inline(always)]
 fn ask(function: &str, cluster: *mut quorate_t, request: impl Fn() -> Request) -> quorate_error_t {
-    status(function, || {
+    call_status(function, || {
         registry::find(cluster)?.ask(&request()).map(drop)
     })
 }
 
-/// Reads a string argument.
+/// Converts a string argument from C. Fails if the argument is null or not UTF-8, with a message
+/// that calls it `name`.
 ///
 /// # Safety
 ///
-/// `string` is null, or a string that does not change during `'a`.
-unsafe fn text<'a>(name: &str, string: *const c_char) -> Result<&'a str, Error> {
+/// `string` is null, or a NUL-terminated string that does not change during `'a`.
+unsafe fn read_string<'a>(name: &str, string: *const c_char) -> Result<&'a str, Error> {
     if string.is_null() {
         return Err(Error::invalid(format!("{name} is NULL")));
     }
-    // SAFETY: by the contract.
+    // SAFETY: `string` is not null, so the caller guarantees a C string that lasts for `'a`.
     let bytes = unsafe { CStr::from_ptr(string) };
     bytes
         .to_str()
         .map_err(|_| Error::invalid(format!("{name} is not UTF-8")))
 }
 
-/// Starts corosync on a node. It forms a ring of its own immediately, and joins reachable nodes when
-/// virtual time advances.
+/// Starts corosync on a node. The node immediately forms a ring (a membership) of its own, and
+/// joins the reachable nodes when virtual time advances.
 ///
-/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is up
+/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is already up
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_up(cluster: *mut quorate_t, node: u32) -> quorate_error_t {
-    change("quorate_up", cluster, || Operation::Up(vec![NodeId(node)]))
+    apply("quorate_up", cluster, || Operation::Up(vec![NodeId(node)]))
 }
 
-/// Kills corosync on a node (SIGKILL). Its connections are closed; the other nodes notice after the
-/// token timeout.
+/// Kills corosync on a node, as SIGKILL does. The connections of the node's programs are closed,
+/// and the other nodes notice the failure after the token timeout.
 ///
-/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is down
+/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is down
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_kill(cluster: *mut quorate_t, node: u32) -> quorate_error_t {
-    change("quorate_kill", cluster, || {
+    apply("quorate_kill", cluster, || {
         Operation::Kill(vec![NodeId(node)])
     })
 }
 
-/// Shuts corosync down on a node: it announces that it leaves, and is down two milliseconds later.
+/// Shuts corosync down cleanly on a node. The node tells the other nodes that it leaves, and is
+/// down after two milliseconds of virtual time.
 ///
-/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is down or paused
+/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is down or
+/// paused
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_leave(cluster: *mut quorate_t, node: u32) -> quorate_error_t {
-    change("quorate_leave", cluster, || {
+    apply("quorate_leave", cluster, || {
         Operation::Leave(vec![NodeId(node)])
     })
 }
 
-/// Kills and restarts corosync on a node before the other nodes notice.
+/// Kills corosync on a node, and starts it again before the other nodes notice the failure.
 ///
-/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is down
+/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is down
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_restart(cluster: *mut quorate_t, node: u32) -> quorate_error_t {
-    change("quorate_restart", cluster, || {
+    apply("quorate_restart", cluster, || {
         Operation::Restart(vec![NodeId(node)])
     })
 }
 
-/// Kills corosync and the scenario's programs on a node at one instant.
+/// Cuts a node's power: kills corosync and the scenario's programs on the node at the same instant.
 ///
 /// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_power_off(cluster: *mut quorate_t, node: u32) -> quorate_error_t {
-    change("quorate_power_off", cluster, || {
+    apply("quorate_power_off", cluster, || {
         Operation::PowerOff(vec![NodeId(node)])
     })
 }
 
-/// Starts corosync and the scenario's programs on a node.
+/// Restores a node's power: starts corosync and the scenario's programs on the node.
 ///
-/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is not down
+/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is not down
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_power_on(cluster: *mut quorate_t, node: u32) -> quorate_error_t {
-    change("quorate_power_on", cluster, || {
+    apply("quorate_power_on", cluster, || {
         Operation::PowerOn(vec![NodeId(node)])
     })
 }
 
-/// Sends SIGKILL, SIGTERM, SIGSTOP or SIGCONT to a program of the scenario, or with NULL to all of the node's.
+/// Sends a signal to a program that the cluster's scenario has started on a node.
+///
+/// @param program the program's name in the scenario, or NULL for all programs of the node
+/// @param signal SIGKILL, SIGTERM, SIGSTOP or SIGCONT
 ///
 /// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node or program, or another signal
 ///
@@ -127,7 +142,7 @@ pub unsafe extern "C-unwind" fn quorate_signal(
     program: *const c_char,
     signal: c_int,
 ) -> quorate_error_t {
-    status("quorate_signal", || {
+    call_status("quorate_signal", || {
         let cluster = registry::find(cluster)?;
         let signal = match signal {
             libc::SIGKILL => Signal::Kill,
@@ -140,8 +155,8 @@ pub unsafe extern "C-unwind" fn quorate_signal(
                 )));
             }
         };
-        // SAFETY: by the contract.
-        let Target { node, program } = unsafe { target(node, program) }?;
+        // SAFETY: the caller guarantees that `program` is null or a C string.
+        let Target { node, program } = unsafe { read_target(node, program) }?;
         let operation = Operation::Signal(Signalling {
             node,
             signal,
@@ -151,7 +166,10 @@ pub unsafe extern "C-unwind" fn quorate_signal(
     })
 }
 
-/// Starts a program of the scenario again, or with NULL all of the node's. One that runs is left alone.
+/// Starts a program of the cluster's scenario again on a node. A program that is still running is
+/// left alone.
+///
+/// @param program the program's name in the scenario, or NULL for all programs of the node
 ///
 /// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node or program
 ///
@@ -164,20 +182,23 @@ pub unsafe extern "C-unwind" fn quorate_start_program(
     node: u32,
     program: *const c_char,
 ) -> quorate_error_t {
-    status("quorate_start_program", || {
+    call_status("quorate_start_program", || {
         let cluster = registry::find(cluster)?;
-        // SAFETY: by the contract.
-        let operation = Operation::StartProgram(unsafe { target(node, program) }?);
+        // SAFETY: the caller guarantees that `program` is null or a C string.
+        let operation = Operation::StartProgram(unsafe { read_target(node, program) }?);
         cluster.ask(&Request::from(&operation)).map(drop)
     })
 }
 
+/// Converts the arguments that select the scenario's programs on a node. A null `program` selects
+/// all of the node's programs.
+///
 /// # Safety
 ///
 /// `program` is null or a string.
-unsafe fn target(node: u32, program: *const c_char) -> Result<Target, Error> {
-    // SAFETY: by the contract.
-    let read = || unsafe { text("program", program) }.map(str::to_owned);
+unsafe fn read_target(node: u32, program: *const c_char) -> Result<Target, Error> {
+    // SAFETY: the caller guarantees that `program` is null or a C string, and it is copied at once.
+    let read = || unsafe { read_string("program", program) }.map(str::to_owned);
     let program = (!program.is_null()).then(read);
     Ok(Target {
         node: NodeId(node),
@@ -185,48 +206,51 @@ unsafe fn target(node: u32, program: *const c_char) -> Result<Target, Error> {
     })
 }
 
-/// Suspends corosync on a node (SIGSTOP): requests wait, connections stay open. The other nodes
-/// continue without it after the token timeout.
+/// Suspends corosync on a node, as SIGSTOP does. Connections to the node stay open, but requests
+/// get no reply. The other nodes continue without the node after the token timeout.
 ///
-/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is not up
+/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is not up
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_pause(cluster: *mut quorate_t, node: u32) -> quorate_error_t {
-    change("quorate_pause", cluster, || {
+    apply("quorate_pause", cluster, || {
         Operation::Pause(vec![NodeId(node)])
     })
 }
 
-/// Resumes a suspended node.
+/// Lets corosync continue on a node after quorate_pause(), as SIGCONT does.
 ///
-/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is not paused
+/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is not paused
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_resume(cluster: *mut quorate_t, node: u32) -> quorate_error_t {
-    change("quorate_resume", cluster, || {
+    apply("quorate_resume", cluster, || {
         Operation::Resume(vec![NodeId(node)])
     })
 }
 
-/// Turns on a node's flow control, as a full send queue does: cpg_mcast_joined() returns CS_ERR_TRY_AGAIN, and
-/// other calls on existing connections, except those of libvotequorum, wait until it ends.
+/// Turns on a node's flow control for some time, as a full send queue does. Meanwhile
+/// cpg_mcast_joined() returns CS_ERR_TRY_AGAIN. Other calls on existing connections wait until flow
+/// control ends, except the calls of libvotequorum.
 ///
-/// @param ms milliseconds of virtual time
+/// @param ms how long flow control lasts, in milliseconds of virtual time
 ///
-/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is down
+/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is down
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_flow_control(
     cluster: *mut quorate_t,
     node: u32,
     ms: u32,
 ) -> quorate_error_t {
-    change("quorate_flow_control", cluster, || {
-        let (node, time) = (vec![NodeId(node)], Duration::from_millis(ms.into()));
+    apply("quorate_flow_control", cluster, || {
+        let node = vec![NodeId(node)];
+        let time = Duration::from_millis(ms.into());
         Operation::FlowControl(FlowControl { node, time })
     })
 }
 
-/// Partitions the network into groups of nodes. Nodes that are not named form one more group.
+/// Splits the network into groups of nodes that cannot reach each other. The nodes that are not
+/// named form one more group.
 ///
-/// @param groups lists of node ids, as in "1,2 3"
+/// @param groups node ids, with commas within a group and spaces between groups, as in "1,2 3"
 ///
 /// @return QUORATE_OK; QUORATE_ERR_INVALID: malformed groups, no such node, or a node named twice
 ///
@@ -238,15 +262,15 @@ pub unsafe extern "C-unwind" fn quorate_partition(
     cluster: *mut quorate_t,
     groups: *const c_char,
 ) -> quorate_error_t {
-    status("quorate_partition", || {
+    call_status("quorate_partition", || {
         let cluster = registry::find(cluster)?;
         let group = |word| {
             NodeNames::default()
                 .group(word)
                 .map_err(|error| Error::invalid(error.to_string()))
         };
-        // SAFETY: by the contract.
-        let groups = unsafe { text("groups", groups) }?;
+        // SAFETY: the caller guarantees that `groups` is null or a C string.
+        let groups = unsafe { read_string("groups", groups) }?;
         let groups: Result<_, _> = groups.split_whitespace().map(group).collect();
         let operation = Operation::Partition(groups?);
         cluster.ask(&Request::from(&operation)).map(drop)
@@ -258,55 +282,57 @@ pub unsafe extern "C-unwind" fn quorate_partition(
 /// @return QUORATE_OK
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_heal(cluster: *mut quorate_t) -> quorate_error_t {
-    change("quorate_heal", cluster, || Operation::Heal)
+    apply("quorate_heal", cluster, || Operation::Heal)
 }
 
 /// Changes the votes of a node, like 'corosync-quorumtool -n NODE -v VOTES' on that node. The other
-/// nodes learn of it when virtual time advances.
+/// nodes learn of the change when virtual time advances.
 ///
-/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is not up, or
-/// votequorum refuses
+/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is not up, or
+/// votequorum refuses the change
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_set_votes(
     cluster: *mut quorate_t,
     node: u32,
     votes: u32,
 ) -> quorate_error_t {
-    change("quorate_set_votes", cluster, || {
-        let (node, on) = (NodeId(node), None);
+    apply("quorate_set_votes", cluster, || {
+        let node = NodeId(node);
+        let on = None;
         Operation::SetVotes(Votes { node, votes, on })
     })
 }
 
-/// Changes the expected votes, like 'corosync-quorumtool -e VOTES' on a node.
+/// Changes the cluster's expected votes, like 'corosync-quorumtool -e VOTES' on the given node.
 ///
-/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is not up, or
-/// votequorum refuses
+/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is not up, or
+/// votequorum refuses the change
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_set_expected(
     cluster: *mut quorate_t,
     node: u32,
     votes: u32,
 ) -> quorate_error_t {
-    change("quorate_set_expected", cluster, || {
+    apply("quorate_set_expected", cluster, || {
         let node = NodeId(node);
         Operation::SetExpected(ExpectedVotes { node, votes })
     })
 }
 
-/// Makes the simulated quorum device of a node vote or abstain; starts it if necessary.
+/// Makes the simulated quorum device of a node vote or abstain. Starts the device if it is not
+/// running.
 ///
-/// @param vote 0 to abstain, otherwise the device votes
+/// @param vote 0 makes the device abstain, and any other value makes it vote
 ///
-/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is not up
+/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is not up
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_qdevice_vote(
     cluster: *mut quorate_t,
     node: u32,
     vote: c_int,
 ) -> quorate_error_t {
-    change("quorate_qdevice_vote", cluster, || {
-        device(node, DeviceAction::Start { vote: vote != 0 })
+    apply("quorate_qdevice_vote", cluster, || {
+        qdevice_operation(node, DeviceAction::Start { vote: vote != 0 })
     })
 }
 
@@ -318,14 +344,15 @@ pub extern "C-unwind" fn quorate_qdevice_stop(
     cluster: *mut quorate_t,
     node: u32,
 ) -> quorate_error_t {
-    change("quorate_qdevice_stop", cluster, || {
-        device(node, DeviceAction::Stop)
+    apply("quorate_qdevice_stop", cluster, || {
+        qdevice_operation(node, DeviceAction::Stop)
     })
 }
 
-/// Unregisters and terminates the simulated quorum device of a node. Programs that track with
-/// libvotequorum before 8.1 then receive CS_ERR_LIBRARY, as from a newer corosync, unless the cluster
-/// was started with --compat no-extra-info.
+/// Unregisters and terminates the simulated quorum device of a node.
+///
+/// Programs that track events with a libvotequorum older than 8.1 then receive CS_ERR_LIBRARY, as
+/// they would from a newer corosync. To avoid this, start the cluster with --compat no-extra-info.
 ///
 /// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: no device is running
 #[unsafe(no_mangle)]
@@ -333,17 +360,18 @@ pub extern "C-unwind" fn quorate_qdevice_unregister(
     cluster: *mut quorate_t,
     node: u32,
 ) -> quorate_error_t {
-    change("quorate_qdevice_unregister", cluster, || {
-        device(node, DeviceAction::Unregister)
+    apply("quorate_qdevice_unregister", cluster, || {
+        qdevice_operation(node, DeviceAction::Unregister)
     })
 }
 
-/// Installs a new corosync.conf on all nodes, and reloads it in the ring of the first running node.
+/// Installs a new corosync.conf on all nodes. The first running node, and the other nodes of its
+/// ring, then reload the file.
 ///
-/// @param file its path
+/// @param file the path of the new corosync.conf
 ///
-/// @return QUORATE_OK; QUORATE_ERR_INVALID: the file cannot be read or is invalid; QUORATE_ERR_STATE: no
-/// node is up
+/// @return QUORATE_OK; QUORATE_ERR_INVALID: the file cannot be read or is invalid;
+/// QUORATE_ERR_STATE: no node is up
 ///
 /// # Safety
 ///
@@ -353,19 +381,20 @@ pub unsafe extern "C-unwind" fn quorate_reload(
     cluster: *mut quorate_t,
     file: *const c_char,
 ) -> quorate_error_t {
-    status("quorate_reload", || {
+    call_status("quorate_reload", || {
         let cluster = registry::find(cluster)?;
-        // SAFETY: by the contract.
-        let file = unsafe { text("file", file) }?;
+        // SAFETY: the caller guarantees that `file` is null or a C string.
+        let file = unsafe { read_string("file", file) }?;
         let content = std::fs::read(file);
         let content = content.map_err(|error| Error::invalid(format!("{file}: {error}")))?;
         cluster.ask(&Request::reload(file, content)).map(drop)
     })
 }
 
-/// Sets a cmap key on a node, like 'corosync-cmapctl -s'.
+/// Sets or deletes a cmap key on a node, like 'corosync-cmapctl -s'.
 ///
-/// @param value a number if it can be parsed as one; NULL deletes the key
+/// @param value the new value, which is stored as a number if it can be parsed as one, and
+/// otherwise as a string; NULL deletes the key
 ///
 /// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node, or an invalid key name;
 /// QUORATE_ERR_STATE: the node is not up, or the key is read-only
@@ -380,23 +409,25 @@ pub unsafe extern "C-unwind" fn quorate_set_key(
     key: *const c_char,
     value: *const c_char,
 ) -> quorate_error_t {
-    status("quorate_set_key", || {
+    call_status("quorate_set_key", || {
         let cluster = registry::find(cluster)?;
-        // SAFETY: by the contract.
-        let key = unsafe { text("key", key) }?;
-        // SAFETY: by the contract.
-        let value = (!value.is_null()).then(|| unsafe { text("value", value) });
+        // SAFETY: the caller guarantees that `key` is null or a C string.
+        let key = unsafe { read_string("key", key) }?;
+        // SAFETY: the caller guarantees that `value` is null or a C string.
+        let value = (!value.is_null()).then(|| unsafe { read_string("value", value) });
         let value = value.transpose()?;
         let operation = Operation::SetKey(Key::new(NodeId(node), key, value));
         cluster.ask(&Request::from(&operation)).map(drop)
     })
 }
 
-/// Runs one step in the syntax of scenarios, as in "fault_on = \"busy\"": see quorate-scenario(5).
+/// Runs one operation that is written as a step of a scenario, as in "fault_on = \"busy\"". See
+/// quorate-scenario(5) for the operations.
 ///
-/// @param step without at, after, pace and expect
+/// @param step the text of the step, which must not have the keys at, after, pace or expect
 ///
-/// @return QUORATE_OK; QUORATE_ERR_INVALID: an invalid step; QUORATE_ERR_STATE
+/// @return QUORATE_OK; QUORATE_ERR_INVALID: the step is invalid; QUORATE_ERR_STATE: the cluster's
+/// state does not permit the operation
 ///
 /// # Safety
 ///
@@ -406,19 +437,19 @@ pub unsafe extern "C-unwind" fn quorate_do(
     cluster: *mut quorate_t,
     step: *const c_char,
 ) -> quorate_error_t {
-    status("quorate_do", || {
+    call_status("quorate_do", || {
         let cluster = registry::find(cluster)?;
-        // SAFETY: by the contract.
-        cluster.change(unsafe { text("step", step) }?)
+        // SAFETY: the caller guarantees that `step` is null or a C string.
+        cluster.run_step(unsafe { read_string("step", step) }?)
     })
 }
 
-/// Advances to the next scheduled event.
+/// Advances virtual time to the cluster's next scheduled event, and runs that event.
 ///
-/// @return QUORATE_OK; QUORATE_ERR_STATE: there is none
+/// @return QUORATE_OK; QUORATE_ERR_STATE: no event is scheduled
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_step(cluster: *mut quorate_t) -> quorate_error_t {
-    status("quorate_step", || {
+    call_status("quorate_step", || {
         match registry::find(cluster)?.ask(&Request::Step)? {
             Reply::Done {
                 happened: false, ..
@@ -428,9 +459,9 @@ pub extern "C-unwind" fn quorate_step(cluster: *mut quorate_t) -> quorate_error_
     })
 }
 
-/// Advances virtual time and runs all events that are due.
+/// Advances virtual time, and runs all events of the cluster that become due.
 ///
-/// @param ms milliseconds, at most a day
+/// @param ms the time to advance in milliseconds, at most a day
 ///
 /// @return QUORATE_OK; QUORATE_ERR_INVALID: more than a day
 #[unsafe(no_mangle)]
@@ -439,12 +470,13 @@ pub extern "C-unwind" fn quorate_advance_ms(cluster: *mut quorate_t, ms: u64) ->
     ask("quorate_advance_ms", cluster, || Request::Advance { us })
 }
 
-/// Advances virtual time until the cluster is idle: failed or partitioned nodes have been noticed, and
-/// restarted or reconnected nodes have joined. Other connected programs handle each event before the
-/// next one, and are idle when this returns. This process and its ancestors are ignored.
+/// Advances virtual time until the cluster is idle: failed or partitioned nodes have been noticed,
+/// and restarted or reconnected nodes have joined. Other connected programs handle each event
+/// before the next event happens, and are idle when the function returns. The function does not
+/// wait for the calling process and its ancestors.
 ///
-/// All events for this process can be dispatched afterwards. Its epoch callbacks have run, or are ready
-/// for ncs_dispatch().
+/// Afterwards, all events for the calling process are ready to be dispatched. If the process uses
+/// libncssdk, its epoch callbacks have run, or are ready for ncs_dispatch().
 ///
 /// @param limit_ms the timeout in milliseconds of real time
 ///
@@ -457,12 +489,15 @@ pub extern "C-unwind" fn quorate_wait_idle(
     ask("quorate_wait_idle", cluster, || Request::Wait { limit_ms })
 }
 
-/// Waits until programs have a number of connections to a node, then as quorate_wait_idle(). This process
-/// and its ancestors are not counted.
+/// Waits until programs have a number of connections to a node, and then waits as
+/// quorate_wait_idle() does. The connections of the calling process and its ancestors are not
+/// counted.
 ///
-/// Use it after starting a program: no other function waits for its first connection.
+/// Call this function after you start a program, because no other function waits for a program's
+/// first connection.
 ///
-/// @param connections the minimum; votequorum, quorum, cmap, cfg and cpg count one each
+/// @param connections the minimum number of connections; a program has a separate connection for
+/// each service that it uses (votequorum, quorum, cmap, cfg and cpg)
 /// @param limit_ms the timeout in milliseconds of real time
 ///
 /// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_TIMEOUT: there are not enough

@@ -1,4 +1,4 @@
-//! Finds and starts the command `quorate`.
+//! Finds the command `quorate`, and starts `quorate serve` as the process of a new cluster.
 
 use std::ffi::{CStr, OsStr, OsString};
 use std::io::{self, Read};
@@ -13,9 +13,12 @@ use quorate_scenario::search_path::find_in_path;
 
 use crate::error::Error;
 
+/// The environment variable with which a user sets the path of the command `quorate`.
 const VARIABLE: &str = "QUORATE_COMMAND";
 
-fn command() -> Result<PathBuf, Error> {
+/// Returns the path of the command `quorate`. Tries `QUORATE_COMMAND` first, then the usual places
+/// relative to this library, and then `PATH`.
+fn find_command() -> Result<PathBuf, Error> {
     if let Some(given) = std::env::var_os(VARIABLE).filter(|given| !given.is_empty()) {
         return Ok(given.into());
     }
@@ -34,7 +37,7 @@ fn command() -> Result<PathBuf, Error> {
         })
 }
 
-/// The file that this code was loaded from.
+/// Returns the path of the shared library or executable that contains this code.
 fn own_file() -> Option<PathBuf> {
     // SAFETY: Dl_info is plain data; all zeros is a valid value.
     let mut info: libc::Dl_info = unsafe { std::mem::zeroed() };
@@ -48,19 +51,24 @@ fn own_file() -> Option<PathBuf> {
     std::fs::canonicalize(OsStr::from_bytes(name.to_bytes())).ok()
 }
 
-/// `quorate serve` before it is ready.
+/// A `quorate serve --detach` process that has been spawned, but has not yet reported whether its
+/// cluster is ready.
 pub(crate) struct StartingServer {
+    /// The path of the command `quorate`, for error messages.
     program: PathBuf,
+    /// The directory in which the new cluster creates its sockets.
     directory: PathBuf,
     child: Child,
-    /// Readable when the cluster is ready, closed when the command fails.
+    /// The pipe from the command's standard output. The command writes to it when the cluster is
+    /// ready, and closes it without writing on failure.
     stdout: ChildStdout,
 }
 
 impl StartingServer {
-    /// Starts the server of the cluster in `directory`.
+    /// Spawns `quorate serve` with these arguments, and does not wait for it. `directory` is the
+    /// directory that the cluster will have. The cluster ends when this process exits.
     pub(crate) fn spawn(arguments: &[OsString], directory: PathBuf) -> Result<Self, Error> {
-        let program = command()?;
+        let program = find_command()?;
         let mut command = Command::new(&program);
         command
             .args(["serve", "--detach", "--owner"])
@@ -69,7 +77,7 @@ impl StartingServer {
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
-        // SAFETY: what runs in the child are system calls, which allocate and lock nothing.
+        // SAFETY: `prepare_child` neither allocates nor locks, so it may run between fork and exec.
         unsafe { command.pre_exec(prepare_child) };
         let failed = |error: io::Error| Error::system(format!("{}: {error}", program.display()));
         let mut child = command.spawn().map_err(failed)?;
@@ -82,7 +90,9 @@ impl StartingServer {
         })
     }
 
-    /// Returns the cluster's directory, or the command's error message. Called when `stdout` is readable.
+    /// Collects the command's output and exit status. Returns the cluster's directory, or an error
+    /// with the command's message. Call this only when `stdout` is readable, because it blocks
+    /// otherwise.
     pub(crate) fn finish(&mut self) -> Result<PathBuf, Error> {
         let program = self.program.display();
         let failed = |error: io::Error| Error::system(format!("{program}: {error}"));
@@ -90,14 +100,15 @@ impl StartingServer {
         let stdout = self.stdout.read_to_end(&mut output);
         let stderr = self.child.stderr.take();
         let stderr = stderr.map(|mut pipe| pipe.read_to_string(&mut errors));
-        // Fails if the program ignores SIGCHLD or has waited for all children.
+        // `wait` fails if the test ignores SIGCHLD or has already waited for all its children. So
+        // the output, and not the exit status, tells whether the cluster has started.
         let _ = self.child.wait();
         stdout.map_err(failed)?;
         stderr.transpose().map_err(failed)?;
         if !output.is_empty() {
             return Ok(self.directory.clone());
         }
-        // The usage would show options that the caller did not use.
+        // Cut off the usage text, which would show options that the caller did not use.
         let error = errors.split("\n\nUsage:").next().unwrap_or_default();
         let error = match error.trim().trim_start_matches("quorate: ") {
             "" => "exited immediately",
@@ -113,8 +124,9 @@ impl AsFd for StartingServer {
     }
 }
 
-/// Unblocks signals, which are blocked here, and closes the program's descriptors, because an inherited
-/// pipe would stay open as long as the cluster.
+/// Prepares the forked child for running the server. Unblocks all signals, because the library
+/// blocks them during a call. Marks the test's descriptors as close-on-exec, because a pipe that
+/// the server inherited would stay open as long as the cluster.
 fn prepare_child() -> io::Result<()> {
     // SAFETY: sigset_t is plain data, which sigemptyset initializes.
     unsafe {
@@ -122,18 +134,19 @@ fn prepare_child() -> io::Result<()> {
         libc::sigemptyset(&mut none);
         libc::sigprocmask(libc::SIG_SETMASK, &none, std::ptr::null_mut());
     }
+    // Standard input, output and error stay open.
     let first: libc::c_uint = 3;
-    // SAFETY: the call takes no pointers. Fails on Linux before 5.9.
+    // SAFETY: close_range takes no pointers. Before Linux 5.11 it fails, and changes nothing.
     unsafe {
         libc::syscall(
             libc::SYS_close_range,
             first,
             libc::c_uint::MAX,
-            CLOSE_ON_EXEC,
+            CLOSE_RANGE_CLOEXEC,
         )
     };
     Ok(())
 }
 
-/// `CLOSE_RANGE_CLOEXEC`
-const CLOSE_ON_EXEC: libc::c_uint = 4;
+/// The flag that makes close_range(2) mark descriptors as close-on-exec, instead of closing them.
+const CLOSE_RANGE_CLOEXEC: libc::c_uint = 4;

@@ -1,22 +1,24 @@
-//! Errors of the C API: code and message.
+//! The errors of libquorate's C functions.
+//!
+//! A C function returns only an error code. The message that explains the error is stored for the
+//! calling thread, where `quorate_error_text` finds it.
 
 use std::cell::UnsafeCell;
-use std::mem::needs_drop;
 
 use libc::c_char;
 use quorate_control_protocol::ClientError;
-use quorate_ffi::{Panicked, Step, complete};
 use quorate_scenario::message::ErrorKind;
 
 use crate::types::quorate_error;
-use crate::waiting::{self, Wait};
+use crate::waiting::Wait;
 
-/// Why a function does not return a result.
+/// The reason why the body of a C function has ended without a result.
 #[derive(Debug)]
 pub(crate) enum Error {
-    /// It must wait first: see [`crate::waiting`].
+    /// The function is not finished: it must perform this wait, and then run again. See
+    /// [`crate::resumable`].
     Pending(Wait),
-    /// It failed.
+    /// The function has failed. C receives `code`, and can get `text` from `quorate_error_text`.
     Failed { code: quorate_error, text: String },
 }
 
@@ -30,6 +32,7 @@ impl Error {
         Self::new(quorate_error::QUORATE_ERR_INVALID, text)
     }
 
+    /// Returns the error for a `quorate_t` pointer that does not denote a running cluster.
     pub(crate) fn handle() -> Self {
         let text = "not a cluster, or it was stopped";
         Self::new(quorate_error::QUORATE_ERR_HANDLE, text)
@@ -60,64 +63,30 @@ impl From<ClientError> for Error {
     }
 }
 
-/// The length of the longest message, with its NUL.
+/// The size of a thread's buffer for its error message, including the terminating NUL.
 const MAX_LENGTH: usize = 1024;
 
 thread_local! {
-    /// Without a destructor, so that the message is valid while the thread exists.
+    /// The message of this thread's last error. An array needs no destructor, so the pointer that C
+    /// has received stays valid for as long as the thread exists.
     static LAST: UnsafeCell<[u8; MAX_LENGTH]> = const { UnsafeCell::new([0; MAX_LENGTH]) };
 }
 
-/// Sets the calling thread's error message, truncated if it is too long.
-fn set_last(function: &str, text: &str) {
+/// Stores "FUNCTION: TEXT" as the calling thread's error message, truncated if it is too long.
+pub(crate) fn set_last(function: &str, text: &str) {
     let message = format!("{function}: {text}");
     let length = message.len().min(MAX_LENGTH - 1);
     LAST.with(|last| {
-        // SAFETY: only this thread has the pointer, and there is no other reference.
+        // SAFETY: the buffer is thread-local, and this is the only place that makes a reference to
+        // it.
         let last = unsafe { &mut *last.get() };
         last[..length].copy_from_slice(&message.as_bytes()[..length]);
         last[length] = 0;
     });
 }
 
+/// Returns the calling thread's last error message as a C string, which is empty before the first
+/// error.
 pub(crate) fn last() -> *const c_char {
     LAST.with(|last| last.get().cast_const().cast())
-}
-
-/// Runs the Rust side of a C function, again from its beginning after each [`Error::Pending`], and
-/// records its error.
-#[inline(always)]
-pub(crate) fn attempt<T, F: Fn() -> Result<T, Error>>(
-    function: &str,
-    code: F,
-) -> Result<T, quorate_error> {
-    const { assert!(!needs_drop::<F>()) };
-    let mut after = None;
-    let step = || match waiting::resume(after, &code) {
-        Ok(result) => Step::Done(Ok(result)),
-        Err(Error::Pending(wait)) => {
-            after = Some(wait);
-            Step::Wait(wait)
-        }
-        Err(Error::Failed { code, text }) => {
-            set_last(function, &text);
-            Step::Done(Err(code))
-        }
-    };
-    match complete(step, Wait::wait) {
-        Ok(result) => result,
-        Err(Panicked) => {
-            set_last(function, "internal error in libquorate");
-            Err(quorate_error::QUORATE_ERR_SYSTEM)
-        }
-    }
-}
-
-/// [`attempt`] for functions that return only an error code.
-#[inline(always)]
-pub(crate) fn status(function: &str, code: impl Fn() -> Result<(), Error>) -> quorate_error {
-    match attempt(function, code) {
-        Ok(()) => quorate_error::QUORATE_OK,
-        Err(number) => number,
-    }
 }

@@ -1,10 +1,13 @@
-//! The C ABI of libquorate: simulated clusters for tests written in C.
+//! libquorate, the C library with which tests start and control simulated clusters.
 //!
-//! The C ABI is stable. The Rust interface is internal to Quorate: any release may change it.
+//! The C ABI is stable. The Rust interface is internal to Quorate: any release may change it. Rust
+//! programs use `quorate-test` or `quorate-control` instead.
 //!
-//! A cluster is a separate process. Every call makes its own connection ([`quorate_control_protocol::Client`]), so
-//! no locks are required, and forked children can use the clusters of their parent. Rust programs use
-//! `quorate-control` or `quorate-sim` instead.
+//! Each cluster runs in a separate process, `quorate serve`. Every call makes its own connection to
+//! that process (a [`quorate_control_protocol::Client`]). The library therefore needs no locks, and
+//! a forked child can use the clusters of its parent.
+//!
+//! The public modules contain the exported items. Their doc comments become the header `quorate.h`.
 #![deny(missing_docs)]
 #![allow(non_camel_case_types, reason = "the names are those of the C API")]
 
@@ -14,11 +17,13 @@ mod error;
 pub mod query;
 mod redirect;
 mod registry;
+mod resumable;
 pub mod start;
 pub mod types;
 mod waiting;
 
-/// The dynamic linker calls this function when it loads a shared library of this crate.
+/// Suppresses Rust's panic messages, which must not be written to a C program's descriptors. The
+/// dynamic linker calls this function when it loads the shared library.
 #[unsafe(no_mangle)]
 extern "C" fn quorate_library_loaded() {
     quorate_ffi::silence_panics();

@@ -1,4 +1,4 @@
-//! The state of nodes, and their directories for programs.
+//! The C functions that report the state of a cluster, and that connect programs to its nodes.
 
 use std::os::unix::ffi::OsStrExt;
 use std::path::PathBuf;
@@ -7,13 +7,16 @@ use libc::{c_char, c_int};
 use quorate_scenario::DaemonState;
 use quorate_scenario::message::{NodeStatus, Reply, Request, Status};
 
-use crate::error::{Error, attempt, status};
+use crate::error::Error;
+use crate::resumable::{call_result, call_status};
 use crate::types::{
     quorate_error_t, quorate_node, quorate_node_t, quorate_ring_id, quorate_running, quorate_t,
 };
 use crate::{redirect, registry};
 
-pub(crate) fn all(cluster: *const quorate_t) -> Result<Status, Error> {
+/// Asks the cluster for its time and the state of all its nodes.
+fn cluster_status(cluster: *const quorate_t) -> Result<Status, Error> {
+    // No event has a higher number, so the reply contains no events.
     let events_after = u64::MAX;
     match registry::find(cluster)?.ask(&Request::Status { events_after })? {
         Reply::Status(status) => Ok(*status),
@@ -21,27 +24,27 @@ pub(crate) fn all(cluster: *const quorate_t) -> Result<Status, Error> {
     }
 }
 
-fn one(cluster: *const quorate_t, node: u32) -> Result<NodeStatus, Error> {
-    let mut nodes = all(cluster)?.nodes.into_iter();
-    nodes
-        .find(|entry| entry.id == node)
-        .ok_or_else(|| no_such(node))
+/// Asks the cluster for the state of one node. Fails if there is no such node.
+fn node_status(cluster: *const quorate_t, node: u32) -> Result<NodeStatus, Error> {
+    let mut nodes = cluster_status(cluster)?.nodes.into_iter();
+    let status = nodes.find(|status| status.id == node);
+    status.ok_or_else(|| unknown_node(node))
 }
 
-fn no_such(node: u32) -> Error {
+fn unknown_node(node: u32) -> Error {
     Error::invalid(format!("node {node} is not in the cluster"))
 }
 
-/// Whether a node's partition is quorate, as the node sees it.
+/// Returns whether a node's partition is quorate, as the node itself sees it.
 ///
-/// @return 1; 0, also if the node is down; -1 on error
+/// @return 1 if the partition is quorate; 0 if it is not, or the node is down; -1 on error
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_is_quorate(cluster: *const quorate_t, node: u32) -> c_int {
-    let quorate = attempt("quorate_is_quorate", || Ok(one(cluster, node)?.quorate));
-    quorate.map_or(-1, c_int::from)
+    let is_quorate = || Ok(node_status(cluster, node)?.quorate);
+    call_result("quorate_is_quorate", is_quorate).map_or(-1, c_int::from)
 }
 
-/// Returns the state of a node as it sees itself.
+/// Stores a node's own view of its membership and votes in `state`.
 ///
 /// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node, or `state` is NULL
 ///
@@ -54,43 +57,45 @@ pub unsafe extern "C-unwind" fn quorate_get_node(
     node: u32,
     state: *mut quorate_node_t,
 ) -> quorate_error_t {
-    status("quorate_get_node", || {
+    call_status("quorate_get_node", || {
         if state.is_null() {
             return Err(Error::invalid("state is NULL"));
         }
-        let known = one(cluster, node)?;
+        let status = node_status(cluster, node)?;
         let found = quorate_node {
-            node_id: known.id,
-            running: match known.state() {
+            node_id: status.id,
+            running: match status.state() {
                 DaemonState::Up => quorate_running::QUORATE_UP,
                 DaemonState::Leaving => quorate_running::QUORATE_LEAVING,
                 DaemonState::Paused => quorate_running::QUORATE_PAUSED,
                 DaemonState::Down => quorate_running::QUORATE_DOWN,
             },
-            is_quorate: known.quorate.into(),
-            members: u32::try_from(known.members.len()).unwrap_or(u32::MAX),
+            is_quorate: status.quorate.into(),
+            members: u32::try_from(status.members.len()).unwrap_or(u32::MAX),
             ring_id: quorate_ring_id {
-                nodeid: known.ring.node,
-                seq: known.ring.seq,
+                nodeid: status.ring.node,
+                seq: status.ring.seq,
             },
-            node_votes: known.votes,
-            node_expected_votes: known.expected_votes,
-            highest_expected: known.highest_expected,
-            total_votes: known.total_votes,
-            quorum: known.quorum,
-            flags: known.flags,
+            node_votes: status.votes,
+            node_expected_votes: status.expected_votes,
+            highest_expected: status.highest_expected,
+            total_votes: status.total_votes,
+            quorum: status.quorum,
+            flags: status.flags,
         };
-        // SAFETY: `state` is writable, because it is not NULL.
+        // SAFETY: the caller guarantees that `state` is writable unless it is NULL, which was
+        // checked.
         unsafe { state.write(found) };
         Ok(())
     })
 }
 
-/// Returns the members of a node's ring, ascending.
+/// Returns the ids of the nodes that are in a node's ring (its current membership), in ascending
+/// order.
 ///
-/// @param members receives the ids; those that do not fit are omitted
-/// @param room the capacity of `members`
-/// @param count receives the number of members
+/// @param members receives the ids; ids that do not fit are omitted
+/// @param room the number of ids for which `members` has room
+/// @param count receives the number of members, which may exceed `room`
 ///
 /// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node, or a pointer is NULL
 ///
@@ -105,24 +110,25 @@ pub unsafe extern "C-unwind" fn quorate_get_members(
     room: usize,
     count: *mut usize,
 ) -> quorate_error_t {
-    status("quorate_get_members", || {
+    call_status("quorate_get_members", || {
         if count.is_null() || (members.is_null() && room > 0) {
             return Err(Error::invalid("members or count is NULL"));
         }
-        let found = one(cluster, node)?.members;
+        let found = node_status(cluster, node)?.members;
         for (at, member) in found.iter().take(room).enumerate() {
-            // SAFETY: there is room for `room` ids, and `at` is less.
+            // SAFETY: the caller guarantees room for `room` ids, and `at` is less than `room`.
             unsafe { members.add(at).write(*member) };
         }
-        // SAFETY: `count` is writable, because it is not NULL.
+        // SAFETY: the caller guarantees that `count` is writable unless it is NULL, which was
+        // checked.
         unsafe { count.write(found.len()) };
         Ok(())
     })
 }
 
-/// Returns the virtual time since the cluster was created.
+/// Returns the virtual time that has passed since the cluster was created.
 ///
-/// @param us receives microseconds
+/// @param us receives the time in microseconds
 ///
 /// @return QUORATE_OK; QUORATE_ERR_INVALID: `us` is NULL
 ///
@@ -134,26 +140,28 @@ pub unsafe extern "C-unwind" fn quorate_get_time_us(
     cluster: *const quorate_t,
     us: *mut u64,
 ) -> quorate_error_t {
-    status("quorate_get_time_us", || {
+    call_status("quorate_get_time_us", || {
         if us.is_null() {
             return Err(Error::invalid("us is NULL"));
         }
-        let now = all(cluster)?.time_us;
-        // SAFETY: `us` is writable, because it is not NULL.
+        let now = cluster_status(cluster)?.time_us;
+        // SAFETY: the caller guarantees that `us` is writable unless it is NULL, which was checked.
         unsafe { us.write(now) };
         Ok(())
     })
 }
 
-fn directory(cluster: *const quorate_t, node: u32) -> Result<PathBuf, Error> {
+/// Returns the directory with a node's sockets. Fails if there is no such node.
+fn run_dir_of(cluster: *const quorate_t, node: u32) -> Result<PathBuf, Error> {
     let found = registry::find(cluster)?.run_dir(node)?;
-    found.ok_or_else(|| no_such(node))
+    found.ok_or_else(|| unknown_node(node))
 }
 
-/// Returns the directory of a node's sockets, the value of QUORATE_RUN_DIR for programs on that node.
+/// Returns the directory of a node's sockets. A program connects to the node if this directory is
+/// the value of QUORATE_RUN_DIR in its environment.
 ///
-/// @param buffer receives the path
-/// @param size the size of `buffer`
+/// @param buffer receives the path, terminated by a NUL
+/// @param size the size of `buffer` in bytes
 ///
 /// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node, `buffer` is NULL or too small
 ///
@@ -167,11 +175,11 @@ pub unsafe extern "C-unwind" fn quorate_run_dir(
     buffer: *mut c_char,
     size: usize,
 ) -> quorate_error_t {
-    status("quorate_run_dir", || {
+    call_status("quorate_run_dir", || {
         if buffer.is_null() {
             return Err(Error::invalid("buffer is NULL"));
         }
-        let path = directory(cluster, node)?;
+        let path = run_dir_of(cluster, node)?;
         let bytes = path.as_os_str().as_bytes();
         if bytes.len() >= size {
             let needed = bytes.len() + 1;
@@ -179,7 +187,8 @@ pub unsafe extern "C-unwind" fn quorate_run_dir(
                 "size: {size} is too small, expected {needed}"
             )));
         }
-        // SAFETY: there is room for `size` bytes, which is more than the length of `bytes`.
+        // SAFETY: the caller guarantees room for `size` bytes, and the path with its NUL is no
+        // longer.
         unsafe {
             buffer.copy_from_nonoverlapping(bytes.as_ptr().cast(), bytes.len());
             buffer.add(bytes.len()).write(0);
@@ -188,17 +197,19 @@ pub unsafe extern "C-unwind" fn quorate_run_dir(
     })
 }
 
-/// Selects the node of this process and its future children, with Quorate's client libraries and with
-/// corosync's: sets QUORATE_RUN_DIR and LD_PRELOAD in the environment. Like setenv(), it is not safe while
-/// other threads use the environment. Existing connections are not affected. It can be called again for
-/// other nodes and clusters.
+/// Selects the node to which this process and its future children connect, both with Quorate's
+/// client libraries and with corosync's. Existing connections are not affected. You can call the
+/// function again to select another node or cluster.
 ///
-/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_SYSTEM: corosync's libraries cannot be
-/// redirected, and would reach the machine's corosync
+/// The function sets QUORATE_RUN_DIR and LD_PRELOAD in the environment. Like setenv(), it is not
+/// safe while other threads use the environment.
+///
+/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_SYSTEM: corosync's libraries
+/// cannot be redirected, and would reach the machine's corosync
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_use_node(cluster: *const quorate_t, node: u32) -> quorate_error_t {
-    status("quorate_use_node", || {
-        let run_dir = directory(cluster, node)?;
+    call_status("quorate_use_node", || {
+        let run_dir = run_dir_of(cluster, node)?;
         // SAFETY: the caller ensures that no other thread uses the environment.
         unsafe { redirect::use_node(&run_dir) }.map_err(|error| {
             Error::system(format!(

@@ -1,11 +1,18 @@
-//! Leads corosync's own libraries to a simulated node in a process that was started without the preload library.
+//! Redirects corosync's own client libraries to a simulated node, in a test that was started
+//! without the preload library.
 //!
-//! They ignore `QUORATE_RUN_DIR`, and would connect to the machine's corosync. So the preload library is loaded privately,
-//! and the entries for `connect` in the global offset tables of all loaded objects are pointed at its `connect`. Children
-//! get it by `LD_PRELOAD`. Clocks stay real in both, as they are with Quorate's libraries.
+//! Quorate's client libraries connect to the node in `QUORATE_RUN_DIR`. Corosync's libraries ignore
+//! that variable, and would connect to the machine's corosync. The preload library normally
+//! prevents this by replacing `connect`, but `LD_PRELOAD` has no effect on a process that already
+//! runs.
+//!
+//! So this module loads the preload library with `dlopen`, and points the entry for `connect` in
+//! the global offset table of every loaded object at the preload library's `connect`. Children of
+//! the test get the library through `LD_PRELOAD`. The test and its children keep the real clocks,
+//! as they do with Quorate's libraries.
 
 use std::ffi::{CStr, CString, OsStr};
-use std::fs::{self};
+use std::fs;
 use std::io;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
@@ -14,73 +21,85 @@ use quorate_preload_protocol::programs::{LIBRARY, ONLY_CONNECTING};
 
 const PRELOAD: &CStr = c"LD_PRELOAD";
 
-/// libqb connects for corosync's libraries.
+/// The sonames of libqb, the IPC library that calls `connect` on behalf of corosync's libraries.
 const LIBQB: [&CStr; 2] = [c"libqb.so.100", c"libqb.so.0"];
 
-/// Sets `QUORATE_RUN_DIR`, and makes all client libraries of this process and of its children follow it.
+/// Sets `QUORATE_RUN_DIR` to `run_dir`, and makes all client libraries of this process and of its
+/// future children connect to the node with that directory.
 ///
 /// # Safety
 ///
 /// No other thread uses the environment.
 pub(crate) unsafe fn use_node(run_dir: &Path) -> io::Result<()> {
-    // SAFETY: by the contract.
+    // SAFETY: the caller guarantees that no other thread uses the environment.
     unsafe { set_variable(c"QUORATE_RUN_DIR", run_dir.as_os_str().as_bytes())? };
     if is_preloaded() {
         return Ok(());
     }
+    // The cluster's directory contains a symbolic link to the preload library.
     let library = match fs::read_link(run_dir.with_file_name(LIBRARY)) {
         Ok(library) => library,
-        // Older servers make no link. Without libqb only Quorate's libraries can connect.
+        // Older servers create no link. That is harmless on a machine without libqb, where only
+        // Quorate's libraries can connect.
         Err(_) if !load_libqb() => return Ok(()),
         Err(error) => return Err(io::Error::other(format!("{LIBRARY}: {error}"))),
     };
+    // This spelling of the path makes the preload library redirect only connections, and leave the
+    // clocks alone.
     let directory = library.parent().unwrap_or(&library).as_os_str();
     let library = [directory.as_bytes(), ONLY_CONNECTING.as_bytes()].concat();
     let inherited = std::env::var_os(OsStr::from_bytes(PRELOAD.to_bytes())).unwrap_or_default();
     let mut paths = inherited.as_bytes().split(|byte| b" :".contains(byte));
     if !paths.any(|path| path.ends_with(LIBRARY.as_bytes())) {
         let all = [inherited.as_bytes(), &library].join(&b' ');
-        // SAFETY: by the contract.
+        // SAFETY: the caller guarantees that no other thread uses the environment.
         unsafe { set_variable(PRELOAD, all.trim_ascii())? };
     }
-    // It is loaded now, so that a later dlopen() of a client library finds it redirected.
+    // Load libqb before the tables are patched, so that a client library that the test opens later
+    // with dlopen() finds libqb redirected.
     load_libqb();
-    let connect = connect_of(&CString::new(library)?)?;
-    // SAFETY: this is the `connect` of the preload library, which stays loaded.
+    let connect = load_connect(&CString::new(library)?)?;
+    // SAFETY: `connect` is the address of the preload library's `connect`, which stays loaded.
     let redirected = unsafe { quorate_got::redirect_connect(b"", connect) };
     redirected
         .map(drop)
         .map_err(|error| io::Error::other(format!("/proc/self/mem: {error}")))
 }
 
+/// Sets an environment variable with setenv(3), and replaces an existing value.
+///
 /// # Safety
 ///
 /// No other thread uses the environment.
 unsafe fn set_variable(name: &CStr, value: &[u8]) -> io::Result<()> {
     let value = CString::new(value)?;
-    // SAFETY: both are strings; see the contract.
+    // SAFETY: both pointers are C strings, and the caller guarantees that no other thread uses the
+    // environment.
     match unsafe { libc::setenv(name.as_ptr(), value.as_ptr(), 1) } {
         0 => Ok(()),
         _ => Err(io::Error::last_os_error()),
     }
 }
 
-/// Whether the process was started with the preload library.
+/// Returns whether this process was started with the preload library in `LD_PRELOAD`.
 fn is_preloaded() -> bool {
-    // SAFETY: the name is a string. Only the preload library defines this symbol.
+    // Only the preload library defines this symbol.
+    // SAFETY: the name is a C string, and the result is only compared with null.
     !unsafe { libc::dlsym(libc::RTLD_DEFAULT, c"quorate_is_preloaded".as_ptr()) }.is_null()
 }
 
-/// Returns whether the machine has libqb.
+/// Loads each version of libqb that the machine has, and returns whether there is any.
 fn load_libqb() -> bool {
-    // SAFETY: the name is a string. The library stays loaded.
+    // SAFETY: the name is a C string. The library is never unloaded.
     let load = |name: &CStr| unsafe { libc::dlopen(name.as_ptr(), libc::RTLD_NOW) };
     LIBQB.map(load).iter().any(|handle| !handle.is_null())
 }
 
-/// Loads a library privately, and returns the address of its `connect`.
-fn connect_of(library: &CStr) -> io::Result<u64> {
-    // SAFETY: the names are strings, and dlerror returns one after a failure. The library stays loaded.
+/// Loads a library without making its symbols global, and returns the address of the library's
+/// function `connect`.
+fn load_connect(library: &CStr) -> io::Result<u64> {
+    // SAFETY: the names are C strings, and dlerror returns a C string after dlopen has failed. The
+    // library is never unloaded.
     unsafe {
         let handle = libc::dlopen(library.as_ptr(), libc::RTLD_NOW | libc::RTLD_LOCAL);
         if handle.is_null() {

@@ -1,4 +1,4 @@
-//! Start and stop of clusters.
+//! The C functions that start and stop a cluster, and that return the last error's message.
 
 use std::ffi::{CStr, OsStr, OsString};
 use std::io::Write as _;
@@ -11,27 +11,29 @@ use quorate_control_protocol::{ClusterName, Summary};
 use quorate_ffi::Step;
 
 use crate::command::StartingServer;
-use crate::error::{self, Error, attempt, status};
+use crate::error::{self, Error};
 use crate::registry;
+use crate::resumable::{advance_or_suspend, call_result, call_status};
 use crate::types::{quorate_error, quorate_error_t, quorate_t};
-use crate::waiting::{self, Wait};
+use crate::waiting::Wait;
 
-/// Returns the message of the calling thread's last error, which names function, argument and node, or an
-/// empty string. Valid until the thread's next error.
+/// Returns the message of the calling thread's last error, or an empty string if there was no
+/// error. The message names the function, and the argument or node concerned. It is valid until the
+/// thread's next error.
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_error_text() -> *const c_char {
     error::last()
 }
 
-/// Starts a cluster of nodes 1, 2, … with one vote each. When it returns, all of them are up and
-/// quorate.
+/// Starts a simulated cluster of the nodes 1, 2, … with one vote each. When the function returns,
+/// all nodes are up and quorate.
 ///
-/// @param nodes from 1 to 2000
+/// @param nodes the number of nodes, from 1 to 2000
 ///
 /// @return the cluster, or NULL on error: see quorate_error_text()
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_start(nodes: u32) -> *mut quorate_t {
-    let started = attempt("quorate_start", || {
+    let started = call_result("quorate_start", || {
         if !(1..=2000).contains(&nodes) {
             return Err(Error::invalid(format!("{nodes}: expected 1 to 2000 nodes")));
         }
@@ -40,8 +42,8 @@ pub extern "C-unwind" fn quorate_start(nodes: u32) -> *mut quorate_t {
     started.unwrap_or(ptr::null_mut())
 }
 
-/// Starts a cluster with options of the command 'quorate serve': --config, --scenario, --seed,
-/// --compat, --log, --pace, --speed.
+/// Starts a simulated cluster with options of the command 'quorate serve': --config, --scenario,
+/// --seed, --compat, --log, --pace and --speed. The default pace is manual.
 ///
 /// @param arguments the options, terminated by NULL
 ///
@@ -54,18 +56,18 @@ pub extern "C-unwind" fn quorate_start(nodes: u32) -> *mut quorate_t {
 pub unsafe extern "C-unwind" fn quorate_start_with(
     arguments: *const *const c_char,
 ) -> *mut quorate_t {
-    let started = attempt("quorate_start_with", || {
+    let started = call_result("quorate_start_with", || {
         if arguments.is_null() {
             return Err(Error::invalid("arguments is NULL"));
         }
         let mut words: Vec<OsString> = Vec::new();
         for at in 0.. {
-            // SAFETY: `arguments` is a list that ends with NULL.
+            // SAFETY: the caller passes a list that ends with NULL, and the loop stops there.
             let word = unsafe { *arguments.add(at) };
             if word.is_null() {
                 break;
             }
-            // SAFETY: the list consists of strings.
+            // SAFETY: the caller guarantees that each element before the NULL is a C string.
             let word = unsafe { CStr::from_ptr(word) };
             words.push(OsStr::from_bytes(word.to_bytes()).to_owned());
         }
@@ -74,8 +76,9 @@ pub unsafe extern "C-unwind" fn quorate_start_with(
     started.unwrap_or(ptr::null_mut())
 }
 
-/// Options that callers cannot use.
-const RESERVED: [&str; 6] = [
+/// The options of `quorate serve` that `quorate_start_with` rejects, because the library manages
+/// them itself or because they would start no cluster.
+const RESERVED_OPTIONS: [&str; 6] = [
     "--name",
     "--detach",
     "--detached",
@@ -84,16 +87,18 @@ const RESERVED: [&str; 6] = [
     "-h",
 ];
 
+/// Runs `quorate serve` with the options in `words`, and registers the cluster once it is ready.
 fn start(mut words: Vec<OsString>) -> Result<*mut quorate_t, Error> {
     static NUMBER: AtomicU32 = AtomicU32::new(1);
-    // The library reads the environment only for a cluster, so this check covers every variable.
+    // A privileged program must not trust its environment. The library reads variables only for a
+    // cluster, so this one check covers them all.
     // SAFETY: getauxval takes no pointers.
     if unsafe { libc::getauxval(libc::AT_SECURE) } != 0 {
         return Err(Error::system("a set-user-ID program cannot start clusters"));
     }
     for word in &words {
         let word = word.to_string_lossy();
-        if RESERVED.contains(&word.split('=').next().unwrap_or_default()) {
+        if RESERVED_OPTIONS.contains(&word.split('=').next().unwrap_or_default()) {
             return Err(Error::invalid(format!("{word}: not allowed here")));
         }
     }
@@ -101,7 +106,8 @@ fn start(mut words: Vec<OsString>) -> Result<*mut quorate_t, Error> {
     if !words.iter().any(is_pace) {
         words.extend(["--pace".into(), "manual".into()]);
     }
-    let directory = waiting::complete(None, |starting: &mut Option<StartingServer>| {
+    let directory = advance_or_suspend(None, |starting: &mut Option<StartingServer>| {
+        // The closure runs again after each wait. Only its first run spawns the server.
         let server = match starting {
             Some(server) => server,
             None => {
@@ -113,27 +119,30 @@ fn start(mut words: Vec<OsString>) -> Result<*mut quorate_t, Error> {
             }
         };
         let wait = Wait::until(server, libc::POLLIN, None);
-        match wait.is_over() {
-            true => server.finish().map(Step::Done),
-            false => Ok(Step::Wait(wait)),
+        if !wait.is_ready() {
+            return Ok(Step::Wait(wait));
         }
+        server.finish().map(Step::Done)
     })?;
     Ok(registry::add(&directory))
 }
 
-/// Stops a cluster, closes all connections to its nodes and removes its files. The pointer is invalid
-/// afterwards, except after QUORATE_ERR_TIMEOUT and QUORATE_ERR_INVALID. Prints the cluster's verdict
-/// on standard error, such as a crash of a child or an expectation that did not hold. The verdict does
-/// not change the result.
+/// Stops a cluster, closes all connections to its nodes and removes its files. The pointer is
+/// invalid afterwards, except after QUORATE_ERR_TIMEOUT and QUORATE_ERR_INVALID.
 ///
-/// @return QUORATE_OK; QUORATE_ERR_HANDLE; QUORATE_ERR_SYSTEM: it has ended;
-/// QUORATE_ERR_TIMEOUT: it does not reply; QUORATE_ERR_INVALID: QUORATE_TIMEOUT_MS is not a number
+/// Prints the cluster's failures and warnings on standard error, such as the crash of a child
+/// process or an expectation that did not hold. They do not change the function's result.
+///
+/// @return QUORATE_OK; QUORATE_ERR_HANDLE; QUORATE_ERR_SYSTEM: the cluster has already ended;
+/// QUORATE_ERR_TIMEOUT: the cluster does not reply; QUORATE_ERR_INVALID: QUORATE_TIMEOUT_MS is not
+/// a number
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_stop(cluster: *mut quorate_t) -> quorate_error_t {
-    status("quorate_stop", || {
+    call_status("quorate_stop", || {
         let cluster = registry::find(cluster)?;
         let stopped = cluster.stop();
-        let exists = matches!(
+        // The pointer stays valid while the cluster may still run, so that the test can try again.
+        let may_still_run = matches!(
             stopped,
             Err(Error::Pending(_)
                 | Error::Failed {
@@ -141,14 +150,16 @@ pub extern "C-unwind" fn quorate_stop(cluster: *mut quorate_t) -> quorate_error_
                     ..
                 })
         );
-        if !exists {
-            cluster.retire()?;
+        if !may_still_run {
+            cluster.mark_stopped()?;
         }
-        stopped.map(print)
+        stopped.map(print_verdict)
     })
 }
 
-fn print(summary: Summary) {
+/// Prints a stopped cluster's failures, the details of crashes, and its warnings on standard error.
+/// Failures are labelled as warnings too, because they do not make `quorate_stop` fail.
+fn print_verdict(summary: Summary) {
     let warn = |line| format!("quorate: warning: {line}\n");
     let failures = summary.failures.into_iter().map(warn);
     let warnings = summary.warnings.into_iter().map(warn);

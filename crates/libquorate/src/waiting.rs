@@ -1,40 +1,37 @@
-//! Waiting for another process in the middle of a C function.
+//! Describes and performs the waits of libquorate's C functions.
 //!
-//! A thread may leave the function while it waits: see [`quorate_ffi`]. The function therefore returns
-//! [`Error::Pending`] in order to wait, and runs again from its beginning afterwards. Meanwhile its
-//! connection belongs to the thread, whose end closes it.
+//! A thread may be cancelled, or jump out of a signal handler, while it waits. No destructor would
+//! run then, so a [`Wait`] is plain data. [`crate::resumable`] explains how a function waits.
 
-use std::any::Any;
-use std::cell::RefCell;
 use std::os::fd::{AsFd, AsRawFd};
 use std::ptr;
 use std::time::Duration;
 
 use libc::{c_int, c_short, nfds_t, pollfd};
-use quorate_ffi::Step;
 
-use crate::error::Error;
-
-// Declared here because a signal handler may unwind out of it, which the libc crate's declaration rules
-// out.
+// A signal handler or a cancellation may unwind out of `poll`. The libc crate's declaration rules
+// that out, so this one replaces it.
 unsafe extern "C-unwind" {
     fn poll(fds: *mut pollfd, count: nfds_t, timeout: c_int) -> c_int;
 }
 
-/// A descriptor that becomes ready, or a timeout.
+/// The arguments for one call of poll(2), which waits until a descriptor is ready or a timeout
+/// expires.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Wait {
-    /// The address of the suspended state; 0 before [`complete`] has set it.
-    id: usize,
-    /// -1 for none.
+    /// Identifies the saved state of the C function that waits, by the state's address. The id is 0
+    /// until [`crate::resumable::advance_or_suspend`] has saved the state.
+    pub(crate) id: usize,
+    /// The descriptor to poll, or -1 to wait only for the timeout.
     fd: c_int,
     events: c_short,
-    /// Milliseconds; -1 without a timeout.
+    /// The timeout in milliseconds, or -1 to wait without a limit.
     timeout: c_int,
 }
 
 impl Wait {
-    /// A wait for events of a descriptor, until the timeout.
+    /// Describes a wait until one of the poll `events` occurs on `fd`, or the time `left` has
+    /// passed.
     pub(crate) fn until(fd: &impl AsFd, events: c_short, left: Option<Duration>) -> Self {
         Self {
             id: 0,
@@ -44,8 +41,8 @@ impl Wait {
         }
     }
 
-    /// A wait for this time.
-    pub(crate) fn elapsed(time: Duration) -> Self {
+    /// Describes a wait that lasts for `time`, and watches no descriptor.
+    pub(crate) fn sleep(time: Duration) -> Self {
         Self {
             id: 0,
             fd: -1,
@@ -54,17 +51,19 @@ impl Wait {
         }
     }
 
-    /// Returns early if a signal arrives.
+    /// Blocks until the descriptor is ready or the timeout expires. Returns early if a signal
+    /// arrives.
     #[inline(always)]
     pub(crate) fn wait(self) {
         self.poll(self.timeout);
     }
 
-    /// Whether the descriptor is ready.
-    pub(crate) fn is_over(self) -> bool {
+    /// Returns whether the descriptor is ready, without blocking.
+    pub(crate) fn is_ready(self) -> bool {
         self.poll(0)
     }
 
+    /// Polls the descriptor for at most `timeout` milliseconds, and returns whether it is ready.
     #[inline(always)]
     fn poll(self, timeout: c_int) -> bool {
         let mut entry = pollfd {
@@ -72,58 +71,13 @@ impl Wait {
             events: self.events,
             revents: 0,
         };
-        // SAFETY: there is one entry, and it is writable.
+        // SAFETY: the pointer refers to one writable `pollfd`, and the count is 1.
         unsafe { poll(ptr::from_mut(&mut entry), 1, timeout) != 0 && entry.revents != 0 }
     }
 }
 
-/// Rounded up.
+/// Converts a time to a timeout for poll(2). Adds a millisecond, so that rounding never ends the
+/// wait too early.
 fn milliseconds(time: Duration) -> c_int {
     c_int::try_from(time.as_millis() + 1).unwrap_or(c_int::MAX)
-}
-
-#[derive(Default)]
-struct Suspended {
-    /// Of the functions that wait. There is more than one if a signal handler calls this library.
-    waiting: Vec<(usize, Box<dyn Any>)>,
-    /// Of the function that runs again.
-    resumed: Option<Box<dyn Any>>,
-}
-
-thread_local! {
-    static SUSPENDED: RefCell<Suspended> = RefCell::default();
-}
-
-/// Runs a function again after this wait, or for the first time.
-pub(crate) fn resume<T>(after: Option<Wait>, function: impl FnOnce() -> T) -> T {
-    SUSPENDED.with_borrow_mut(|suspended| {
-        let waiting = &mut suspended.waiting;
-        let at = after.and_then(|wait| waiting.iter().position(|(id, _)| *id == wait.id));
-        suspended.resumed = at.map(|at| waiting.swap_remove(at).1);
-    });
-    function()
-}
-
-/// Repeats `advance` until it is done, each time with the state that it left, which begins as `begun`.
-///
-/// # Errors
-///
-/// [`Error::Pending`] in between, and the errors of `advance`.
-pub(crate) fn complete<S: 'static, T>(
-    begun: S,
-    advance: impl FnOnce(&mut S) -> Result<Step<T, Wait>, Error>,
-) -> Result<T, Error> {
-    let resumed = SUSPENDED.with_borrow_mut(|suspended| suspended.resumed.take());
-    let mut state = match resumed.map(Box::<dyn Any>::downcast) {
-        Some(Ok(state)) => state,
-        _ => Box::new(begun),
-    };
-    match advance(&mut state)? {
-        Step::Done(result) => Ok(result),
-        Step::Wait(mut wait) => {
-            wait.id = ptr::from_ref(&*state).addr();
-            SUSPENDED.with_borrow_mut(|suspended| suspended.waiting.push((wait.id, state)));
-            Err(Error::Pending(wait))
-        }
-    }
 }
