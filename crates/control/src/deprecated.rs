@@ -1,4 +1,4 @@
-//! Names of earlier releases.
+//! The deprecated names of types and functions, which keep programs for earlier releases compiling.
 
 use crate::ClusterName;
 
@@ -18,7 +18,7 @@ pub type Name = ClusterName;
 #[deprecated(note = "use `Connection`")]
 pub type Connected = crate::Connection;
 
-// A type alias of a unit struct cannot be used as a value.
+// `NameError` is a re-export, because a type alias of a unit struct cannot be used as a value.
 #[doc(hidden)]
 pub use crate::ClusterNameError as NameError;
 

@@ -1,4 +1,7 @@
-//! A served cluster in a thread, for tests written in Rust.
+//! Runs a simulated cluster in a thread of a Rust test.
+//!
+//! The thread runs the same event loop as `quorate serve`. The test controls the cluster through
+//! its control socket, as any other process would.
 
 use std::io::{self, Write as _};
 use std::sync::mpsc;
@@ -13,10 +16,11 @@ use quorate_scenario::log::Record;
 use quorate_scenario::{Scenario, Verdict};
 use quorate_schedule::Pace;
 
-/// A simulated cluster for tests written in Rust, served by a thread of the test. Stops when dropped.
+/// A simulated corosync cluster that runs in a thread of your test. Dropping the value stops the
+/// cluster; call [`stop`](Self::stop) instead to learn of its failures.
 ///
-/// Programs find its nodes through `QUORATE_RUN_DIR`, the test itself through
-/// `quorate_client::Options`:
+/// A child process connects to a node if the node's directory is in its variable `QUORATE_RUN_DIR`.
+/// The test itself passes that directory in `quorate_client::Options`:
 ///
 /// ```
 /// use quorate_client::{Endpoint, Options, VoteQuorum};
@@ -44,20 +48,26 @@ use quorate_schedule::Pace;
 #[derive(Debug)]
 pub struct TestCluster {
     name: ClusterName,
+    /// The thread that serves the cluster and returns its failures, or `None` once the cluster has
+    /// been stopped.
     thread: Option<JoinHandle<Vec<String>>>,
 }
 
 impl TestCluster {
-    /// Starts a cluster and its scenario. When this returns, its nodes are up and have formed a ring.
+    /// Starts the cluster that a scenario describes, under a name that none of your other clusters
+    /// has. `pace` selects how virtual time advances. When this function returns, the nodes are up
+    /// and have formed a ring (a common membership).
     ///
     /// # Errors
     ///
-    /// If the name is in use, the configuration is contradictory, or the system refuses resources.
+    /// Fails if the name is in use, the configuration is contradictory, the scenario has a
+    /// `[[program]]`, or the system refuses a resource.
     pub fn start(name: &ClusterName, scenario: Scenario, pace: Pace) -> Result<Self, DriverError> {
         Self::start_with_log(name, scenario, pace, |_| ())
     }
 
-    /// As [`Self::start`], and passes all events to `log`. It is internal, since their type is.
+    /// Starts a cluster as [`Self::start`] does, and passes each record of its event log to `log`.
+    /// This function is internal to Quorate, because the type `Record` is not stable.
     #[doc(hidden)]
     pub fn start_with_log(
         name: &ClusterName,
@@ -69,14 +79,14 @@ impl TestCluster {
         let own_name = name.clone();
         let test_thread = quorate_schedule::process::own_thread();
         let thread = Builder::new().name("quorate".to_owned()).spawn(move || {
-            match serve(own_name, &scenario, pace, log) {
+            match start_server(own_name, &scenario, pace, log) {
                 Ok(mut server) => {
                     server.set_test_thread(test_thread);
                     server.set_owner(Some(std::process::id()));
-                    // The receiver waits for it.
+                    // Sending cannot fail, because the caller is waiting for this message.
                     let _ = started.send(Ok(()));
                     drop(started);
-                    run(server)
+                    serve_until_stopped(server)
                 }
                 Err(error) => {
                     drop(started.send(Err(error)));
@@ -92,34 +102,38 @@ impl TestCluster {
         })
     }
 
-    /// The cluster's name.
+    /// Returns the name under which the cluster was started.
     #[must_use]
     pub fn name(&self) -> &ClusterName {
         &self.name
     }
 
-    /// Connects to the control socket.
+    /// Opens a new connection to the cluster's control socket, through which you change the cluster
+    /// and read its state. The client has no timeout of its own.
     ///
     /// # Errors
     ///
-    /// If the cluster was stopped.
+    /// Fails if the cluster has been stopped.
     pub fn client(&self) -> Result<Client, ClientError> {
         Client::find(&self.name, None)
     }
 
-    /// Stops the cluster. Returns the crashes of programs, the expectations that did not hold, and what
-    /// the machine has lacked.
+    /// Stops the cluster, and returns a message for each failure: a program that has crashed, an
+    /// expectation of the scenario that did not hold, or a resource that the machine has run out
+    /// of. A second call returns an empty list.
     pub fn stop(&mut self) -> Vec<String> {
         let Some(thread) = self.thread.take() else {
             return Vec::new();
         };
-        // If another client has stopped it, the thread is ending.
+        // The request fails if another client has stopped the cluster. The thread is then ending
+        // anyway.
         let _ = self.client().and_then(Client::stop);
         thread.join().unwrap_or_default()
     }
 }
 
-/// The programs of a test belong to the test, also on a node that loses its power.
+/// The event loop's program manager for a cluster that starts no programs. A test starts its
+/// programs itself, and must also restart them after a node has lost power.
 struct NoPrograms;
 
 impl Programs for NoPrograms {
@@ -128,6 +142,7 @@ impl Programs for NoPrograms {
     }
 
     fn follow(&mut self, testbed: &mut Testbed<'_>) -> Result<Option<Duration>, DriverError> {
+        // Discard the requests to start or signal programs, and the list of new processes.
         testbed.take_program_actions();
         findings::take_new_processes(testbed);
         findings::take_notices(testbed).into_iter().for_each(print);
@@ -138,12 +153,14 @@ impl Programs for NoPrograms {
         if !testbed.player().is_command_due() {
             return Ok(None);
         }
+        // Nothing here runs a step's command. Skip the step, which then counts as a failure.
         testbed.force_step().map(|()| Some(Duration::ZERO))
     }
 }
 
-/// Serves the cluster until it is stopped. Prints its warnings, and returns its failures.
-fn run(mut server: EventLoop<'_>) -> Vec<String> {
+/// Runs the cluster's event loop until the cluster is stopped. Prints the cluster's warnings, and
+/// returns the messages of its failures.
+fn serve_until_stopped(mut server: EventLoop<'_>) -> Vec<String> {
     let error = server.run(&mut NoPrograms).err();
     let mut verdict = Verdict::new(server.testbed.state.scenario);
     judge::conclude(&mut verdict, &mut server.testbed, None);
@@ -151,19 +168,22 @@ fn run(mut server: EventLoop<'_>) -> Vec<String> {
     for warning in summary.warnings {
         print(format!("warning: {warning}"));
     }
-    // The test's harness shows this with the failures.
+    // `cargo test` captures these details of crashes, and shows them if the test fails.
     eprint!("{}", summary.evidence);
     let error = error.map(|error| error.to_string());
     error.into_iter().chain(summary.failures).collect()
 }
 
-/// Unlike `eprintln`, this is not captured by `cargo test`, and so is seen if the test passes.
+/// Prints a message on standard error. Unlike the output of `eprintln`, the message is not captured
+/// by `cargo test`, so the user sees it even if the test passes.
 fn print(message: String) {
-    // The test may have closed it.
+    // The test may have closed its standard error.
     let _ = writeln!(io::stderr(), "quorate: {message}");
 }
 
-fn serve(
+/// Starts the simulated nodes of a scenario, and returns the event loop that will serve them and
+/// the control socket.
+fn start_server(
     name: ClusterName,
     scenario: &Scenario,
     pace: Pace,

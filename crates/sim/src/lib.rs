@@ -1,10 +1,14 @@
-//! Reads scenarios for the `TestCluster` of `quorate-control`.
+//! Reads the scenarios from which the `TestCluster` of `quorate-control` starts a simulated
+//! cluster.
 //!
-//! This crate keeps a released path. The simulation itself is in the directory `simulator` of the repository.
+//! This crate only re-exports two types, so that programs that import them from
+//! `quorate_sim::scenario` keep compiling. The simulator itself is in the directory `simulator` of
+//! Quorate's repository.
 #![forbid(unsafe_code)]
 #![deny(missing_docs)]
 
-/// Scenarios, which quorate-scenario(5) describes. `Scenario::parse` and `Scenario::load` are stable.
+/// Scenarios: TOML files that describe a simulated cluster and what happens to it. The manual page
+/// quorate-scenario(5) lists their keys. `Scenario::parse` and `Scenario::load` are stable.
 pub mod scenario {
     pub use quorate_scenario::{Scenario, ScenarioError};
 }

@@ -1,4 +1,4 @@
-//! Selects the nodes and the seed of a cluster.
+//! Describes the cluster that a test wants, and starts a server for that description.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -12,7 +12,9 @@ use quorate_spawn::{confinement, libraries};
 use crate::error::{Error, Result};
 use crate::timeline::Timeline;
 
-/// The description of a cluster, for [`Cluster::start`](crate::Cluster::start). A number is that many nodes.
+/// Describes the cluster that [`Cluster::start`](crate::Cluster::start) creates: a number of nodes,
+/// a corosync.conf or a scenario, and optionally a random seed. A `u32` converts to a builder for
+/// that many nodes.
 ///
 /// ```no_run
 /// use quorate_test::{Builder, Cluster};
@@ -24,9 +26,11 @@ use crate::timeline::Timeline;
 #[must_use]
 pub struct Builder {
     source: Source,
+    /// The seed that replaces the scenario's own seed, if the test has set one.
     seed: Option<u64>,
 }
 
+/// Where the nodes and settings of a cluster come from.
 #[derive(Clone, Debug)]
 enum Source {
     Nodes(u32),
@@ -45,53 +49,63 @@ impl Builder {
         Self { source, seed: None }
     }
 
-    /// Nodes 1, 2, … with one vote each.
+    /// Describes a cluster of `count` nodes, which have the ids 1, 2, … and one vote each.
     pub fn nodes(count: u32) -> Self {
         Self::new(Source::Nodes(count))
     }
 
-    /// The nodes and settings of a corosync.conf, which may be that of other machines.
+    /// Describes a cluster with the nodes and settings of a corosync.conf. The file may be written
+    /// for other machines, such as your production cluster.
     pub fn config(file: impl Into<PathBuf>) -> Self {
         Self::new(Source::Config(file.into()))
     }
 
-    /// The cluster, faults and steps of a scenario without programs and commands.
+    /// Describes a cluster by a scenario file, with the scenario's faults and steps; see
+    /// quorate-scenario(5). The scenario must not start programs or run commands, because your test
+    /// does that.
     pub fn scenario(file: impl Into<PathBuf>) -> Self {
         Self::new(Source::Scenario(file.into()))
     }
 
-    /// Sets the random seed.
+    /// Sets the seed of the simulation's random decisions. The default is the scenario's seed, or
+    /// 0.
     pub fn seed(mut self, seed: u64) -> Self {
         self.seed = Some(seed);
         self
     }
 
+    /// Starts the described cluster in a new thread, and records its events in `timeline`.
     pub(crate) fn serve(&self, timeline: Timeline) -> Result<TestCluster> {
         static NUMBER: AtomicU32 = AtomicU32::new(0);
-        let mut scenario = self.read()?;
+        let mut scenario = self.to_scenario()?;
         if scenario.has_commands() {
             let reason =
                 "only 'quorate run' and 'quorate search' run the commands of steps and properties";
-            return Err(setup(format_args!("{}: {reason}", scenario.file)));
+            return Err(Error::Setup(format!("{}: {reason}", scenario.file)));
         }
         scenario.seed = self.seed.unwrap_or(scenario.seed);
+        // Tests run in parallel, in several threads and processes, so the name identifies both the
+        // process and the cluster.
         let number = NUMBER.fetch_add(1, Ordering::Relaxed);
         let name = format!("rust-{}-{number}", std::process::id());
-        let name: ClusterName = name.parse().map_err(setup)?;
+        let name: ClusterName = name.parse().map_err(Error::setup)?;
         let chosen = scenario.libraries;
         let server = TestCluster::start_with_log(&name, scenario, Pace::Manual, move |record| {
             timeline.add(record)
         })
-        .map_err(setup)?;
+        .map_err(Error::setup)?;
         libraries::choose(&name.directory(), chosen)?;
-        // Only confined programs require it, and its thread lasts as long as the process.
+        // If corosync runs on this machine, programs are confined, and reach each other's abstract
+        // sockets only through the connector. Start the connector only in that case, because its
+        // thread lasts as long as the process.
         if confinement::corosync().is_some() {
             start_connector(&name.directory())?;
         }
         Ok(server)
     }
 
-    fn read(&self) -> Result<Scenario> {
+    /// Loads the scenario file, or generates a scenario for a number of nodes or a corosync.conf.
+    fn to_scenario(&self) -> Result<Scenario> {
         let parse = |text: &str, read: &dyn Fn(&str) -> Result<Vec<u8>, String>| {
             let allow = Allowed::served_without_scenario();
             Scenario::parse("cluster", text, read).map(|scenario| Scenario { allow, ..scenario })
@@ -101,6 +115,8 @@ impl Builder {
                 input::bytes(Path::new(name)).map_err(|error| error.to_string())
             }),
             Source::Config(file) => {
+                // The name only appears in messages, and must not break out of the TOML string. The
+                // closure reads the real path.
                 let name = file.to_string_lossy().replace(['\'', '\n'], "?");
                 let text = format!("cluster = {{ config = '{name}', other_machine = true }}");
                 parse(&text, &|_| {
@@ -111,8 +127,4 @@ impl Builder {
         };
         scenario.map_err(|error| Error::Setup(error.render()))
     }
-}
-
-fn setup(error: impl ToString) -> Error {
-    Error::Setup(error.to_string())
 }

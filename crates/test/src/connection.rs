@@ -1,4 +1,7 @@
-//! The control connection that a cluster shares with its nodes and programs.
+//! The test's connection to the control socket of its cluster.
+//!
+//! A `Cluster`, its `Node`s and its `Program`s all send requests through shared references,
+//! possibly from several threads. They therefore share one [`Connection`], whose parts have locks.
 
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -9,10 +12,13 @@ use quorate_control::{Client, Reply, Request, Status, TestCluster};
 use crate::error::{Error, Result};
 use crate::spawned::Spawned;
 
+/// A running cluster, with the control client and the list of child processes that the test's
+/// `Cluster`, `Node` and `Program` values share.
 #[derive(Debug)]
 pub(crate) struct Connection {
     client: Mutex<Client>,
-    /// While this connection is open, virtual time follows real time.
+    /// A second control connection, which [`Self::follow_real_time`] opens. While it is open,
+    /// virtual time also advances with real time.
     follower: Mutex<Option<Client>>,
     spawned: Mutex<Vec<Spawned>>,
     server: TestCluster,
@@ -28,46 +34,56 @@ impl Connection {
         })
     }
 
+    /// Sends a request to the cluster, and blocks until the reply arrives.
     pub(crate) fn ask(&self, request: &Request) -> Result<Reply> {
         Ok(lock(&self.client).ask(request)?)
     }
 
-    /// Whether the reply says that something has happened.
-    pub(crate) fn happened(&self, request: &Request) -> Result<bool> {
+    /// Sends a request, and returns the flag `happened` of the reply. The flag says whether a
+    /// `Step` has found an event, or whether the process of an `AdvanceUntil` has exited.
+    pub(crate) fn ask_happened(&self, request: &Request) -> Result<bool> {
         let reply = self.ask(request)?;
         Ok(matches!(reply, Reply::Done { happened: true, .. }))
     }
 
-    /// Advances time; returns true as soon as the process `exit` has exited.
+    /// Advances virtual time by `time`. If `exit` is the id of a program's process, stops as soon
+    /// as that process exits, and then returns true.
     pub(crate) fn advance(&self, time: Duration, exit: Option<u32>) -> Result<bool> {
         let us = time.as_micros().try_into().unwrap_or(u64::MAX);
-        self.happened(&Request::AdvanceUntil { us, exit })
+        self.ask_happened(&Request::AdvanceUntil { us, exit })
     }
 
     pub(crate) fn status(&self) -> Result<Status> {
         Ok(lock(&self.client).status(0)?)
     }
 
+    /// Returns the directory with a node's sockets. Fails if the cluster has no such node.
     pub(crate) fn run_dir(&self, node: u32) -> Result<PathBuf> {
         let run_dir = lock(&self.client).run_dir(node);
         run_dir.ok_or(Error::UnknownNode(node))
     }
 
-    /// The programs whose status the test has not collected.
+    /// Locks the list of the programs that the test has started, and whose exit status it has not
+    /// yet collected.
     pub(crate) fn spawned(&self) -> MutexGuard<'_, Vec<Spawned>> {
         lock(&self.spawned)
     }
 
-    /// Stops the cluster, and returns what fails the test.
+    /// Stops the cluster and reaps its programs. Returns a message for each failure that must fail
+    /// the test.
     pub(crate) fn stop(&mut self) -> Vec<String> {
         let failures = self.server.stop();
         self.spawned().drain(..).for_each(Spawned::reap);
         failures
     }
 
+    /// Makes virtual time advance with real time from now on, in addition to the test's explicit
+    /// advances.
     pub(crate) fn follow_real_time(&self) -> Result {
         let mut follower = lock(&self.follower);
         if follower.is_none() {
+            // The request gets no reply, and lasts until its connection closes. So it needs a
+            // connection of its own, and is only sent here.
             let mut client = self.server.client()?;
             client.start(&Request::FollowRealTime)?;
             client.advance()?;
@@ -77,7 +93,8 @@ impl Connection {
     }
 }
 
-/// A panic of the test leaves a client usable.
+/// Locks a mutex even if it is poisoned, so that the cluster can still be queried and stopped after
+/// the test has panicked.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

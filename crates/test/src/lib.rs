@@ -22,13 +22,15 @@ pub use quorate_client as client;
 pub use quorate_control::{ClientError, ErrorKind, NodeStatus, Refusal, Status};
 pub use quorate_scenario::{Errno, Signal};
 
-/// The file of libncssdk, for a test that loads the library into its own process.
+/// Returns the path of libncssdk, Quorate's implementation of Novell's Cluster Services SDK, for a
+/// test that loads the library into its own process.
 ///
-/// The library connects to the node whose [`Node::run_dir`] is in the variable `QUORATE_RUN_DIR` at `NCS_Register`.
+/// The library selects its node when you call `NCS_Register`. Before that call, set the environment
+/// variable `QUORATE_RUN_DIR` to the node's [`Node::run_dir`].
 pub fn ncssdk_library() -> Result<std::path::PathBuf> {
     use quorate_spawn::libraries::{NCSSDK, file_of};
     if let Some(warning) = quorate_spawn::embedded::optimization_warning() {
         node::warn_once(warning);
     }
-    file_of(NCSSDK).map_err(|error| Error::Setup(error.to_string()))
+    file_of(NCSSDK).map_err(Error::setup)
 }

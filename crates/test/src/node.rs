@@ -1,9 +1,9 @@
-//! A node: its state, sessions of the test, and programs.
+//! Gives a test access to one node: reads the node's state, connects to it, and starts programs on
+//! it.
 
 use std::fs::File;
-use std::io::Write as _;
-use std::io::{self, Read as _, Seek as _};
-use std::path::PathBuf;
+use std::io::{self, Read as _, Seek as _, Write as _};
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output};
 use std::thread;
 
@@ -19,7 +19,8 @@ use crate::error::{Error, Result};
 use crate::program::Program;
 use crate::spawned::Spawned;
 
-/// A node of a [`Cluster`](crate::Cluster).
+/// A handle for one node of a simulated cluster, which [`Cluster::node`](crate::Cluster::node)
+/// returns. Use it to read the node's state, to connect to the node, and to run programs on it.
 #[derive(Clone, Copy, Debug)]
 pub struct Node<'a> {
     connection: &'a Connection,
@@ -31,32 +32,37 @@ impl<'a> Node<'a> {
         Self { connection, id }
     }
 
-    /// The node as it sees itself and its partition.
+    /// Returns the node's own view of its membership, votes and quorum.
     pub fn status(&self) -> Result<NodeStatus> {
         let mut nodes = self.connection.status()?.nodes.into_iter();
         let node = nodes.find(|node| node.id == self.id);
         node.ok_or(Error::UnknownNode(self.id))
     }
 
-    /// Whether it is up and its partition is quorate.
+    /// Returns whether the node's partition is quorate. Returns false if the node is down.
     pub fn is_quorate(&self) -> Result<bool> {
         Ok(self.status()?.quorate)
     }
 
-    /// The directory of its sockets.
+    /// Returns the directory that contains the node's sockets. Programs on the node have this path
+    /// in the variable `QUORATE_RUN_DIR`.
     pub fn run_dir(&self) -> Result<PathBuf> {
         self.connection.run_dir(self.id)
     }
 
-    /// The directory for its files, which programs have in `QUORATE_NODE_DIR`. Lost writes and disk errors happen there.
+    /// Returns the directory that serves as the node's disk. Programs on the node have this path in
+    /// the variable `QUORATE_NODE_DIR`. [`Cluster::lose_writes`](crate::Cluster::lose_writes) and
+    /// [`Cluster::disk_error`](crate::Cluster::disk_error) affect only the files in this directory.
     pub fn directory(&self) -> Result<PathBuf> {
         Ok(environment::node_dir(&self.run_dir()?))
     }
 
-    /// The options that connect a session of [`client`](crate::client) to this node.
+    /// Returns the options with which the test itself connects a [`client`](crate::client) session
+    /// to this node.
     ///
-    /// From now on virtual time also passes with real time, so that blocking calls, polling loops and futures see the cluster change.
-    /// To keep it stopped, build the options from [`Self::run_dir`].
+    /// After this call, virtual time also advances with real time, so that your blocking calls,
+    /// polling loops and futures see the cluster change. If time must stand still between your
+    /// explicit advances, build the options yourself from [`Self::run_dir`].
     pub fn options(&self) -> Result<Options> {
         let endpoint = Endpoint::RunDir(self.run_dir()?);
         self.connection.follow_real_time()?;
@@ -67,32 +73,18 @@ impl<'a> Node<'a> {
         })
     }
 
-    /// Starts a program on this node, as [`Command::spawn`], and returns when it has blocked for the first time.
+    /// Starts a program on this node, as [`Command::spawn`] does, and returns when the program has
+    /// blocked for the first time. The variables that connect the program to the node are added to
+    /// `command`.
     ///
-    /// It returns earlier if the program computes for more than a second, or keeps calling corosync for 5 s.
+    /// The function returns earlier if the program computes for more than a second, or keeps
+    /// calling corosync for 5 s.
     pub fn spawn(&self, command: &mut Command) -> Result<Program<'a>> {
         let run_dir = self.run_dir()?;
         let cluster = run_dir.parent().unwrap_or(&run_dir);
-        for (name, value) in environment::of_program(&run_dir, None)
-            .map_err(|error| Error::Setup(error.to_string()))?
-        {
-            let own = command.get_envs().find(|(own, _)| *own == name);
-            match (name, own.and_then(|(_, own)| own.map(ToOwned::to_owned))) {
-                ("LD_PRELOAD", Some(own)) if own != value => {
-                    command.env(name, [value, own].join(" ".as_ref()))
-                }
-                (libraries::SEARCH_PATH, Some(own)) if own != value => {
-                    let value = libraries::search_path(cluster, None, &own);
-                    command.env(
-                        name,
-                        value.map_err(|error| Error::Setup(error.to_string()))?,
-                    )
-                }
-                (_, None) => command.env(name, value),
-                _ if name.starts_with("QUORATE_") => command.env(name, value),
-                (_, Some(_)) => command,
-            };
-        }
+        set_node_variables(command, &run_dir, cluster)?;
+        // Libraries that only stand in for missing ones must not hide those in the program's own
+        // run path.
         libraries::yield_in(command);
         if let Some(warning) = libraries::optimization_warning(command, cluster) {
             warn_once(warning);
@@ -110,36 +102,63 @@ impl<'a> Node<'a> {
         Ok(program)
     }
 
-    /// Runs a program on this node to its end, and collects its standard output and standard error.
+    /// Runs a program on this node until it exits, and returns its exit status and output, as
+    /// [`Command::output`] does. Virtual time advances meanwhile.
     pub fn run(&self, command: &mut Command) -> Result<Output> {
-        // Time would pass while a program waits for space in a pipe.
+        // Collect the output in memory files. A program that filled a pipe would block, and virtual
+        // time would pass while it waited.
         let file = || memfd_create("output", MemfdFlags::CLOEXEC).map(File::from);
-        let [stdout, stderr] = [file(), file()].map(|file| file.map_err(io::Error::from));
-        let (stdout, stderr) = (stdout?, stderr?);
+        let stdout = file().map_err(io::Error::from)?;
+        let stderr = file().map_err(io::Error::from)?;
         command.stdout(stdout.try_clone()?);
         command.stderr(stderr.try_clone()?);
         Ok(Output {
             status: self.spawn(command)?.wait()?,
-            stdout: content(stdout)?,
-            stderr: content(stderr)?,
+            stdout: read_from_start(stdout)?,
+            stderr: read_from_start(stderr)?,
         })
     }
 }
 
-fn content(mut file: File) -> io::Result<Vec<u8>> {
+/// Adds the environment variables that place a program on the node with this `run_dir`. `cluster`
+/// is the cluster's directory.
+///
+/// If the test has already set such a variable on `command`, the lists of preloaded libraries and
+/// of library directories are merged, a `QUORATE_` variable is overwritten, and any other variable
+/// keeps the test's value.
+fn set_node_variables(command: &mut Command, run_dir: &Path, cluster: &Path) -> Result {
+    for (name, value) in environment::of_program(run_dir, None).map_err(Error::setup)? {
+        let given = command.get_envs().find(|(key, _)| *key == name);
+        let given = given.and_then(|(_, given)| given.map(ToOwned::to_owned));
+        let value = match (name, given) {
+            ("LD_PRELOAD", Some(given)) if given != value => [value, given].join(" ".as_ref()),
+            (libraries::SEARCH_PATH, Some(given)) if given != value => {
+                libraries::search_path(cluster, None, &given).map_err(Error::setup)?
+            }
+            (_, Some(_)) if !name.starts_with("QUORATE_") => continue,
+            _ => value,
+        };
+        command.env(name, value);
+    }
+    Ok(())
+}
+
+fn read_from_start(mut file: File) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     file.rewind()?;
     file.read_to_end(&mut bytes)?;
     Ok(bytes)
 }
 
-/// Keeps also static and set-user-ID programs from a corosync of this machine.
+/// Spawns a program without the rights to set the machine's clock or to reboot it. If a real
+/// corosync runs on this machine, also blocks the program's access to it, or warns if that is
+/// impossible. The preload library cannot do this for static and set-user-ID programs.
 fn spawn_confined(command: &mut Command) -> io::Result<Child> {
     privileges::drop_for_machine()?;
     let Some(sockets) = confinement::corosync() else {
         return command.spawn();
     };
-    // Confinement lasts, so it gets a thread of its own.
+    // A thread can never leave its confinement, so a temporary thread spawns the program.
     let confined = || {
         if confinement::restrict().is_err() || sockets == Sockets::Files {
             eprintln!(
@@ -152,7 +171,9 @@ fn spawn_confined(command: &mut Command) -> io::Result<Child> {
     joined.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-/// Prints the warning about unoptimized libraries. `cargo test` would hide the output of `eprintln` in a test that passes.
+/// Prints the warning that Quorate's libraries are unoptimized, at most once in this process.
+/// Writes to standard error directly, because `cargo test` would hide the output of `eprintln` in a
+/// test that passes.
 pub(crate) fn warn_once(warning: &str) {
     static WARNED: std::sync::Once = std::sync::Once::new();
     WARNED.call_once(|| drop(writeln!(io::stderr(), "quorate: warning: {warning}")));

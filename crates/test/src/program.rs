@@ -1,4 +1,4 @@
-//! A program that the test has started on a node.
+//! Signals and awaits a program that the test has started on a node.
 
 use std::process::{Child, ChildStderr, ChildStdin, ChildStdout, ExitStatus};
 use std::time::Duration;
@@ -10,26 +10,34 @@ use rustix::process::Pid;
 use crate::connection::Connection;
 use crate::error::Result;
 
-/// The virtual time of one request while the test waits without a timeout.
-const SLICE: Duration = Duration::from_secs(10);
+/// The virtual time by which [`Program::wait`] advances the cluster in each request, until the
+/// program exits.
+const TIME_PER_REQUEST: Duration = Duration::from_secs(10);
 
-/// A running program, like a [`Child`]. Virtual time passes while the test waits for its end, but not while it reads from a pipe.
+/// A program that runs on a simulated node, like a [`Child`]. Virtual time passes while you wait
+/// for the program to exit, but not while you read from one of its pipes.
 ///
-/// The program continues if this is dropped. It ends when its node is powered off or the cluster is dropped. If it
-/// crashes or has a sanitizer's report, the test fails, unless one of the methods that wait has returned a failure.
+/// Dropping this value does not end the program. The program is ended when its node is powered off
+/// or the cluster is dropped.
+///
+/// If the program crashes, or a sanitizer reports an error in it, the test fails when the cluster
+/// is dropped. To expect such a failure, collect the program's failing exit status with
+/// [`wait`](Self::wait), [`wait_timeout`](Self::wait_timeout) or [`try_wait`](Self::try_wait).
 #[derive(Debug)]
 pub struct Program<'a> {
     connection: &'a Connection,
     child: Child,
-    /// Its standard input, if that is piped.
+    /// The pipe to the program's standard input, if the command has requested one.
     pub stdin: Option<ChildStdin>,
-    /// Its standard output, if that is piped.
+    /// The pipe from the program's standard output, if the command has requested one.
     pub stdout: Option<ChildStdout>,
-    /// Its standard error, if that is piped.
+    /// The pipe from the program's standard error, if the command has requested one.
     pub stderr: Option<ChildStderr>,
 }
 
 impl<'a> Program<'a> {
+    /// Registers a child process with the cluster as a program of `node`, so that virtual time
+    /// waits for the process. Kills the child if the registration fails.
     pub(crate) fn attach(connection: &'a Connection, node: u32, mut child: Child) -> Result<Self> {
         let process = child.id();
         if let Err(error) = connection.ask(&Request::Attach { node, process }) {
@@ -45,15 +53,16 @@ impl<'a> Program<'a> {
         })
     }
 
-    /// Its process id.
+    /// Returns the program's process id.
     #[must_use]
     pub fn id(&self) -> u32 {
         self.child.id()
     }
 
-    /// Sends a signal, unless it has exited.
+    /// Sends a signal to the program. Does nothing if the program has exited.
     pub fn signal(&mut self, signal: Signal) -> Result {
-        // `try_wait` would collect its status.
+        // Look the process up instead of calling `try_wait`. That call would collect the exit
+        // status, and a crash would then count as expected by the test.
         let process = Pid::from_child(&self.child);
         let spawned = self.connection.spawned();
         if let Some(program) = spawned.iter().find(|it| it.process == process) {
@@ -62,29 +71,34 @@ impl<'a> Program<'a> {
         Ok(())
     }
 
-    /// Its exit status, if it has exited.
+    /// Returns the program's exit status, or `None` if the program is still running. Does not
+    /// block, and does not advance virtual time.
     pub fn try_wait(&mut self) -> Result<Option<ExitStatus>> {
         Ok(self.child.try_wait()?.inspect(|_| self.forget()))
     }
 
-    /// Closes its standard input, and advances virtual time until it exits.
+    /// Closes the program's standard input, advances virtual time until the program exits, and
+    /// returns its exit status.
     pub fn wait(&mut self) -> Result<ExitStatus> {
         self.stdin = None;
         loop {
-            if let Some(status) = self.wait_timeout(SLICE)? {
+            if let Some(status) = self.wait_timeout(TIME_PER_REQUEST)? {
                 return Ok(status);
             }
         }
     }
 
-    /// Advances virtual time until it exits; `None` if it still runs after the timeout, which is at most a day.
+    /// Advances virtual time until the program exits, and returns its exit status. Returns `None`
+    /// if the program is still running after `timeout` of virtual time, which must not exceed a
+    /// day.
     pub fn wait_timeout(&mut self, timeout: Duration) -> Result<Option<ExitStatus>> {
         let has_exited = self.connection.advance(timeout, Some(self.id()))?;
         let status = has_exited.then(|| self.child.wait()).transpose()?;
         Ok(status.inspect(|_| self.forget()))
     }
 
-    /// Forgets the process, whose id may now be reused.
+    /// Removes the program from the list of processes that may be signalled. Its exit status has
+    /// been collected, so the kernel may reuse its process id.
     fn forget(&self) {
         let process = Pid::from_child(&self.child);
         self.connection.spawned().retain(|it| it.process != process);

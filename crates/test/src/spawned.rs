@@ -1,9 +1,14 @@
-//! The children of the test whose status it has not collected.
+//! Signals and reaps the test's child processes by their ids.
+//!
+//! A test may drop a `Program` while the process still runs. The cluster must still be able to
+//! signal that process, and to reap it in the end, so it keeps a [`Spawned`] for each child.
 
 use std::io;
 
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 
+/// A child process that the test has started on a node, and whose exit status it has not yet
+/// collected.
 #[derive(Debug)]
 pub(crate) struct Spawned {
     pub(crate) process: Pid,
@@ -11,7 +16,8 @@ pub(crate) struct Spawned {
 }
 
 impl Spawned {
-    /// The signal cannot reach another process: the id is not reused until the status is collected.
+    /// Sends a signal to the child process. The signal cannot reach another process, because the
+    /// kernel does not reuse the id until the child's exit status is collected.
     pub(crate) fn signal(&self, signal: quorate_scenario::Signal) -> io::Result<()> {
         let signal = match signal {
             quorate_scenario::Signal::Kill => Signal::KILL,
@@ -22,7 +28,9 @@ impl Spawned {
         Ok(kill_process(self.process, signal)?)
     }
 
-    /// Removes the zombie that is left once the cluster has judged and ended the program.
+    /// Removes the child's zombie process, without blocking. Call this after the cluster has
+    /// stopped, because the cluster ends the child and reads the zombie's exit status to detect a
+    /// crash.
     pub(crate) fn reap(self) {
         let _ = waitpid(Some(self.process), WaitOptions::NOHANG);
     }

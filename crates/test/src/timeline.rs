@@ -1,4 +1,4 @@
-//! The timeline that a failed test shows.
+//! Collects a cluster's events, and draws them as the timeline that a failed test shows.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -9,31 +9,33 @@ use quorate_timeline::terminal::{Style, draw};
 
 use crate::connection::lock;
 
-/// Shared by the cluster's thread and the test. An error says why there is no timeline.
+/// A timeline to which the cluster's thread adds events, and which the test's thread draws in the
+/// end. If the events exceed the size limit, an error replaces the timeline.
 #[derive(Clone, Debug)]
 pub(crate) struct Timeline(Arc<Mutex<Result<Builder, quorate_timeline::TooLarge>>>);
 
 impl Timeline {
     pub(crate) fn new() -> Self {
-        Self(Arc::new(Mutex::new(Ok(Builder::new(
-            Duration::ZERO..=Duration::MAX,
-        )))))
+        let builder = Builder::new(Duration::ZERO..=Duration::MAX);
+        Self(Arc::new(Mutex::new(Ok(builder))))
     }
 
     pub(crate) fn add(&self, record: &Record) {
         let mut builder = lock(&self.0);
-        if let Ok(Err(limit)) = builder.as_mut().map(|it| it.add(record)) {
+        if let Ok(Err(limit)) = builder.as_mut().map(|builder| builder.add(record)) {
             *builder = Err(limit);
         }
     }
 
-    /// Draws the events so far. Later events are ignored, because their builder shows no time.
+    /// Draws the events so far as text under this title, or says why there is no timeline. Events
+    /// that are added later are ignored.
     pub(crate) fn finish(&self, title: &str) -> String {
         let style = Style {
             width: 100,
             ascii: true,
             color: false,
         };
+        // The cluster's thread may add more events. Leave it a builder that shows no period.
         let finished = Builder::new(Duration::ZERO..=Duration::ZERO);
         match std::mem::replace(&mut *lock(&self.0), Ok(finished)) {
             Ok(builder) => draw(&builder.finish(title), style).as_str().to_owned(),
