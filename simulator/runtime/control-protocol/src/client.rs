@@ -1,4 +1,9 @@
-//! The client of the control socket.
+//! The client's end of the control socket: connects to a cluster, sends requests and reads replies.
+//!
+//! libquorate must not block inside Rust code, and the server's process may be suspended at any
+//! time. So the client is a non-blocking state machine: [`Client::start`] prepares a request, and
+//! [`Client::advance`] sends and receives as much as the socket allows. The blocking methods repeat
+//! `advance`, and call poll(2) in between.
 
 use std::io;
 use std::net::Shutdown;
@@ -13,76 +18,89 @@ use rustix::fs::{Mode, OFlags, open};
 use rustix::io::Errno;
 use rustix::net::{AddressFamily, RecvFlags, SendFlags, SocketAddrUnix, SocketFlags, SocketType};
 use rustix::net::{connect, recv, send, socket_with};
-use rustix::process::geteuid;
 use thiserror::Error;
 
-use crate::cluster_name::{ClusterName, SOCKET};
+use crate::cluster_name::{ClusterName, SOCKET, is_own};
 use crate::protocol::{self, Version};
 use crate::summary::Summary;
 use quorate_scenario::message::{Refusal, Reply, Request, Status};
 
-/// Bytes of the longest reply that is accepted.
+/// The maximum length of a reply that the client accepts, in bytes.
 const MAX_REPLY: usize = 64 << 20;
 
-/// The time that a reply may take after the request's own timeout, unless the client has a timeout.
+/// How long a client without a timeout of its own keeps waiting for the reply to a wait request,
+/// after the limit in that request has expired.
 const GRACE: Duration = Duration::from_secs(30);
 
-/// The interval between attempts to connect while the server's backlog is full.
+/// How long to wait before you call [`Client::try_connect`] again, after it has found the server's
+/// backlog of connections full.
 pub const CONNECT_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Why a request failed.
+/// The reason why a [`Client`] could not connect to a cluster, or why a request has failed.
 #[derive(Debug, Error)]
 pub enum ClientError {
-    /// There is no such cluster.
+    /// The current user has no running cluster with this name.
     #[error("no cluster is served under the name '{0}'")]
     NoSuchCluster(ClusterName),
-    /// No server listens in the directory.
+    /// No cluster's server is listening in this directory.
     #[error("{}: no cluster is served here", .0.display())]
     NotServed(PathBuf),
-    /// Another user may have created the socket.
+    /// This cluster directory belongs to another user or is writable by others, so its control
+    /// socket may be an impostor's.
     #[error("{}: belongs to another user, or is writable by others", .0.display())]
     Untrusted(PathBuf),
-    /// The connection failed, or ended before the reply.
+    /// The connection to the cluster has failed or ended before the reply, or the reply was
+    /// malformed.
     #[error("connection to the cluster: {0}")]
     Connection(#[from] io::Error),
-    /// The server's process is stopped or busy.
+    /// The cluster has not replied within this time. Its process may be suspended or busy.
     #[error("no reply from the cluster within {0:?}; its process may be stopped")]
     Timeout(Duration),
-    /// The server refused the request.
+    /// The cluster has received the request, and has refused it.
     #[error(transparent)]
     Refused(#[from] Refusal),
 }
 
-/// A connection to a served cluster.
+/// A connection to the control socket of a running cluster, through which you change the cluster,
+/// advance its virtual time and read its state.
 ///
-/// The server may be stopped at any time. Every blocking function therefore has a non-blocking form, for
-/// callers that must not block: [`Self::try_connect`], [`Self::start`] and [`Self::advance`].
+/// [`Self::connect`] and [`Self::ask`] block until the server responds, and the server's process
+/// may be suspended at any time. If you must not block, use [`Self::try_connect`], [`Self::start`]
+/// and [`Self::advance`], and poll the client's descriptor yourself.
 #[derive(Debug)]
 pub struct Client {
     socket: UnixStream,
     pub(crate) directory: PathBuf,
+    /// The time that the caller allows for each reply, in addition to a request's own duration.
     timeout: Option<Duration>,
+    /// The time limit of the request in progress.
     deadline: Deadline,
-    /// The version in which the server accepts requests.
+    /// The protocol version in which requests are sent. It drops to 0 once the server has turned
+    /// out to be that old.
     version: Version,
-    /// The last request, to repeat it in another version.
+    /// The request in progress, which is kept in case it must be repeated in an older protocol
+    /// version.
     request: Option<Request>,
-    /// The rest of the last request.
+    /// The bytes of the request in progress that the socket has not yet accepted.
     unsent: Vec<u8>,
-    /// The beginning of its reply.
+    /// The bytes of the reply that have arrived so far.
     received: Vec<u8>,
+    /// Whether the reply to the last request has arrived.
     is_answered: bool,
-    /// The verdict in the reply to [`Request::Stop`].
+    /// The cluster's failures and warnings, from the reply to [`Request::Stop`].
     summary: Summary,
 }
 
 impl Client {
-    /// Connects to the cluster of this name. With `timeout`, each reply must arrive within it; the
-    /// request's own timeout, or the time that it advances, is added.
+    /// Connects to the current user's cluster with this name.
+    ///
+    /// With a `timeout`, connecting and each later reply may take at most that long. A wait request
+    /// gets its own limit in addition, and [`Request::Advance`] gets the time that it advances.
     ///
     /// # Errors
     ///
-    /// If there is no such cluster, or it is not this user's.
+    /// Fails if there is no such cluster, if its directory is not safe from other users, or if the
+    /// timeout expires.
     pub fn find(name: &ClusterName, timeout: Option<Duration>) -> Result<Self, ClientError> {
         match Self::connect(&name.directory(), timeout) {
             Err(ClientError::NotServed(_)) => Err(ClientError::NoSuchCluster(name.clone())),
@@ -90,11 +108,13 @@ impl Client {
         }
     }
 
-    /// Connects to the cluster in this directory.
+    /// Connects to the cluster that has this directory. `timeout` limits connecting and each later
+    /// reply, as in [`Self::find`].
     ///
     /// # Errors
     ///
-    /// As [`Self::find`].
+    /// Fails if no server listens in the directory, if the directory is not safe from other users,
+    /// or if the timeout expires.
     pub fn connect(directory: &Path, timeout: Option<Duration>) -> Result<Self, ClientError> {
         let deadline = Deadline::after(timeout);
         loop {
@@ -106,11 +126,14 @@ impl Client {
         }
     }
 
-    /// [`Self::connect`] without blocking; `None` if the server's backlog is full.
+    /// Connects to the cluster that has this directory, without blocking. Returns `None` if the
+    /// server's backlog of connections is full; try again after [`CONNECT_INTERVAL`]. `timeout`
+    /// limits each later reply, as in [`Self::find`].
     ///
     /// # Errors
     ///
-    /// As [`Self::find`].
+    /// Fails if no server listens in the directory, or if the directory is not safe from other
+    /// users.
     pub fn try_connect(
         directory: &Path,
         timeout: Option<Duration>,
@@ -125,19 +148,18 @@ impl Client {
         let handle = open(directory, flags, Mode::empty()).map_err(|error| failed(error.into()))?;
         let handle = std::fs::File::from(handle);
         let meta = handle.metadata()?;
-        let is_own = meta.uid() == geteuid().as_raw() || meta.uid() == 0;
-        if !is_own || meta.mode() & 0o022 != 0 {
+        // Whoever can write to the directory could have put another server's socket there.
+        if !is_own(&meta) || meta.mode() & 0o022 != 0 {
             return Err(ClientError::Untrusted(directory.to_path_buf()));
         }
-        // The path through the descriptor is short, and leads to the directory that was checked.
+        // The path through the descriptor fits into a socket address, and leads to the very
+        // directory that was checked.
         let path = format!("/proc/self/fd/{}/{SOCKET}", handle.as_raw_fd());
         let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
         let socket = socket_with(AddressFamily::UNIX, SocketType::STREAM, flags, None);
         let socket = socket.map_err(io::Error::from)?;
-        match connect(
-            &socket,
-            &SocketAddrUnix::new(path).map_err(io::Error::from)?,
-        ) {
+        let address = SocketAddrUnix::new(path).map_err(io::Error::from)?;
+        match connect(&socket, &address) {
             Err(Errno::AGAIN) => return Ok(None),
             connected => connected.map_err(|error| failed(error.into()))?,
         }
@@ -155,54 +177,59 @@ impl Client {
         }))
     }
 
-    /// The `QUORATE_RUN_DIR` for programs on a node; `None` if there is no such node.
+    /// Returns the directory with a node's sockets, or `None` if the cluster has no such node. To
+    /// connect a program to the node, pass this path in the variable `QUORATE_RUN_DIR`.
     #[must_use]
     pub fn run_dir(&self, node: u32) -> Option<PathBuf> {
         let path = self.directory.join(format!("node{node}"));
         path.is_dir().then_some(path)
     }
 
-    /// What the simulation could not do for its programs, up to the last request for the status.
+    /// Returns a warning for each limit of the simulation that the cluster's programs have run
+    /// into. The server updates the list when a client asks for the status, so call
+    /// [`Self::status`] first.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
-        let lines = std::fs::read_to_string(self.directory.join(crate::WARNINGS));
-        lines
-            .unwrap_or_default()
-            .lines()
-            .map(str::to_owned)
-            .collect()
+        let text = std::fs::read_to_string(self.directory.join(crate::WARNINGS));
+        let text = text.unwrap_or_default();
+        text.lines().map(str::to_owned).collect()
     }
 
-    /// Sends a request and waits for the reply. After any error but a refusal the connection is closed,
-    /// so that a late reply cannot be taken for that of the next request.
+    /// Sends a request, and blocks until the reply arrives.
     ///
     /// # Errors
     ///
-    /// If the server refuses the request or does not reply.
+    /// Fails if the server refuses the request, the timeout expires, or the connection fails. After
+    /// any error but a refusal the connection is closed, so that a late reply cannot be mistaken
+    /// for the reply to the next request.
     pub fn ask(&mut self, request: &Request) -> Result<Reply, ClientError> {
         self.start(request)?;
-        self.complete(Self::advance)
+        self.block_on(Self::advance)
     }
 
-    /// Begins a request, which [`Self::advance`] sends.
+    /// Prepares a request and starts its timeout, without blocking. Call [`Self::advance`] to send
+    /// the request and to receive the reply.
     ///
     /// # Errors
     ///
-    /// As [`Self::ask`].
+    /// Fails if the server's version of the protocol cannot express the request.
     pub fn start(&mut self, request: &Request) -> Result<(), ClientError> {
-        self.deadline = Deadline::after(self.limit(request));
+        self.deadline = Deadline::after(self.reply_timeout(request));
         self.unsent = protocol::request_line(request, self.version)?;
         self.request = Some(request.clone());
         self.is_answered = false;
         Ok(())
     }
 
-    /// Sends and receives without blocking; `None` until the reply is complete. Call it again when
-    /// [`Self::awaits`] happens or [`Self::time_left`] is over.
+    /// Continues the request that [`Self::start`] has prepared: sends and receives as much as is
+    /// possible without blocking. This method does not advance virtual time.
+    ///
+    /// Returns `None` until the reply is complete. In that case, poll the client's descriptor for
+    /// [`Self::awaits`], for at most [`Self::time_left`], and call this method again.
     ///
     /// # Errors
     ///
-    /// As [`Self::ask`].
+    /// Fails for the same reasons as [`Self::ask`].
     pub fn advance(&mut self) -> Result<Option<Reply>, ClientError> {
         let advanced = self.send().and_then(|sent| Ok(sent && self.receive()?));
         if !advanced.inspect_err(|_| self.close())? {
@@ -214,25 +241,28 @@ impl Client {
         }
         let reply = protocol::parse_reply(&line, self.version);
         let reply = reply.inspect_err(|_| self.close())?;
+        // If the server only knows version 0 of the protocol, repeat the request in that version.
         let is_too_new = self.version == Version::Current && protocol::requires_version_0(&reply);
-        if let Some(request) = self.request.take().filter(|_| is_too_new) {
-            self.version = Version::Zero;
-            self.unsent = protocol::request_line(&request, self.version)?;
-            return self.advance();
+        match self.request.take() {
+            Some(request) if is_too_new => {
+                self.version = Version::Zero;
+                self.unsent = protocol::request_line(&request, self.version)?;
+                return self.advance();
+            }
+            _ => self.is_answered = true,
         }
-        self.is_answered = true;
         match reply {
             Reply::Refused(refusal) => Err(refusal.into()),
             reply => Ok(Some(reply)),
         }
     }
 
-    /// [`Self::advance`] for [`Request::Stop`]: done when all files of the cluster are removed, and the
-    /// server closes the connection.
+    /// Continues a [`Request::Stop`] without blocking, in place of [`Self::advance`]. Returns
+    /// `None` until the server has removed all files of the cluster and closed the connection.
     ///
     /// # Errors
     ///
-    /// As [`Self::ask`].
+    /// Fails for the same reasons as [`Self::ask`].
     pub fn advance_stop(&mut self) -> Result<Option<()>, ClientError> {
         if !self.is_answered {
             if self.advance()?.is_none() {
@@ -240,6 +270,7 @@ impl Client {
             }
             self.deadline = Deadline::after(self.timeout);
         }
+        // After the reply, the end of the connection is the sign that the files are gone.
         match self.receive() {
             Ok(_) => Ok(None),
             Err(ClientError::Timeout(limit)) => Err(ClientError::Timeout(limit)),
@@ -247,29 +278,35 @@ impl Client {
         }
     }
 
-    /// As [`Self::advance_stop`], but returns the cluster's verdict. It is internal, since that type is.
+    /// Continues a [`Request::Stop`] as [`Self::advance_stop`] does, and in the end returns the
+    /// cluster's failures and warnings. This method is internal to Quorate, because `Summary` is
+    /// not stable.
     #[doc(hidden)]
     pub fn advance_judged_stop(&mut self) -> Result<Option<Summary>, ClientError> {
         Ok(self.advance_stop()?.map(|()| self.summary.clone()))
     }
 
-    /// The event that the request waits for.
+    /// Returns the event for which to poll the client's descriptor before the next
+    /// [`Self::advance`]: `OUT` while part of the request is unsent, and then `IN`.
     #[must_use]
     pub fn awaits(&self) -> PollFlags {
-        match self.unsent.is_empty() {
-            true => PollFlags::IN,
-            false => PollFlags::OUT,
+        if self.unsent.is_empty() {
+            PollFlags::IN
+        } else {
+            PollFlags::OUT
         }
     }
 
-    /// The time until [`Self::advance`] fails; `None` without a timeout.
+    /// Returns the time until the request in progress times out, or `None` if the request has no
+    /// timeout.
     #[must_use]
     pub fn time_left(&self) -> Option<Duration> {
         self.deadline.check().unwrap_or(Some(Duration::ZERO))
     }
 
-    /// Repeats a non-blocking function until it is done.
-    fn complete<T>(
+    /// Calls the non-blocking function `advance` until it returns a result, and waits for the
+    /// socket between the calls.
+    fn block_on<T>(
         &mut self,
         advance: impl Fn(&mut Self) -> Result<Option<T>, ClientError>,
     ) -> Result<T, ClientError> {
@@ -292,7 +329,8 @@ impl Client {
         let _ = self.socket.shutdown(Shutdown::Both);
     }
 
-    /// Sends the rest of the request; false if the socket has no room for it.
+    /// Writes the unsent part of the request to the socket. Returns false if the socket has no room
+    /// for all of it.
     fn send(&mut self) -> Result<bool, ClientError> {
         while !self.unsent.is_empty() {
             match send(&self.socket, &self.unsent, SendFlags::NOSIGNAL) {
@@ -303,7 +341,8 @@ impl Client {
         Ok(true)
     }
 
-    /// Receives what has arrived of the reply; false until all of it has.
+    /// Reads the bytes of the reply that have arrived. Returns whether the reply is complete, which
+    /// a newline marks.
     fn receive(&mut self) -> Result<bool, ClientError> {
         let mut part = [0; 4096];
         while self.received.last() != Some(&b'\n') {
@@ -322,7 +361,8 @@ impl Client {
         Ok(true)
     }
 
-    /// False if the socket is only not ready and time is left.
+    /// Handles an error of `send` or `recv`. Returns `Ok(false)` if the call can be retried and the
+    /// request's timeout has not expired, and otherwise fails.
     fn not_ready(&self, error: Errno) -> Result<bool, ClientError> {
         match error {
             Errno::AGAIN | Errno::INTR => self.deadline.check().map(|_| false),
@@ -330,8 +370,9 @@ impl Client {
         }
     }
 
-    /// The timeout for the reply to a request.
-    fn limit(&self, request: &Request) -> Option<Duration> {
+    /// Returns how long the reply to a request may take, or `None` if there is no limit. A request
+    /// that waits or advances time gets its own duration on top of the client's timeout.
+    fn reply_timeout(&self, request: &Request) -> Option<Duration> {
         let own = match request {
             Request::Wait { limit_ms } | Request::WaitConnected { limit_ms, .. } => *limit_ms,
             Request::Advance { us } if self.timeout.is_some() => us.div_ceil(1000),
@@ -341,11 +382,12 @@ impl Client {
         Some(Duration::from_millis(own).saturating_add(grace))
     }
 
-    /// Changes the cluster by an operation in the syntax of a scenario step: `kill = 3`.
+    /// Runs an operation that is written as a step of a scenario, such as `kill = 3`. See
+    /// quorate-scenario(5) for the operations.
     ///
     /// # Errors
     ///
-    /// As for [`Self::ask`].
+    /// Fails for the same reasons as [`Self::ask`].
     pub fn change(&mut self, step: &str) -> Result<Reply, ClientError> {
         self.ask(&Request::Change {
             step: step.to_owned(),
@@ -353,11 +395,12 @@ impl Client {
         })
     }
 
-    /// The cluster's state, with the events after this number.
+    /// Returns the cluster's state. Of the recent events, the result includes those whose number is
+    /// higher than `events_after`; pass 0 for all of them.
     ///
     /// # Errors
     ///
-    /// As for [`Self::ask`].
+    /// Fails for the same reasons as [`Self::ask`].
     pub fn status(&mut self, events_after: u64) -> Result<Status, ClientError> {
         match self.ask(&Request::Status { events_after })? {
             Reply::Status(status) => Ok(*status),
@@ -365,23 +408,24 @@ impl Client {
         }
     }
 
-    /// Stops the cluster, and returns when all its files are removed.
+    /// Stops the cluster, and blocks until the cluster has removed all its files.
     ///
     /// # Errors
     ///
-    /// As for [`Self::ask`].
+    /// Fails for the same reasons as [`Self::ask`].
     pub fn stop(self) -> Result<(), ClientError> {
         let timeout = self.timeout;
         self.judged_stop(timeout).map(drop)
     }
 
-    /// As [`Self::stop`], but has its own timeout and returns the cluster's verdict. It is internal,
-    /// since that type is.
+    /// Stops the cluster as [`Self::stop`] does, and returns the cluster's failures and warnings.
+    /// `timeout` replaces the client's timeout. This method is internal to Quorate, because
+    /// `Summary` is not stable.
     #[doc(hidden)]
     pub fn judged_stop(mut self, timeout: Option<Duration>) -> Result<Summary, ClientError> {
         self.timeout = timeout;
         self.start(&Request::Stop)?;
-        self.complete(Self::advance_judged_stop)
+        self.block_on(Self::advance_judged_stop)
     }
 }
 
@@ -391,7 +435,8 @@ impl AsFd for Client {
     }
 }
 
-/// A timeout that a signal does not restart.
+/// A time limit that is measured from a fixed start, so that retrying after a signal does not
+/// extend it.
 #[derive(Clone, Copy, Debug)]
 struct Deadline {
     start: Instant,
@@ -404,14 +449,15 @@ impl Deadline {
         Self { start, limit }
     }
 
-    /// The time left; an error if there is none.
+    /// Returns the time that is left, or `None` if there is no limit. Fails with
+    /// [`ClientError::Timeout`] if the limit has expired.
     fn check(self) -> Result<Option<Duration>, ClientError> {
-        let left = self
-            .limit
-            .map(|limit| limit.saturating_sub(self.start.elapsed()));
-        match (left, self.limit) {
-            (Some(Duration::ZERO), Some(limit)) => Err(ClientError::Timeout(limit)),
-            _ => Ok(left),
+        let Some(limit) = self.limit else {
+            return Ok(None);
+        };
+        match limit.saturating_sub(self.start.elapsed()) {
+            Duration::ZERO => Err(ClientError::Timeout(limit)),
+            left => Ok(Some(left)),
         }
     }
 }

@@ -1,7 +1,17 @@
-//! Names and directories of served clusters.
+//! Maps the names of clusters to their directories.
 //!
-//! A cluster's name is that of its directory: creating a directory is atomic, and a lock in it shows whether
-//! the server still runs.
+//! Clients must find a cluster by its name, and two clusters of one user must not get the same
+//! name. So the name is part of the name of the cluster's directory. Creating a directory is
+//! atomic, and a lock in the directory shows whether its server still runs.
+//!
+//! All users share `/dev/shm`, so another user could create the directory first. Such a directory
+//! is ignored, and the server appends its process id to get a directory of its own. For the cluster
+//! `demo` of user 1000:
+//!
+//! ```text
+//! /dev/shm/quorate-served-1000-demo         normally
+//! /dev/shm/quorate-served-1000-demo,4711    if another user owns the first path
+//! ```
 
 use std::fmt;
 use std::os::unix::fs::MetadataExt as _;
@@ -12,26 +22,33 @@ use rustix::fs::{Access, access};
 use rustix::process::geteuid;
 use thiserror::Error;
 
-/// The control socket's file in the cluster's directory.
+/// The file name of the control socket in a cluster's directory.
 pub const SOCKET: &str = "control";
 
-/// The prefix of the directories of all simulated clusters.
+/// The prefix of the directory name of every simulated cluster, whether or not the cluster has a
+/// name.
 pub(crate) const PREFIX: &str = "quorate-";
 
-/// Separates a cluster's name from the suffix that its directory has if another user took the name.
-const SUFFIX: char = ',';
+/// Separates a cluster's name from the process id that is appended to its directory's name if
+/// another user owns the usual directory. A cluster's name cannot contain this character.
+const SEPARATOR: char = ',';
 
-/// The name of a served cluster, unique among the clusters of a user. The default is `default`.
+/// The name by which clients find a running cluster. It is unique among the clusters of one user.
+///
+/// Create a name with [`str::parse`] from 1 to 64 ASCII letters, digits, `.`, `_` or `-`. The
+/// default name is `default`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct ClusterName(String);
 
-/// The text is not a cluster's name.
+/// The error of parsing a [`ClusterName`] from a text that is empty, too long or contains a
+/// forbidden character.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 #[error("expected a name of 1 to 64 letters, digits, '.', '_' or '-'")]
 pub struct ClusterNameError;
 
 impl ClusterName {
-    /// The names of this user's clusters, sorted. A server that was killed may have left one.
+    /// Returns the names of the current user's clusters, sorted. The list may include a cluster
+    /// whose server was killed and has left its directory behind.
     #[must_use]
     pub fn all() -> Vec<Self> {
         let mut names: Vec<_> = directories(&base()).map(|(name, _)| name).collect();
@@ -39,58 +56,63 @@ impl ClusterName {
         names
     }
 
-    /// The cluster's directory, whether it exists or not. One of this name in `/dev/shm` that another user
-    /// has created is ignored.
+    /// Returns the path of the cluster's directory, which contains the control socket and the
+    /// nodes' directories. The directory need not exist. A directory for this name that another
+    /// user has created in `/dev/shm` is not taken for the cluster's.
     #[must_use]
     pub fn directory(&self) -> PathBuf {
         let base = base();
         let own = directories(&base).find(|(name, _)| name == self);
-        let new = || base.join(format!("{}{self}", prefix()));
+        let new = || base.join(format!("{}{self}", user_prefix()));
         own.map_or_else(new, |(_, path)| path)
     }
 
-    /// The name of the served cluster with this directory; `None` for that of a run.
+    /// Returns the name of the cluster that has this directory. Returns `None` for any other
+    /// directory, such as that of the nameless cluster of `quorate run`.
     #[must_use]
     pub fn of_directory(directory: &Path) -> Option<Self> {
         let name = directory.file_name()?.to_str()?.strip_prefix(PREFIX)?;
         let (_user, name) = name.strip_prefix("served-")?.split_once('-')?;
-        name.split(SUFFIX).next()?.parse().ok()
+        name.split(SEPARATOR).next()?.parse().ok()
     }
 
-    /// The name under which a new IPC server creates the cluster's directory.
+    /// Returns the name that a new IPC server needs in order to create this cluster's directory:
+    /// the directory's file name without `quorate-`. If another user has taken that path, this
+    /// process's id is appended.
     #[doc(hidden)]
     #[must_use]
     pub fn server_name(&self) -> String {
         let path = self.directory();
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         let name = name.trim_start_matches(PREFIX).to_owned();
-        let taken = path.symlink_metadata().is_ok_and(|meta| !is_own(&meta));
-        match taken {
-            true => format!("{name}{SUFFIX}{}", std::process::id()),
-            false => name,
+        let is_taken = path.symlink_metadata().is_ok_and(|meta| !is_own(&meta));
+        if is_taken {
+            return format!("{name}{SEPARATOR}{}", std::process::id());
         }
+        name
     }
 }
 
-/// The directories of this user's clusters.
+/// Lists the name and the directory of each of the current user's clusters below `base`.
 fn directories(base: &Path) -> impl Iterator<Item = (ClusterName, PathBuf)> {
-    let prefix = prefix();
+    let prefix = user_prefix();
     let entries = std::fs::read_dir(base).into_iter().flatten().flatten();
     entries.filter_map(move |entry| {
         let file_name = entry.file_name();
         let name = file_name.to_str()?.strip_prefix(&prefix)?;
-        let name = name.split(SUFFIX).next()?.parse().ok()?;
-        let meta = entry.metadata().ok().filter(is_own);
-        meta.map(|_| (name, entry.path()))
+        let name = name.split(SEPARATOR).next()?.parse().ok()?;
+        is_own(&entry.metadata().ok()?).then(|| (name, entry.path()))
     })
 }
 
-fn prefix() -> String {
+/// Returns the text that precedes a cluster's name in the directory names of the current user.
+fn user_prefix() -> String {
     format!("{PREFIX}served-{}-", geteuid().as_raw())
 }
 
-/// Under fakeroot all files seem to be root's.
-fn is_own(meta: &std::fs::Metadata) -> bool {
+/// Returns whether a file is a directory that belongs to the current user or to root. Root is
+/// accepted because all files seem to be root's under fakeroot.
+pub(crate) fn is_own(meta: &std::fs::Metadata) -> bool {
     meta.is_dir() && (meta.uid() == geteuid().as_raw() || meta.uid() == 0)
 }
 
@@ -116,7 +138,9 @@ impl fmt::Display for ClusterName {
     }
 }
 
-/// The directory for simulated clusters: in memory if possible.
+/// Returns the directory in which simulated clusters create their directories. It prefers a file
+/// system in memory: `/dev/shm` if that is writable, then `$XDG_RUNTIME_DIR`, and otherwise the
+/// temporary directory.
 #[must_use]
 pub fn base() -> PathBuf {
     let private = std::env::var_os("XDG_RUNTIME_DIR").map(PathBuf::from);

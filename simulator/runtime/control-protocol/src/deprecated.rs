@@ -1,4 +1,7 @@
-//! Methods of earlier releases of `quorate-control`, which exports these types.
+//! The deprecated methods of [`Client`] and [`ClusterName`].
+//!
+//! `quorate-control` exports both types, so their released methods must stay. The methods are here
+//! because Rust allows inherent methods only in the crate that defines the type.
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,4 +1,8 @@
-//! The control socket of a test cluster: its protocol, both of its ends, and the names of clusters.
+//! The protocol by which tests and `quorate ctl` control a simulated cluster, with its client and
+//! its server.
+//!
+//! A *served* cluster is one that runs under a name, in `quorate serve` or in a thread of a test.
+//! Clients find the cluster's control socket by that name.
 //!
 //! Internal to Quorate, except what `quorate-control` exports: any release may change the rest.
 //!
@@ -13,12 +17,14 @@
 //!
 //! # The control socket
 //!
-//! The file `control` in the cluster's directory, which only its user can write. Clients must be that
-//! user or root, by the kernel's credentials. A request is one line of JSON of at most 1 MiB, and so
-//! is a reply; replies have the order of the requests.
+//! The socket is the file `control` in the cluster's directory, to which only the cluster's user
+//! can write. The server also checks the peer credentials: a client must run as that user or as
+//! root. A request is one line of JSON of at most 1 MiB. Each reply is one line of JSON too, and
+//! the replies come in the order of the requests.
 //!
-//! A change of the cluster is a step of a scenario (`kill = 3`), checked by the same code against the
-//! cluster's current state ([`quorate_scenario::Operation`]).
+//! A request that changes the cluster contains the text of a scenario's step, such as `kill = 3`.
+//! The code that validates scenarios checks that step against the cluster's current state (see
+//! [`quorate_scenario::Operation`]).
 #![forbid(unsafe_code)]
 
 mod client;
@@ -34,5 +40,6 @@ pub use protocol::{Message, with_old_keys};
 pub use server::{ConnectionId, ControlSocket};
 pub use summary::{Note, Summary};
 
-/// The file in a cluster's directory that has the lines of [`Client::warnings`].
+/// The name of the file, in a cluster's directory, to which the server writes the warnings that
+/// [`Client::warnings`] returns.
 pub const WARNINGS: &str = "warnings";

@@ -1,12 +1,18 @@
-//! Messages of the control socket as lines of JSON, in each version of the protocol.
+//! Converts the control socket's messages to and from lines of JSON, in each version of the
+//! protocol.
 //!
-//! | version | request | status |
-//! |---|---|---|
-//! | 0 (commit 0eff435) | tag `ask`, files as strings | `quiet`, `connected` |
-//! | 1 | tag `request`, files as arrays of bytes | `idle`, `connections` |
+//! A test's client library and the command `quorate` may come from different releases, so each side
+//! must understand the other's version:
 //!
-//! A server accepts every version up to its own, and names its own in each reply. A client names its version
-//! only from 2 on, because released servers refuse unknown fields in a request.
+//! | version | key that names the request | content of files | keys of the status |
+//! |---|---|---|---|
+//! | 0 (commit 0eff435) | `ask` | strings | `quiet`, `connected` |
+//! | 1 | `request` | arrays of bytes | `idle`, `connections` |
+//!
+//! A server accepts every version up to its own, and states its own version in each reply. A client
+//! states its version only from version 2 on, because released servers refuse unknown fields in a
+//! request. A client first tries the current version, and repeats the request in version 0 if the
+//! refusal shows that the server is that old.
 
 use std::io;
 
@@ -17,18 +23,20 @@ use quorate_scenario::message::{Connection, ErrorKind, Reply, Request, Status};
 
 use crate::summary::{Note, Summary};
 
-/// The newest version.
+/// The newest version of the control protocol, which this release speaks.
 const VERSION: u64 = 1;
 
 type Object = Map<String, Value>;
 
-/// The version in which a client sends its requests.
+/// The version of the control protocol in which a client sends its requests.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Version {
     Zero,
     Current,
 }
 
+/// A message that contains a cluster's status, extended by the two keys that version 0 of the
+/// protocol had in place of `idle` and `connections`.
 #[derive(Serialize)]
 struct WithOldKeys<'a, T> {
     #[serde(flatten)]
@@ -37,13 +45,16 @@ struct WithOldKeys<'a, T> {
     connected: &'a [Connection],
 }
 
-/// A status for serialization, with `idle` and `connections` also under their old names.
+/// Wraps a status so that it serializes `idle` and `connections` also under their old names,
+/// `quiet` and `connected`. Older clients and scripts read those names.
 #[must_use]
 pub fn with_old_keys(status: &Status) -> impl Serialize {
-    old_keys_after(status, status)
+    add_old_keys(status, status)
 }
 
-fn old_keys_after<'a, T>(status: &'a Status, message: &'a T) -> WithOldKeys<'a, T> {
+/// Wraps `message` so that it serializes with the old keys `quiet` and `connected`, whose values
+/// come from `status`.
+fn add_old_keys<'a, T>(status: &'a Status, message: &'a T) -> WithOldKeys<'a, T> {
     WithOldKeys {
         message,
         quiet: status.idle,
@@ -51,30 +62,33 @@ fn old_keys_after<'a, T>(status: &'a Status, message: &'a T) -> WithOldKeys<'a, 
     }
 }
 
-fn line(message: &impl Serialize) -> Vec<u8> {
-    // Strings, numbers and lists of them cannot fail to be written.
+fn json_line(message: &impl Serialize) -> Vec<u8> {
+    // Serializing cannot fail, because messages consist of strings, numbers and lists.
     let mut line = serde_json::to_vec(message).unwrap_or_default();
     line.push(b'\n');
     line
 }
 
-fn rename(object: &mut Object, from: &str, to: &str) {
+fn rename_key(object: &mut Object, from: &str, to: &str) {
     if let Some(value) = object.remove(from) {
         object.insert(to.to_owned(), value);
     }
 }
 
+/// Returns the part of an error message that names the protocol versions of the client and the
+/// server.
 fn mismatch(client: u64, server: u64) -> String {
     format!("the client has version {client} of the control protocol, the server version {server}")
 }
 
-/// Fails if the version cannot express the request.
+/// Encodes a request as a line of JSON in this version of the protocol. Fails if the request
+/// contains a file that is not UTF-8, and the version is 0.
 pub(crate) fn request_line(request: &Request, version: Version) -> io::Result<Vec<u8>> {
     if version == Version::Current {
-        return Ok(line(request));
+        return Ok(json_line(request));
     }
     let mut object: Object = serde_json::from_value(serde_json::to_value(request)?)?;
-    rename(&mut object, "request", "ask");
+    rename_key(&mut object, "request", "ask");
     if let Request::Change { files, .. } = request {
         for (name, content) in files {
             object["files"][name] = std::str::from_utf8(content)
@@ -85,22 +99,24 @@ pub(crate) fn request_line(request: &Request, version: Version) -> io::Result<Ve
                 .into();
         }
     }
-    Ok(line(&object))
+    Ok(json_line(&object))
 }
 
-/// Whether a server of version 0 has refused a request for its tag. That server names no version, and its
-/// message cannot change any more.
+/// Returns whether a reply is the refusal by which a server of version 0 rejects a newer request.
+/// Such a server states no version, so it is recognized by the text of its message, which can no
+/// longer change.
 pub(crate) fn requires_version_0(reply: &Reply) -> bool {
     matches!(reply, Reply::Refused(refusal)
         if refusal.kind == ErrorKind::Invalid && refusal.text.contains("missing field `ask`"))
 }
 
-/// Parses the reply to a request of this version. That of a newer server is accepted if it is understood.
+/// Parses the reply to a request that was sent in this version of the protocol. The reply of a
+/// newer server is accepted if it can be parsed; otherwise the error names both versions.
 pub(crate) fn parse_reply(line: &[u8], version: Version) -> io::Result<Reply> {
     let mut object: Object = serde_json::from_slice(line)?;
     if version == Version::Zero {
-        rename(&mut object, "quiet", "idle");
-        rename(&mut object, "connected", "connections");
+        rename_key(&mut object, "quiet", "idle");
+        rename_key(&mut object, "connected", "connections");
     }
     let server = object.get("version").and_then(Value::as_u64);
     let mut reply = serde_json::from_value(object.into()).map_err(|error| match server {
@@ -110,7 +126,8 @@ pub(crate) fn parse_reply(line: &[u8], version: Version) -> io::Result<Reply> {
         _ => error.into(),
     })?;
     match &mut reply {
-        // The operation may be newer than the server.
+        // An old server may call an operation invalid only because it does not know the operation,
+        // so name both versions.
         Reply::Refused(refusal)
             if version == Version::Zero && refusal.kind == ErrorKind::Invalid =>
         {
@@ -121,20 +138,24 @@ pub(crate) fn parse_reply(line: &[u8], version: Version) -> io::Result<Reply> {
     Ok(reply)
 }
 
-/// Returns the summary in a reply to `stop`.
+/// Extracts the cluster's failures and warnings from the reply to `stop`. If the reply has no
+/// summary, the result warns that the server is too old.
 pub(crate) fn parse_summary(line: &[u8]) -> Summary {
     serde_json::from_slice(line).unwrap_or_else(|_| Summary::of_old_server())
 }
 
-/// Anything that a client can ask of a server.
+/// A message from a control client to the server: a stable [`Request`], or an internal request that
+/// the stable enum cannot express.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
     Request(Request),
-    /// Asks for the failures of programs that are new since the last such message.
+    /// Asks for the crashes and sanitizer reports of programs that the server has not reported yet.
+    /// The notes add what only the test knows about its processes.
     Judge(Vec<Note>),
 }
 
-/// The reason for which a server cannot read a request.
+/// The reason why the server cannot parse a line from a control client. The error's message becomes
+/// the text of the refusal.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RequestError {
     #[error("invalid request: {0}")]
@@ -145,7 +166,7 @@ pub(crate) enum RequestError {
     TooLong,
 }
 
-/// Parses a request of any known version; the error is the text of the refusal.
+/// Parses a line of JSON from a client, in any version of the protocol up to the server's own.
 pub(crate) fn parse_request(line: &[u8]) -> Result<Message, RequestError> {
     let mut object: Object = serde_json::from_slice(line)?;
     if let Some(version) = object.remove("version") {
@@ -154,8 +175,9 @@ pub(crate) fn parse_request(line: &[u8]) -> Result<Message, RequestError> {
             return Err(RequestError::NewerVersion(client));
         }
     }
+    // Convert a request of version 0 to the current version.
     if !object.contains_key("request") {
-        rename(&mut object, "ask", "request");
+        rename_key(&mut object, "ask", "request");
         let files = object.get_mut("files").and_then(Value::as_object_mut);
         for content in files.into_iter().flat_map(Map::values_mut) {
             if let Some(text) = content.as_str() {
@@ -170,7 +192,8 @@ pub(crate) fn parse_request(line: &[u8]) -> Result<Message, RequestError> {
     Ok(Message::Request(serde_json::from_value(object.into())?))
 }
 
-/// A reply that clients of all versions understand: they ignore unknown fields.
+/// Encodes a reply, and optionally a summary, as one line of JSON. The line has the keys of all
+/// protocol versions, which works because clients ignore unknown keys.
 pub(crate) fn reply_line(reply: &Reply, summary: Option<&Summary>) -> Vec<u8> {
     #[derive(Serialize)]
     struct Versioned<'a> {
@@ -187,8 +210,8 @@ pub(crate) fn reply_line(reply: &Reply, summary: Option<&Summary>) -> Vec<u8> {
         summary,
     };
     match reply {
-        Reply::Status(status) => line(&old_keys_after(status, &versioned)),
-        _ => line(&versioned),
+        Reply::Status(status) => json_line(&add_old_keys(status, &versioned)),
+        _ => json_line(&versioned),
     }
 }
 

@@ -1,7 +1,11 @@
-//! The control socket and its connections.
+//! The server's end of the control socket: accepts clients, reads their requests and sends replies.
 //!
-//! Never blocks on a client: input is read as it arrives, output is buffered. A client that sends too
-//! long a request is disconnected, and so is the oldest one when there are too many.
+//! The thread that serves the socket also runs the simulation, so it must never block on a client.
+//! Input is therefore read as it arrives, and output is buffered. A connection has one request in
+//! progress at a time: its next request is read only when the reply has been written.
+//!
+//! A client cannot use up the server's memory or descriptors either. A client whose request is too
+//! long is disconnected, and so is the oldest client when there are too many.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
@@ -22,50 +26,62 @@ use crate::protocol::{self, Message};
 use crate::summary::Summary;
 use quorate_scenario::message::{ErrorKind, Reply};
 
-/// Bytes of the longest request: enough for the corosync.conf of 2,000 nodes.
+/// The maximum length of a request in bytes, which is enough for the corosync.conf of 2,000 nodes.
 const MAX_REQUEST: usize = 1 << 20;
 
-/// The maximum number of connections.
+/// The maximum number of control connections. A further client displaces an existing one.
 const MAX_CONNECTIONS: usize = 64;
 
-/// Connections accepted in a row before existing ones are served.
+/// The number of connections that are accepted in a row before the existing connections are served.
 const ACCEPT_BATCH: usize = 16;
 
-/// The pause in accepting connections after `accept` failed, for lack of descriptors for example.
+/// How long the server waits before it retries a failed `accept`, for example when descriptors have
+/// run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Identifies a connection; never reused.
+/// The number that identifies a client's connection to the control socket. Numbers are never
+/// reused.
 pub type ConnectionId = u64;
 
-/// The server's end of the control socket.
+/// The listening control socket of a cluster, with the connections of all its clients. No method
+/// blocks.
 #[derive(Debug)]
 pub struct ControlSocket {
     listener: UnixListener,
-    /// Polls the listener and all connections, edge-triggered.
+    /// An edge-triggered epoll descriptor that watches the listener and all connections.
     poller: OwnedFd,
     connections: BTreeMap<ConnectionId, Connection>,
+    /// The id that the next accepted connection gets.
     next: ConnectionId,
-    /// When [`Self::requests`] must be called even without a new event.
+    /// The time at which [`Self::requests`] must be called even without a new event. Edge-triggered
+    /// polling does not report work that an earlier call has left undone.
     retry_at: Option<Instant>,
 }
 
+/// The server's state for one client of the control socket.
 #[derive(Debug)]
 struct Connection {
     stream: UnixStream,
+    /// The client's process id, from the socket's peer credentials.
     process: u32,
+    /// The bytes that have been received, but not yet parsed as a request.
     input: Vec<u8>,
+    /// The bytes of replies that the socket has not yet accepted.
     output: Vec<u8>,
-    /// The reply to a request is pending; the next request waits.
+    /// Whether a request is waiting for its reply. The connection's next request is not read
+    /// meanwhile.
     busy: bool,
-    /// No more input is read; closed when all output is written.
+    /// Whether the input has ended, or was too long. The connection is closed once all its requests
+    /// are answered and its output is written.
     closing: bool,
 }
 
 impl ControlSocket {
-    /// Creates the socket in a directory that is closed to other users.
+    /// Creates the control socket in a cluster's directory, and listens on it. The directory must
+    /// be closed to other users.
     pub fn open(directory: &Path) -> io::Result<Self> {
         let handle = std::fs::File::open(directory)?;
-        // The path of a socket must be short.
+        // A socket's path is limited to 108 bytes, so name the directory by its descriptor.
         let path = format!("/proc/self/fd/{}/{SOCKET}", handle.as_raw_fd());
         let listener = UnixListener::bind(path)?;
         listener.set_nonblocking(true)?;
@@ -80,23 +96,31 @@ impl ControlSocket {
         })
     }
 
-    /// Readable when [`Self::requests`] must be called.
+    /// Returns a descriptor for the event loop to poll. It becomes readable when [`Self::requests`]
+    /// must be called.
     pub fn fd(&self) -> BorrowedFd<'_> {
         self.poller.as_fd()
     }
 
-    /// The time until [`Self::requests`] must be called even if [`Self::fd`] is not readable.
+    /// Returns the time after which [`Self::requests`] must be called even if [`Self::fd`] is not
+    /// readable, or `None` if there is no such deadline.
     pub fn next_timeout(&self) -> Option<Duration> {
         let at = self.retry_at?;
         Some(at.saturating_duration_since(Instant::now()))
     }
 
-    /// Accepts connections and returns at most one request of each. `may_be_readable` concerns [`Self::fd`].
+    /// Accepts new connections, writes buffered replies, and returns at most one new request from
+    /// each connection, with the connection's id and the client's process id. Invalid requests are
+    /// refused here, and not returned.
+    ///
+    /// Pass false as `may_be_readable` if [`Self::fd`] is known not to be readable. That saves
+    /// system calls while there are no clients.
     pub fn requests(&mut self, may_be_readable: bool) -> Vec<(ConnectionId, u32, Message)> {
         if !may_be_readable && self.retry_at.is_none() && self.connections.is_empty() {
             return Vec::new();
         }
-        // All connections are served below; this only resets the events.
+        // Drain the poller, so that it stops being readable. The events themselves are not needed,
+        // because every connection is served below.
         let mut events = Vec::with_capacity(MAX_CONNECTIONS + 1);
         let at_once = Timespec::default();
         let _ = epoll::wait(&self.poller, spare_capacity(&mut events), Some(&at_once));
@@ -106,6 +130,8 @@ impl ControlSocket {
             match connection.flush().and_then(|()| connection.next_request()) {
                 Ok(Some(Ok(request))) => requests.push((id, connection.process, request)),
                 Ok(Some(Err(error))) => {
+                    // The client's next request may already be buffered, so ask for another call at
+                    // once.
                     connection.queue(&Reply::refused(ErrorKind::Invalid, error.to_string()), None);
                     self.retry_at = Some(Instant::now());
                 }
@@ -117,31 +143,35 @@ impl ControlSocket {
         requests
     }
 
-    /// Sends the reply to a request.
+    /// Sends the reply to a connection's pending request. Does nothing if the client has
+    /// disconnected.
     pub fn reply(&mut self, id: ConnectionId, reply: &Reply) {
         self.reply_with(id, reply, None);
     }
 
-    /// Sends a reply, with the keys of a summary if there is one.
+    /// Sends the reply to a connection's pending request, and adds the cluster's failures and
+    /// warnings if `summary` is given. Does nothing if the client has disconnected.
     pub fn reply_with(&mut self, id: ConnectionId, reply: &Reply, summary: Option<&Summary>) {
         if let Some(connection) = self.connections.get_mut(&id) {
             connection.queue(reply, summary);
-            // A closed connection is removed by the next call of `requests`.
+            // If writing fails, the next call of `requests` removes the connection. That call is
+            // due at once, because the client's next request may already be buffered.
             let _ = connection.flush();
             self.retry_at = Some(Instant::now());
         }
     }
 
-    /// Whether a connection still exists.
+    /// Returns whether the connection with this id still exists.
     pub fn has(&self, id: ConnectionId) -> bool {
         self.connections.contains_key(&id)
     }
 
-    /// Accepts connections. Returns the time until it must be called again if there may be more.
+    /// Accepts up to [`ACCEPT_BATCH`] waiting connections. If more may be waiting, returns the time
+    /// after which to call this function again.
     fn accept(&mut self) -> Option<Duration> {
         for _ in 0..ACCEPT_BATCH {
             match self.listener.accept() {
-                Ok((stream, _)) => self.authorize(stream),
+                Ok((stream, _)) => self.admit(stream),
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return None,
                 Err(_) => return Some(ACCEPT_PAUSE),
@@ -150,7 +180,9 @@ impl ControlSocket {
         Some(Duration::ZERO)
     }
 
-    fn authorize(&mut self, stream: UnixStream) {
+    /// Adds an accepted connection if the client runs as this user or as root. Otherwise closes the
+    /// connection.
+    fn admit(&mut self, stream: UnixStream) {
         let Ok(peer) = peer_credentials(stream.as_fd()) else {
             return;
         };
@@ -159,16 +191,7 @@ impl ControlSocket {
             return;
         }
         if self.connections.len() >= MAX_CONNECTIONS {
-            // Prefer one that does not wait for a reply. A request may have arrived since the last
-            // pass. A connection that cannot be read is removed in the next one.
-            for connection in self.connections.values_mut().filter(|it| !it.busy) {
-                let _ = connection.read();
-            }
-            let oldest = self.connections.iter();
-            let oldest = oldest.min_by_key(|(id, connection)| (connection.awaits_reply(), **id));
-            if let Some(oldest) = oldest.map(|(id, _)| *id) {
-                self.connections.remove(&oldest);
-            }
+            self.evict_oldest();
         }
         if watch(&self.poller, &stream).is_err() {
             return;
@@ -184,19 +207,39 @@ impl ControlSocket {
         self.connections.insert(self.next, connection);
         self.next += 1;
     }
+
+    /// Closes one connection to make room for a new client: the oldest connection that is not
+    /// waiting for a reply, or the oldest of all if every connection is waiting.
+    fn evict_oldest(&mut self) {
+        // Read first, because a request may have arrived since the last call of `requests`. The
+        // next call removes a connection that cannot be read.
+        for connection in self.connections.values_mut().filter(|it| !it.busy) {
+            let _ = connection.read();
+        }
+        let oldest = self.connections.iter();
+        let oldest = oldest.min_by_key(|(id, connection)| (connection.awaits_reply(), **id));
+        if let Some(oldest) = oldest.map(|(id, _)| *id) {
+            self.connections.remove(&oldest);
+        }
+    }
 }
 
+/// Adds a descriptor to the epoll instance `poller`, edge-triggered for input and output.
 fn watch(poller: &OwnedFd, fd: impl AsFd) -> io::Result<()> {
     let events = EventFlags::IN | EventFlags::OUT | EventFlags::ET;
     Ok(epoll::add(poller, fd, EventData::new_u64(0), events)?)
 }
 
 impl Connection {
+    /// Returns whether the client is waiting for a reply: a request is in progress, or a complete
+    /// request is the next thing to handle.
     fn awaits_reply(&self) -> bool {
         self.busy || (self.output.is_empty() && self.input.contains(&b'\n'))
     }
 
-    /// The next request, if it is complete and no reply is pending; or why it is invalid.
+    /// Reads and parses the client's next request. Returns `None` if the request is incomplete, or
+    /// the previous reply has not been sent yet. The inner error means that the request is invalid,
+    /// and the outer error that the connection has failed.
     fn next_request(&mut self) -> io::Result<Option<Result<Message, protocol::RequestError>>> {
         if self.busy {
             return self.check_hangup().map(|()| None);
@@ -219,6 +262,8 @@ impl Connection {
         Ok(Some(request))
     }
 
+    /// Reads from the socket until `input` holds a complete line, the size limit is reached, the
+    /// input ends, or reading would block.
     fn read(&mut self) -> io::Result<()> {
         let mut part = [0; 16 << 10];
         while !self.closing && !self.input.contains(&b'\n') && self.input.len() < MAX_REQUEST {
@@ -233,8 +278,9 @@ impl Connection {
         Ok(())
     }
 
-    /// Fails if the client has closed the connection. Input stays unread.
+    /// Fails if the client has closed the connection. Reads no input.
     fn check_hangup(&self) -> io::Result<()> {
+        // poll(2) reports a hangup or an error even if no event is requested.
         let mut fds = [PollFd::new(&self.stream, PollFlags::empty())];
         let at_once = Timespec::default();
         match poll(&mut fds, Some(&at_once)) {
@@ -244,11 +290,13 @@ impl Connection {
         }
     }
 
+    /// Appends a reply to the output buffer, which ends the request in progress.
     fn queue(&mut self, reply: &Reply, summary: Option<&Summary>) {
         self.busy = false;
         self.output.extend(protocol::reply_line(reply, summary));
     }
 
+    /// Writes as much of the output buffer as the socket accepts without blocking.
     fn flush(&mut self) -> io::Result<()> {
         while !self.output.is_empty() {
             match self.stream.write(&self.output) {
@@ -262,6 +310,8 @@ impl Connection {
         Ok(())
     }
 
+    /// Returns whether the connection can be closed: its input has ended, and every request has
+    /// been answered.
     fn is_done(&self) -> bool {
         self.closing && !self.busy && self.output.is_empty() && !self.input.contains(&b'\n')
     }

@@ -1,27 +1,36 @@
-//! The parts of the control protocol by which a test gets its verdict.
+//! The messages by which a test learns its cluster's verdict: whether programs have crashed, and
+//! whether the scenario's expectations have held.
 //!
-//! The types `Request` and `Reply` are frozen. So a [`Summary`] travels as further keys of the reply
-//! to `stop`, which released clients ignore, and the request `judge` is no `Request`.
+//! The types `Request` and `Reply` are stable, and cannot get new variants or fields. So a
+//! [`Summary`] travels as additional JSON keys in the reply to `stop`, which older clients ignore.
+//! The request `judge`, which asks for the failures so far and carries [`Note`]s, is parsed apart
+//! from `Request`.
 
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-/// The verdict of a served cluster, in words for the user.
+/// The failures and warnings of a simulated cluster, as messages for the user. The server sends a
+/// summary when the cluster stops, and in reply to the request `judge`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Summary {
-    /// What fails the test.
+    /// A message for each problem that fails the test, such as a crash or an expectation that did
+    /// not hold.
     pub failures: Vec<String>,
-    /// What the test may not have intended, and what it has not examined.
+    /// A message for each thing that the test may not have intended, or that the cluster could not
+    /// check.
     pub warnings: Vec<String>,
-    /// The lines that explain the crashes among the failures.
+    /// The text that explains the crashes among `failures`, ready to be printed.
     pub evidence: String,
-    /// Whether `quorate ctl stop` fails.
+    /// Whether a failure is serious enough to make `quorate ctl stop` fail: a crash, a sanitizer's
+    /// report, or an expectation that the user has written. A script may provoke other failures on
+    /// purpose.
     pub is_decisive: bool,
 }
 
 impl Summary {
-    /// The summary that stands in for the one that an older server has not sent.
+    /// Returns the summary to use if the server is too old to send one. Its only content is a
+    /// warning that the cluster's end was not checked.
     pub(crate) fn of_old_server() -> Self {
         let warning = "not examined: the end of this cluster: the command quorate is too old to \
             judge it; use release 0.1.4 or later";
@@ -32,18 +41,23 @@ impl Summary {
     }
 }
 
-/// What only a test knows about a process that it has attached.
+/// The facts about a test's child process that the server cannot observe itself. A test sends them
+/// with the request `judge`, so that the server can decide whether the process has failed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct Note {
+    /// The process id, as the test has passed it in `Request::Attach`.
     pub process: u32,
-    /// The name of the program in messages.
+    /// The name by which failure messages refer to the program.
     pub title: Option<String>,
-    /// The file with the program's output.
+    /// The file that contains the program's output, in which the server looks for a sanitizer's
+    /// report.
     pub output: Option<PathBuf>,
-    /// The exit status as a shell shows it, if it has been collected.
+    /// The program's exit status as a shell shows it (128 plus the number of a fatal signal), if
+    /// the status has been collected.
     pub status: Option<i32>,
-    /// Whether the status was collected although the test has not asked for it.
+    /// Whether the exit status was collected only as a side effect, for example of cleanup, so that
+    /// the test's code has never seen it.
     pub is_unseen: bool,
     /// Whether the test has sent the process a signal.
     pub is_signalled: bool,
