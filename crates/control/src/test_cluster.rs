@@ -128,7 +128,8 @@ impl TestCluster {
         // The request fails if another client has stopped the cluster. The thread is then ending
         // anyway.
         let _ = self.client().and_then(Client::stop);
-        thread.join().unwrap_or_default()
+        let panicked = |_| vec!["the thread of the cluster has panicked".to_owned()];
+        thread.join().unwrap_or_else(panicked)
     }
 }
 

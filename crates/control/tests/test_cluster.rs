@@ -17,3 +17,17 @@ fn step_with_command_is_reported_as_failure() {
         "{failures:?}"
     );
 }
+
+#[test]
+fn panic_of_clusters_thread_is_failure() {
+    let name = format!("panic-{}", std::process::id()).parse().unwrap();
+    let scenario = Scenario::parse("test", "cluster.nodes = 3", &|name| Err(name.to_owned()));
+    let (break_log, is_broken) = std::sync::mpsc::channel();
+    let log = move |_: &_| assert!(is_broken.try_recv().is_err(), "the log is broken");
+    let mut cluster =
+        TestCluster::start_with_log(&name, scenario.unwrap(), Pace::Manual, log).unwrap();
+    break_log.send(()).unwrap();
+    // The thread ends before or after its reply.
+    let _ = cluster.client().unwrap().change("kill = 3");
+    assert_eq!(cluster.stop(), ["the thread of the cluster has panicked"]);
+}

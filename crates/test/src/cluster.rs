@@ -140,12 +140,13 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        let Ok(status) = self.status() else {
-            return;
+        // A cluster that has ended early has no status, but its failures still count.
+        let title = match self.status() {
+            Ok(status) => format!("cluster {}, seed {}", status.name, status.seed),
+            Err(_) => "a cluster that has ended early".to_owned(),
         };
         // Always print the timeline. A test that fails by returning an error does not panic, so a
         // failure cannot be recognized here.
-        let title = format!("cluster {}, seed {}", status.name, status.seed);
         eprint!("{}", self.timeline.finish(&title));
         let failures = self.connection.stop();
         if std::thread::panicking() {

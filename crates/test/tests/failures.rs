@@ -51,6 +51,19 @@ fn crash_fails_test_unless_status_is_collected() -> Result {
     Ok(())
 }
 
+#[test]
+fn crash_fails_test_although_another_client_has_stopped_cluster() -> Result {
+    let cluster = Cluster::start(3)?;
+    let mut crash = Command::new("sh");
+    cluster.node(2).spawn(crash.args(["-c", "kill -SEGV $$"]))?;
+    cluster.wait_idle()?;
+    let name = cluster.status()?.name.parse().unwrap();
+    quorate_control::Client::find(&name, None)?.stop()?;
+    let expected = "node 2: sh was killed by SIGSEGV";
+    assert_eq!(failure(cluster).as_deref(), Some(expected));
+    Ok(())
+}
+
 /// The program shares its processor with a loop that has 70 times its priority, and crashes when that ends.
 #[test]
 fn program_that_waits_for_processor_is_awaited() -> Result {
