@@ -43,7 +43,7 @@ pub mod replay;
 mod scenario_nodes;
 mod services;
 pub mod synchrony;
-mod timeline;
+mod event_queue;
 
 pub use cluster::{
     Cluster, DEVICE_NAME, FileRead, OperationError, Output, OutputKind, Totem, Violation,

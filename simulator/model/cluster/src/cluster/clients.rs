@@ -17,7 +17,7 @@ use crate::log_text;
 use crate::node::Node;
 use crate::services::Progress;
 use crate::services::cpg::CpgReply;
-use crate::timeline::Event;
+use crate::event_queue::Event;
 
 /// What the owner of a cluster has asked for, or has not taken yet.
 #[derive(Clone, Debug, Default)]

@@ -13,7 +13,7 @@ use crate::membership::{Membership, NewRing, Ring, RingKey};
 use crate::node::Node;
 use crate::qdevice::Devices;
 use crate::services::Services;
-use crate::timeline::Timeline;
+use crate::event_queue::Timeline;
 
 /// A violated invariant. The same configuration, operations and seed reproduce it at the same time.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]

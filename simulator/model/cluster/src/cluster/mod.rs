@@ -35,7 +35,7 @@ use crate::network::Network;
 use crate::node::Node;
 use crate::qdevice::{self, Devices};
 use crate::services::{ConfigFile, Corosync, Exit, Services};
-use crate::timeline::{Event, Timeline};
+use crate::event_queue::{Event, Timeline};
 use clients::Waiting;
 use invariants::Invariants;
 

@@ -24,7 +24,7 @@ use crate::membership::{Membership, NewRing, RecordedRing, Ring, RingKey};
 use crate::network::Network;
 use crate::node::{Node, PerNode};
 use crate::services::{Message, Phase, Services};
-use crate::timeline::{Event, Timeline};
+use crate::event_queue::{Event, Timeline};
 use broken_ring::LastToken;
 pub use counters::Counters;
 use order::{Entry, Order};

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use super::ring::{Outlook, Ring, RingKey};
-use crate::timeline::Timeline;
+use crate::event_queue::Timeline;
 
 /// The members of a ring that are in one group.
 pub(super) type Part<'a> = (&'a Ring, Outlook);

@@ -16,7 +16,7 @@ use quorate_scenario::log::LogEvent;
 
 use crate::network::Network;
 use crate::node::{Node, PerNode};
-use crate::timeline::{Event, Timeline};
+use crate::event_queue::{Event, Timeline};
 use detection::{Merge, Part, Plan};
 use ring::{Outlook, Presence};
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_engine::{NodeId, RingId};
 
-use crate::timeline::{Event, Timeline};
+use crate::event_queue::{Event, Timeline};
 
 /// A ring that formed on a real cluster. Detection times, intermediate rings and the order of
 /// senders are random on a real cluster; a recording fixes them.

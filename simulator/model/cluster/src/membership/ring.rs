@@ -9,7 +9,7 @@ use quorate_engine::{NodeId, RingId};
 
 use crate::network::Network;
 use crate::node::Node;
-use crate::timeline::Timeline;
+use crate::event_queue::Timeline;
 
 /// The time in which the others form a new ring after a clean stop.
 const LEAVE_DETECTION: Duration = Duration::from_millis(5);

@@ -5,11 +5,11 @@
 
 mod compare;
 mod points;
-mod splits;
+mod split_brain;
 mod steps;
 mod trigger;
 
-pub use splits::{Reaction, Splits};
+pub use split_brain::{Reaction, Splits};
 pub use steps::{Due, ScenarioPlayer};
 
 use crate::{Cluster, OperationError};

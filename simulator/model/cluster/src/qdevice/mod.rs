@@ -1,7 +1,7 @@
 //! The simulated quorum devices, which are clients of votequorum: a scenario decides on their
 //! votes, or a simulated `corosync-qnetd`.
 
-mod network;
+mod qnetd_client;
 mod qnetd;
 mod session;
 
@@ -16,7 +16,7 @@ use quorate_scenario::log::LogEvent;
 
 use crate::node::Node;
 use crate::services::{Corosync, OutputKind, Services};
-use crate::timeline::{Event, Timeline};
+use crate::event_queue::{Event, Timeline};
 use qnetd::Qnetd;
 use session::Session;
 

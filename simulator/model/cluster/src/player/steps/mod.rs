@@ -13,7 +13,7 @@ use quorate_scenario::{
 };
 
 use super::points::{Points, Position};
-use super::splits::Splits;
+use super::split_brain::Splits;
 use super::trigger::Counter;
 use expectations::ExpectedEvents;
 

@@ -14,7 +14,7 @@ use crate::services::message::Message;
 use crate::services::output::{Output, OutputKind};
 use crate::services::process::slot;
 use crate::services::{cpg, notifications};
-use crate::timeline::Event;
+use crate::event_queue::Event;
 
 impl Corosync<'_> {
     /// Calls a function with cpg, and sends its events and messages.

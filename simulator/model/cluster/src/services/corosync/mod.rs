@@ -2,7 +2,7 @@
 
 mod effects;
 mod keys;
-mod ring;
+mod totem_callbacks;
 
 pub use keys::FORCE_GATHER;
 
@@ -21,7 +21,7 @@ use super::state::{Exit, NodeState, Outbox, Services};
 use crate::log_text;
 use crate::node::Node;
 use crate::synchrony::Checker;
-use crate::timeline::{Event, Timeline};
+use crate::event_queue::{Event, Timeline};
 
 /// The time from a clean stop to the end of the process: enough token rounds for its last messages,
 /// which take longer with ring races.

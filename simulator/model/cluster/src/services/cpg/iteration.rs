@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use quorate_proto::cpg::iter_kind;
 
-use super::node::{Name, Process};
+use super::service::{Name, Process};
 
 /// Maximum number of iterators of one connection.
 pub(crate) const ITERATORS_MAX: usize = 16;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_proto::cpg::{Address, Event, MEMBERS_MAX};
 use quorate_scenario::log::KeptUntil;
 
-use super::node::{Client, Name, Node, Process, State};
+use super::service::{Client, Name, Node, Process, State};
 use super::{Content, Message, Outbox};
 
 /// `cpg_reason_t`.

@@ -26,15 +26,15 @@
 
 mod iteration;
 mod membership;
-mod node;
+mod service;
 mod requests;
 
 use quorate_engine::ClientId;
 use quorate_proto::cpg::Event;
 use quorate_scenario::log::KeptUntil;
 
-use node::Name;
-pub(crate) use node::Node;
+use service::Name;
+pub(crate) use service::Node;
 pub use requests::CpgReply;
 
 /// Maximum number of processes of one node in groups.

@@ -7,7 +7,7 @@ use quorate_proto::{HandleReply, WordReply, status};
 use zerocopy::IntoBytes;
 
 use super::membership::reason;
-use super::node::{Client, Node, State};
+use super::service::{Client, Node, State};
 use super::{Content, Outbox, PROCESSES_MAX};
 
 /// The result of a request.

@@ -12,7 +12,7 @@ use super::session::{Loss, Obstacles, Session};
 use super::{Context, DECISION_TIME, Device, Devices};
 use crate::node::Node;
 use crate::services::Services;
-use crate::timeline::Event;
+use crate::event_queue::Event;
 
 /// A real device usually connects within this time after its node's start. Its heartbeats count from then.
 const CONNECT_TIME: Duration = Duration::from_secs(1);
