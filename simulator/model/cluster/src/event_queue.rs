@@ -39,10 +39,10 @@ pub(crate) enum Event {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Timeline {
+pub(crate) struct EventQueue {
     now: Duration,
     /// By their time, and the order in which they were scheduled.
-    events: BTreeMap<(Duration, u64), Event>,
+    pending: BTreeMap<(Duration, u64), Event>,
     scheduled: u64,
     last_number: u64,
     /// Decides how long things take.
@@ -54,11 +54,11 @@ pub(crate) struct Timeline {
     pub(crate) logs_notifications: bool,
 }
 
-impl Timeline {
+impl EventQueue {
     pub(crate) fn new(seed: u64) -> Self {
-        Timeline {
+        EventQueue {
             now: Duration::ZERO,
-            events: BTreeMap::new(),
+            pending: BTreeMap::new(),
             scheduled: 0,
             last_number: 0,
             rng: Rng::new(seed),
@@ -73,27 +73,27 @@ impl Timeline {
     }
 
     /// A new number for a ring, timer or client.
-    pub(crate) fn number(&mut self) -> u64 {
+    pub(crate) fn new_number(&mut self) -> u64 {
         self.last_number += 1;
         self.last_number
     }
 
-    pub(crate) fn at(&mut self, at: Duration, event: Event) {
+    pub(crate) fn schedule_at(&mut self, at: Duration, event: Event) {
         self.scheduled += 1;
-        self.events.insert((at, self.scheduled), event);
+        self.pending.insert((at, self.scheduled), event);
     }
 
-    pub(crate) fn after(&mut self, delay: Duration, event: Event) {
-        self.at(self.now + delay, event);
+    pub(crate) fn schedule_in(&mut self, delay: Duration, event: Event) {
+        self.schedule_at(self.now + delay, event);
     }
 
     pub(crate) fn next_at(&self) -> Option<Duration> {
-        self.events.first_key_value().map(|((at, _), _)| *at)
+        self.pending.first_key_value().map(|((at, _), _)| *at)
     }
 
     /// Advances to the next event and removes it.
     pub(crate) fn pop(&mut self) -> Option<Event> {
-        let ((at, _), event) = self.events.pop_first()?;
+        let ((at, _), event) = self.pending.pop_first()?;
         self.now = at;
         Some(event)
     }

@@ -95,7 +95,7 @@ struct Hold {
 
 /// The moment at which packets begin to pass between several sides, and the reason for that.
 #[derive(Clone, Copy)]
-struct Merge {
+struct SideMerge {
     now: Duration,
     has_node_started: bool,
     has_node_resumed: bool,
@@ -119,7 +119,7 @@ pub(crate) struct Knet {
     pingers: BTreeMap<Node, Pinger>,
     /// The present and coming holds, and the past holds that still raise a link's timeout.
     holds: Vec<Hold>,
-    /// The times at which links change, until the cluster takes them for its timeline.
+    /// The times at which links change, until the cluster takes them for its events.
     changes: Vec<Duration>,
     last_change: Duration,
 }
@@ -255,7 +255,7 @@ impl Knet {
         if pingers().flatten().all(|pinger| pinger.started_at == now) {
             return;
         }
-        let merge = Merge {
+        let merge = SideMerge {
             now,
             has_node_started: pingers().any(|pinger| pinger.is_none()),
             has_node_resumed: pingers().flatten().any(|pinger| pinger.is_paused),
@@ -280,7 +280,7 @@ impl Knet {
     fn hold_for(
         &self,
         part: &BTreeSet<Node>,
-        merge: Merge,
+        merge: SideMerge,
         nodes: &RunningNodes<'_>,
     ) -> Option<Hold> {
         let previous = self.holds.iter().rfind(|hold| hold.nodes == *part);
@@ -316,7 +316,7 @@ impl Knet {
         &self,
         node: Node,
         running: &RunningNode<'_>,
-        merge: Merge,
+        merge: SideMerge,
         backoff_from: Option<Duration>,
     ) -> Option<Downtime> {
         let links = (0..8).filter(|link| running.working_links & (1 << link) != 0);
@@ -332,7 +332,7 @@ impl Knet {
         &self,
         node: Node,
         pings: Pings,
-        merge: Merge,
+        merge: SideMerge,
         backoff_from: Option<Duration>,
     ) -> Option<Downtime> {
         let now = merge.now;

@@ -13,7 +13,7 @@ use quorate_engine::{NodeId, RingId};
 use thiserror::Error;
 
 /// The number of messages from which those that all members have received are forgotten.
-const KEPT: usize = 4096;
+const PRUNE_INTERVAL: usize = 4096;
 
 /// A violated rule.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
@@ -51,20 +51,20 @@ type RingKey = (u32, u64);
 /// Examines the rings and messages of all nodes. After an error its state is undefined.
 #[derive(Clone, Debug, Default)]
 pub struct Checker {
-    nodes: BTreeMap<u32, Receiver>,
+    nodes: BTreeMap<u32, NodeHistory>,
     /// Until all members have entered and left it.
-    rings: BTreeMap<RingKey, Ring>,
+    rings: BTreeMap<RingKey, RingHistory>,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Receiver {
+struct NodeHistory {
     ring: Option<RingKey>,
     /// The last number of each sender, and whether it has stayed with this node since.
     last: BTreeMap<u32, (u64, bool)>,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Ring {
+struct RingHistory {
     members: Vec<u32>,
     transitions: Vec<Transition>,
     /// For each node that a transition names, its index.
@@ -107,9 +107,9 @@ impl Checker {
         for (sender, (_, has_stayed)) in &mut receiver.last {
             *has_stayed &= has(stayed, *sender);
         }
-        let mut new = self.rings.remove(&key).unwrap_or_else(|| Ring {
+        let mut new = self.rings.remove(&key).unwrap_or_else(|| RingHistory {
             members: members.to_vec(),
-            ..Ring::default()
+            ..RingHistory::default()
         });
         let is_repeated = new.counts.insert(node, 0).is_some();
         let is_lower = from.is_some_and(|(_, seq)| ring.seq <= seq);
@@ -156,7 +156,7 @@ impl Checker {
             number,
         };
         let key = receiver.ring.ok_or(wrong_ring.clone())?;
-        let has_it = |ring: &Ring| {
+        let has_it = |ring: &RingHistory| {
             ring.numbers
                 .get(&sender)
                 .is_some_and(|&(low, high)| (low..=high).contains(&number))
@@ -197,7 +197,7 @@ impl Checker {
     }
 }
 
-impl Ring {
+impl RingHistory {
     /// Returns the first node that has reported the same transition, or `None` if it is impossible.
     fn transition(
         &mut self,
@@ -269,7 +269,7 @@ impl Ring {
     }
 
     fn forget_common(&mut self) {
-        if self.order.len() % KEPT == 0
+        if self.order.len() % PRUNE_INTERVAL == 0
             && self.diverged.is_empty()
             && self.counts.len() == self.members.len()
         {

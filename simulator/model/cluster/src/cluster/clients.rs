@@ -21,7 +21,7 @@ use crate::event_queue::Event;
 
 /// What the owner of a cluster has asked for, or has not taken yet.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Waiting {
+pub(super) struct Pending {
     pub(super) new_nodes: Vec<NodeId>,
     pub(super) program_actions: Vec<(Target, ProgramAction)>,
     pub(super) machine_operations: Vec<Operation>,
@@ -75,7 +75,7 @@ impl Cluster {
             client: client.0,
             request: log_text::request(&request),
         };
-        self.timeline.record(node, event);
+        self.events.record(node, event);
         if !self.with_devices(|devices, cx| devices.defers(client, &request, cx)) {
             self.on(node, |corosync| {
                 corosync.handle_when_resumed(Input::Request { client, request })
@@ -127,20 +127,20 @@ impl Cluster {
 
     /// Removes and returns the nodes that were added since the last call, at first all.
     pub fn take_new_nodes(&mut self) -> Vec<NodeId> {
-        std::mem::take(&mut self.waiting.new_nodes)
+        std::mem::take(&mut self.pending.new_nodes)
     }
 
     /// Removes and returns what operations have done to programs, which the caller has to carry out.
     pub fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)> {
-        std::mem::take(&mut self.waiting.program_actions)
+        std::mem::take(&mut self.pending.program_actions)
     }
 
     pub(crate) fn take_machine_operations(&mut self) -> Vec<Operation> {
-        std::mem::take(&mut self.waiting.machine_operations)
+        std::mem::take(&mut self.pending.machine_operations)
     }
 
     pub(crate) fn act_on_machines(&mut self, operation: Operation) {
-        self.waiting.machine_operations.push(operation);
+        self.pending.machine_operations.push(operation);
     }
 
     pub fn warn(&mut self, node: NodeId, text: String) {
@@ -149,7 +149,7 @@ impl Cluster {
     }
 
     pub(crate) fn act_on_programs(&mut self, target: Target, action: ProgramAction) {
-        self.waiting.program_actions.push((target, action));
+        self.pending.program_actions.push((target, action));
     }
 
     /// The number of votequorum's messages that wait for the token; 0 for an unknown node.
@@ -181,7 +181,7 @@ impl Cluster {
     pub fn flow_control(&mut self, node: NodeId, time: Duration) -> Result<(), OperationError> {
         let (node, until) = (self.running(node)?, self.now() + time);
         let text = format!("flow control refuses multicasts for {time:?}");
-        self.timeline
+        self.events
             .record(node, LogEvent::Fault { client: None, text });
         self.delivery.fill_queue(node, until);
         self.wake_at(until);
@@ -236,35 +236,35 @@ impl Cluster {
     pub fn switch_fault(&mut self, name: &str, on: bool) {
         let action = if on { "switched on" } else { "switched off" };
         let text = format!("{name}: {action}");
-        self.timeline
+        self.events
             .record(None, LogEvent::Fault { client: None, text });
         self.faults.switch(name, on);
     }
 
     /// Schedules an event at this time; the cluster is not idle before.
     pub fn wake_at(&mut self, at: Duration) {
-        self.waiting.wakeups += 1;
-        self.timeline.at(at, Event::Wakeup);
+        self.pending.wakeups += 1;
+        self.events.schedule_at(at, Event::Wakeup);
     }
 
     /// Schedules an event at this time, unless there is one before. The cluster may be idle before.
     pub fn tick_at(&mut self, at: Duration) {
-        if !std::mem::replace(&mut self.waiting.has_tick, true) {
-            self.timeline.at(at, Event::Tick);
+        if !std::mem::replace(&mut self.pending.has_tick, true) {
+            self.events.schedule_at(at, Event::Tick);
         }
     }
 
     /// Logs an event of a program's connection to a node.
     pub fn record_on(&mut self, node: NodeId, event: LogEvent) {
-        self.timeline.record(self.network.node(node), event);
+        self.events.record(self.network.node(node), event);
     }
 
     pub fn stop_logging_notifications(&mut self) {
-        self.timeline.logs_notifications = false;
+        self.events.logs_notifications = false;
     }
 
     pub fn number(&mut self) -> u64 {
-        self.timeline.number()
+        self.events.new_number()
     }
 
     /// A node's own entry in the configuration that it runs with.

@@ -13,7 +13,7 @@ use crate::membership::{Membership, NewRing, Ring, RingKey};
 use crate::node::Node;
 use crate::qdevice::Devices;
 use crate::services::Services;
-use crate::event_queue::Timeline;
+use crate::event_queue::EventQueue;
 
 /// A violated invariant. The same configuration, operations and seed reproduce it at the same time.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
@@ -132,7 +132,7 @@ impl Invariants {
         }
     }
 
-    pub(super) fn check_sequence(&mut self, new: &NewRing, timeline: &mut Timeline) {
+    pub(super) fn check_sequence(&mut self, new: &NewRing, events: &mut EventQueue) {
         for (member, old) in new.ring.members.iter().zip(&new.before) {
             let (node, before, after) = (member.id(), old.stored_seq, new.ring.id.seq);
             if after <= before {
@@ -142,7 +142,7 @@ impl Invariants {
                         before,
                         after,
                     },
-                    timeline,
+                    events,
                 );
             }
         }
@@ -154,7 +154,7 @@ impl Invariants {
         delivery: &Delivery,
         services: &Services,
         devices: &Devices,
-        timeline: &mut Timeline,
+        events: &mut EventQueue,
     ) {
         if !std::mem::take(&mut self.due) {
             return;
@@ -167,7 +167,7 @@ impl Invariants {
         let is_quorate = |&member: &Node| services.engine(member).is_some_and(Engine::is_quorate);
         let quorate = complete().filter(|ring| ring.members.iter().any(is_quorate));
         let quorate = Vec::from_iter(quorate);
-        self.check_exclusion(&quorate, timeline);
+        self.check_exclusion(&quorate, events);
         // A vote that has just been taken back counts until its message is delivered.
         let is_lasting = |ring: &&&Ring| {
             let is_passing = !delivery.is_idle(ring)
@@ -185,14 +185,14 @@ impl Invariants {
             self.due = is_overlap;
         }
         for ring in complete().filter(|ring| delivery.is_idle(ring)) {
-            self.check_agreement(ring, services, timeline);
+            self.check_agreement(ring, services, events);
         }
     }
 
-    pub(super) fn violated(&mut self, kind: ViolationKind, timeline: &mut Timeline) {
+    pub(super) fn violated(&mut self, kind: ViolationKind, events: &mut EventQueue) {
         let text = kind.to_string();
-        timeline.record(None, LogEvent::Violation { text });
-        let (at, seed) = (timeline.now(), self.seed);
+        events.record(None, LogEvent::Violation { text });
+        let (at, seed) = (events.now(), self.seed);
         self.violations.push(Violation {
             at,
             seed,
@@ -207,7 +207,7 @@ impl Invariants {
             .rfind(|it| matches!(it.kind, ViolationKind::TwoQuorate(_)))
     }
 
-    fn check_exclusion(&mut self, quorate: &[&Ring], timeline: &mut Timeline) {
+    fn check_exclusion(&mut self, quorate: &[&Ring], events: &mut EventQueue) {
         if quorate.len() < 2 {
             return self.two_quorate.clear();
         }
@@ -224,13 +224,13 @@ impl Invariants {
             Some(known) if continues => {
                 let text = kind.to_string();
                 known.kind = kind;
-                timeline.record(None, LogEvent::Violation { text });
+                events.record(None, LogEvent::Violation { text });
             }
-            _ => self.violated(kind, timeline),
+            _ => self.violated(kind, events),
         }
     }
 
-    fn check_agreement(&mut self, ring: &Ring, services: &Services, timeline: &mut Timeline) {
+    fn check_agreement(&mut self, ring: &Ring, services: &Services, events: &mut EventQueue) {
         if self.disagreeing.contains(&ring.key) {
             return;
         }
@@ -265,6 +265,6 @@ impl Invariants {
             what,
         };
         self.disagreeing.insert(ring.key);
-        self.violated(kind, timeline);
+        self.violated(kind, events);
     }
 }

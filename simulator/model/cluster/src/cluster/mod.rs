@@ -5,7 +5,7 @@
 //!        groups            rings         messages        requests
 //! ```
 //!
-//! Each part has its own state, and is passed those that it uses. All share one [`Timeline`].
+//! Each part has its own state, and is passed those that it uses. All share one [`EventQueue`].
 
 mod clients;
 mod devices;
@@ -28,22 +28,22 @@ use quorate_conf::{ClusterConfig, Keys};
 use quorate_engine::{Compat, Engine, NodeId};
 use quorate_scenario::log::Record;
 
-use crate::delivery::{self, Delivery};
+use crate::delivery::{Delivery, DeliveryContext};
 use crate::fault::Faults;
 use crate::membership::{Membership, RecordedRing, Recording};
 use crate::network::Network;
 use crate::node::Node;
-use crate::qdevice::{self, Devices};
+use crate::qdevice::{DeviceContext, Devices};
 use crate::services::{ConfigFile, Corosync, Exit, Services};
-use crate::event_queue::{Event, Timeline};
-use clients::Waiting;
+use crate::event_queue::{Event, EventQueue};
+use clients::Pending;
 use invariants::Invariants;
 
 /// A cluster of simulated nodes. See the [crate's documentation](crate) for the model.
 #[derive(Clone, Debug)]
 pub struct Cluster {
     seed: u64,
-    timeline: Timeline,
+    events: EventQueue,
     network: Network,
     membership: Membership,
     /// Once set, only recorded rings form.
@@ -53,7 +53,7 @@ pub struct Cluster {
     devices: Devices,
     invariants: Invariants,
     pub faults: Faults,
-    waiting: Waiting,
+    pending: Pending,
     /// How many steps of a scenario have begun. The daemons note in which step an event is read.
     pub steps_begun: usize,
 }
@@ -66,7 +66,7 @@ impl Cluster {
         let ids = Arc::clone(&file.ids);
         let mut cluster = Cluster {
             seed,
-            timeline: Timeline::new(seed),
+            events: EventQueue::new(seed),
             network: Network::new(seed),
             membership: Membership::default(),
             recording: None,
@@ -75,7 +75,7 @@ impl Cluster {
             services: Services::new(file, compat),
             devices: Devices::new(seed),
             faults: Faults::new(Vec::new(), seed),
-            waiting: Waiting::default(),
+            pending: Pending::default(),
             steps_begun: 0,
         };
         cluster.add_nodes(ids.iter().copied());
@@ -86,7 +86,7 @@ impl Cluster {
     /// last messages, when each side notices, and whether intermediate rings form. Otherwise all
     /// members receive a message or none, and all sides notice as soon as the timeouts allow.
     pub fn set_ring_races(&mut self, on: bool) {
-        self.timeline.has_ring_races = on;
+        self.events.has_ring_races = on;
         self.network.knet.has_ring_races = on;
     }
 
@@ -107,7 +107,7 @@ impl Cluster {
                 self.membership.add(id);
                 self.delivery.add(id);
                 self.services.add(id);
-                self.waiting.new_nodes.push(id);
+                self.pending.new_nodes.push(id);
             }
         }
     }
@@ -124,7 +124,7 @@ impl Cluster {
     /// Virtual time since the cluster was created.
     #[must_use]
     pub fn now(&self) -> Duration {
-        self.timeline.now()
+        self.events.now()
     }
 
     /// The seed of all random decisions.
@@ -202,12 +202,12 @@ impl Cluster {
     /// The events logged since the last [`take_log`](Self::take_log).
     #[must_use]
     pub fn log(&self) -> &[Record] {
-        &self.timeline.log
+        &self.events.log
     }
 
     /// Removes and returns the logged events.
     pub fn take_log(&mut self) -> Vec<Record> {
-        std::mem::take(&mut self.timeline.log)
+        std::mem::take(&mut self.events.log)
     }
 
     /// Forgets the log and the history of the links, so that the cost of a copy does not grow with time. The links'
@@ -220,12 +220,12 @@ impl Cluster {
     /// The virtual time of the next scheduled event.
     #[must_use]
     pub fn next_event_at(&self) -> Option<Duration> {
-        self.timeline.next_at()
+        self.events.next_at()
     }
 
     /// Advances to the next scheduled event and runs it. Returns `false` if there is none.
     pub fn run_event(&mut self) -> bool {
-        let Some(event) = self.timeline.pop() else {
+        let Some(event) = self.events.pop() else {
             return false;
         };
         match event {
@@ -234,7 +234,7 @@ impl Cluster {
                 self.invariants.changed();
             }
             Event::Form { group } => {
-                let (timing, now) = (|node| self.services.timing(node), self.timeline.now());
+                let (timing, now) = (|node| self.services.timing(node), self.events.now());
                 if let Some(members) = self.membership.take_due(group, &self.network, &timing, now)
                 {
                     self.form(&members, None);
@@ -265,8 +265,8 @@ impl Cluster {
                 let is_delivered = self.is_delivered();
                 self.with_devices(|devices, cx| devices.register_programs(is_delivered, cx));
             }
-            Event::Wakeup => self.waiting.wakeups -= 1,
-            Event::Tick => self.waiting.has_tick = false,
+            Event::Wakeup => self.pending.wakeups -= 1,
+            Event::Tick => self.pending.has_tick = false,
         }
         self.run_delivered_commands();
         self.check_invariants();
@@ -279,7 +279,7 @@ impl Cluster {
         while self.next_event_at().is_some_and(|at| at <= until) {
             self.run_event();
         }
-        self.timeline.advance_to(until);
+        self.events.advance_to(until);
     }
 
     /// Runs events until the cluster [is idle](Self::is_idle).
@@ -304,7 +304,7 @@ impl Cluster {
     /// running. Timeouts of paused nodes do not count.
     #[must_use]
     pub fn is_quiescent(&self) -> bool {
-        self.waiting.wakeups == 0 && self.is_delivered() && self.has_formed()
+        self.pending.wakeups == 0 && self.is_delivered() && self.has_formed()
     }
 
     /// Whether the cluster [is idle](Self::is_idle), apart from messages in flight and requests that faults delay.
@@ -344,48 +344,48 @@ impl Cluster {
         self.set_instant_links(true);
         self.delivery.forget_sent_before();
         // A recording has neither all rings nor who received the last messages of each.
-        (self.timeline.has_ring_races, self.services.checker) = (false, None);
-        self.recording = Some(Recording::schedule(rings, &mut self.timeline));
+        (self.events.has_ring_races, self.services.checker) = (false, None);
+        self.recording = Some(Recording::schedule(rings, &mut self.events));
     }
 
     /// Calls a node's services.
     fn on<R>(&mut self, node: Node, call: impl FnOnce(&mut Corosync<'_>) -> R) -> R {
-        self.with_devices(|_, cx| call(&mut cx.services.on(node, cx.timeline)))
+        self.with_devices(|_, cx| call(&mut cx.services.on(node, cx.events)))
     }
 
     /// Calls the devices. Then they receive votequorum's answers, and totem its messages.
     fn with_devices<R>(
         &mut self,
-        call: impl FnOnce(&mut Devices, &mut qdevice::Context<'_>) -> R,
+        call: impl FnOnce(&mut Devices, &mut DeviceContext<'_>) -> R,
     ) -> R {
-        let (services, timeline) = (&mut self.services, &mut self.timeline);
+        let (services, events) = (&mut self.services, &mut self.events);
         let result = call(
             &mut self.devices,
-            &mut qdevice::Context { services, timeline },
+            &mut DeviceContext { services, events },
         );
         self.with_delivery(|_, _| ());
         result
     }
 
-    fn with_delivery(&mut self, call: impl FnOnce(&mut Delivery, &mut delivery::Context<'_>)) {
-        let mut cx = delivery::Context {
+    fn with_delivery(&mut self, call: impl FnOnce(&mut Delivery, &mut DeliveryContext<'_>)) {
+        let mut cx = DeliveryContext {
             network: &self.network,
             membership: &self.membership,
             services: &mut self.services,
-            timeline: &mut self.timeline,
+            events: &mut self.events,
         };
         call(&mut self.delivery, &mut cx);
-        let (services, timeline) = (&mut *cx.services, &mut *cx.timeline);
+        let (services, events) = (&mut *cx.services, &mut *cx.events);
         self.devices
-            .dispatch(&mut qdevice::Context { services, timeline });
+            .dispatch(&mut DeviceContext { services, events });
         self.delivery.collect(&mut cx);
     }
 
     fn form(&mut self, members: &[Node], recorded: Option<RecordedRing>) {
         self.with_delivery(|delivery, cx| delivery.recover(members, cx));
         let id = recorded.as_ref().map(|recorded| recorded.id);
-        let new = self.membership.form(members, id, &mut self.timeline);
-        self.invariants.check_sequence(&new, &mut self.timeline);
+        let new = self.membership.form(members, id, &mut self.events);
+        self.invariants.check_sequence(&new, &mut self.events);
         self.with_delivery(|delivery, cx| delivery.install(&new, recorded, cx));
     }
 
@@ -405,7 +405,7 @@ impl Cluster {
         };
         let recording = self.recording.as_mut();
         let Some(ring) =
-            recording.and_then(|rings| rings.take(number, is_busy, &mut self.timeline))
+            recording.and_then(|rings| rings.take(number, is_busy, &mut self.events))
         else {
             return;
         };
@@ -456,7 +456,7 @@ impl Cluster {
 
     /// Returns whether a node is in another group than before.
     fn regroup(&mut self) -> bool {
-        let now = self.timeline.now();
+        let now = self.events.now();
         let has_changed = self.network.regroup(now, |node| self.services.config(node));
         for at in self
             .network
@@ -465,7 +465,7 @@ impl Cluster {
             .into_iter()
             .filter(|at| *at > now)
         {
-            self.timeline.at(at, Event::Link);
+            self.events.schedule_at(at, Event::Link);
         }
         if has_changed {
             self.membership.cancel_next_rings();
@@ -476,12 +476,12 @@ impl Cluster {
     fn update_rings(&mut self) {
         let timing = |node| self.services.timing(node);
         self.membership
-            .update_rings(&self.network, &timing, &mut self.timeline);
+            .update_rings(&self.network, &timing, &mut self.events);
         self.with_delivery(|delivery, cx| delivery.rings_changed(cx));
         if self.recording.is_none() {
             let timing = |node| self.services.timing(node);
             self.membership
-                .schedule_next_rings(&self.network, &timing, &mut self.timeline);
+                .schedule_next_rings(&self.network, &timing, &mut self.events);
         }
         self.invariants.changed();
         self.check_invariants();
@@ -490,7 +490,7 @@ impl Cluster {
     fn check_invariants(&mut self) {
         if let Some(error) = self.services.outbox.violation.take() {
             self.invariants
-                .violated(ViolationKind::Synchrony(error), &mut self.timeline);
+                .violated(ViolationKind::Synchrony(error), &mut self.events);
         }
         if std::mem::take(&mut self.services.outbox.has_quorum_changed) {
             self.invariants.changed();
@@ -504,7 +504,7 @@ impl Cluster {
             &self.delivery,
             &self.services,
             &self.devices,
-            &mut self.timeline,
+            &mut self.events,
         );
     }
 }

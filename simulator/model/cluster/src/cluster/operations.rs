@@ -150,16 +150,16 @@ impl Cluster {
         /// Measured on corosync 3.1.7: 3 of 10 restarts.
         const DIRECT_JOIN_PERCENT: usize = 30;
 
-        if !self.timeline.has_ring_races || self.config().transport() == Transport::Knet {
+        if !self.events.has_ring_races || self.config().transport() == Transport::Knet {
             return vec![node];
         }
-        let is_answered = self.timeline.rng.chance(DIRECT_JOIN_PERCENT);
+        let is_answered = self.events.rng.chance(DIRECT_JOIN_PERCENT);
         if !is_answered {
             return vec![node];
         }
         self.regroup();
         self.membership
-            .gather_at_once(node, &self.network, self.timeline.now())
+            .gather_at_once(node, &self.network, self.events.now())
     }
 
     /// Starts all nodes of corosync.conf that are down.
@@ -215,7 +215,7 @@ impl Cluster {
     /// If the node is unknown.
     pub fn power_off(&mut self, node: NodeId) -> Result<(), OperationError> {
         let known = self.known(node)?;
-        self.timeline.record(known, LogEvent::PoweredOff);
+        self.events.record(known, LogEvent::PoweredOff);
         self.act_on_programs(Target::all(node), ProgramAction::PowerOff);
         self.act_on_machines(Operation::PowerOff(vec![node]));
         self.with_devices(|devices, cx| devices.power_off(known, cx));
@@ -355,7 +355,7 @@ impl Cluster {
     }
 
     fn repartitioned(&mut self, event: LogEvent) {
-        self.timeline.record(None, event);
+        self.events.record(None, event);
         self.membership.cancel_next_rings();
         let cut_off = self.network.without_qnetd();
         self.with_devices(|devices, cx| devices.set_cut_off(cut_off, cx));
@@ -394,7 +394,7 @@ impl Cluster {
         } else {
             LogEvent::LinkDown { link }
         };
-        self.timeline.record(known, event);
+        self.events.record(known, event);
         self.network_changed();
         Ok(())
     }

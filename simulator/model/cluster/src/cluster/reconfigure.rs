@@ -9,7 +9,7 @@ use quorate_proto::CsError;
 use quorate_scenario::{ProgramAction, Target};
 
 use super::{Cluster, DaemonState, OperationError, OutputKind};
-use crate::services::{ConfigFile, Message, Refusal};
+use crate::services::{ConfigFile, TotemMessage, Refusal};
 
 impl Cluster {
     /// `corosync-quorumtool -n NODE -v VOTES` on node `at`; node 0 is the quorum device. Returns
@@ -97,8 +97,8 @@ impl Cluster {
         refusal: Option<Refusal>,
     ) -> Result<u64, OperationError> {
         self.active(at)?;
-        let number = self.timeline.number();
-        self.multicast(at, Message::Reload { number, refusal })?;
+        let number = self.events.new_number();
+        self.multicast(at, TotemMessage::Reload { number, refusal })?;
         Ok(number)
     }
 
@@ -200,7 +200,7 @@ impl Cluster {
         reason: &str,
     ) -> Result<(), OperationError> {
         let reason = reason.to_owned();
-        self.multicast(at, Message::Kill { node, reason })
+        self.multicast(at, TotemMessage::Kill { node, reason })
     }
 
     /// `corosync-cfgtool -H` on a node: it [leaves](Self::leave) when its message is delivered.
@@ -209,10 +209,10 @@ impl Cluster {
     ///
     /// If the node is unknown, down or paused.
     pub fn shut_down(&mut self, node: NodeId) -> Result<(), OperationError> {
-        self.multicast(node, Message::ShutDown)
+        self.multicast(node, TotemMessage::ShutDown)
     }
 
-    fn multicast(&mut self, at: NodeId, message: Message) -> Result<(), OperationError> {
+    fn multicast(&mut self, at: NodeId, message: TotemMessage) -> Result<(), OperationError> {
         self.on(self.active(at)?, |corosync| corosync.multicast(message));
         Ok(())
     }

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use quorate_random::Rng;
 
-use super::order::Entry;
-use super::{Context, Delivery, slow_round};
+use super::order::OrderEntry;
+use super::{DeliveryContext, Delivery, slow_round};
 use crate::membership::{Ring, RingKey};
 use crate::node::Node;
 
@@ -20,13 +20,13 @@ pub(super) struct LastToken {
 
 impl LastToken {
     /// The representative holds the token of an idle ring until a member asks for it.
-    pub(super) fn new(ring: &Ring, rng: &mut Rng, cx: &Context<'_>) -> Self {
+    pub(super) fn new(ring: &Ring, rng: &mut Rng, cx: &DeliveryContext<'_>) -> Self {
         let timing = cx.services.timing(ring.members[0]);
         let (holder, limit) = match rng.one_in(2) {
             true => (ring.members[0], timing.hold.min(timing.token)),
             false => (rng.pick(&ring.members), slow_round(ring, cx)),
         };
-        let until = cx.timeline.now() + rng.below(limit);
+        let until = cx.events.now() + rng.below(limit);
         LastToken { holder, until }
     }
 
@@ -49,16 +49,16 @@ fn path(ring: &Ring, side: &[Node], holder: Node) -> Vec<Node> {
 impl Delivery {
     /// Each side receives all, some or none of the messages that were arriving. Then the side with
     /// the last token sends once more.
-    pub(super) fn rotate_broken(&mut self, ring: &Ring, is_arriving: bool, cx: &mut Context<'_>) {
+    pub(super) fn rotate_broken(&mut self, ring: &Ring, is_arriving: bool, cx: &mut DeliveryContext<'_>) {
         for side in ring.sides().filter(|_| is_arriving) {
             let transit = &self.rings[&ring.key].transit;
-            let (least, all) = (transit.most(&side), transit.len());
+            let (least, all) = (transit.most_received(&side), transit.len());
             let some = least + self.rng.below(all - least + 1);
             let count = self.rng.pick(&[least, some, all]);
             self.catch_up(ring, &side, count, cx);
         }
         let token = self.rings[&ring.key].last_token;
-        let Some(token) = token.filter(|token| token.exists(cx.timeline.now())) else {
+        let Some(token) = token.filter(|token| token.exists(cx.events.now())) else {
             return;
         };
         let side = ring
@@ -77,7 +77,7 @@ impl Delivery {
     /// corosync passes the token on before it applies a reload that it has sent. If the reload
     /// removes a member, the others therefore still send on the old ring, one after another, until
     /// the token reaches the removed one.
-    pub(crate) fn send_after_reload(&mut self, from: Node, cx: &mut Context<'_>) {
+    pub(crate) fn send_after_reload(&mut self, from: Node, cx: &mut DeliveryContext<'_>) {
         let ring = cx.membership.ring_of(from);
         let Some(ring) = ring.filter(|ring| !ring.is_stalled() && self.is_synchronized(ring))
         else {
@@ -94,10 +94,10 @@ impl Delivery {
     }
 
     /// The token passes some members, whose messages only their side receives.
-    fn send_within(&mut self, ring: &Ring, path: &[Node], side: &[Node], cx: &mut Context<'_>) {
+    fn send_within(&mut self, ring: &Ring, path: &[Node], side: &[Node], cx: &mut DeliveryContext<'_>) {
         for &sender in path {
             if let Some(traffic) = self.rings.get_mut(&ring.key) {
-                let (messages, now) = (self.queues[sender].take(), cx.timeline.now());
+                let (messages, now) = (self.queues[sender].take(), cx.events.now());
                 traffic
                     .transit
                     .extend(traffic.order.send(sender, messages, now, &mut self.rng));
@@ -108,7 +108,7 @@ impl Delivery {
 
     /// totem's recovery: nodes that are about to enter a ring receive all messages of their old
     /// ring that one of them has.
-    pub(crate) fn recover(&mut self, members: &[Node], cx: &mut Context<'_>) {
+    pub(crate) fn recover(&mut self, members: &[Node], cx: &mut DeliveryContext<'_>) {
         let mut by_ring: BTreeMap<RingKey, (&Ring, Vec<Node>)> = BTreeMap::new();
         for &member in members {
             if let Some(ring) = cx.membership.ring_of(member) {
@@ -123,18 +123,18 @@ impl Delivery {
             self.catch_up(
                 ring,
                 &together,
-                self.rings[&key].transit.most(&together),
+                self.rings[&key].transit.most_received(&together),
                 cx,
             );
         }
     }
 
     /// Delivers to the members of a recorded ring what a node still sent on the previous one.
-    pub(crate) fn send_before(&mut self, sender: Node, members: &[Node], cx: &mut Context<'_>) {
+    pub(crate) fn send_before(&mut self, sender: Node, members: &[Node], cx: &mut DeliveryContext<'_>) {
         let entries = self.sent_before.entry(sender).or_insert_with(|| {
             let messages = self.queues[sender].take().into_iter();
             messages
-                .map(|message| Entry::Message(sender, message))
+                .map(|message| OrderEntry::Message(sender, message))
                 .collect()
         });
         let entries = entries.clone();

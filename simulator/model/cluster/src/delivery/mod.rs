@@ -1,7 +1,7 @@
 //! Totally ordered delivery of the messages of cpg, votequorum and cfg to the members of a ring.
 //!
 //! A message waits in its node's [`SendQueue`] until the token arrives, gets its place in the
-//! ring's [`Order`], and is delivered to the [`Services`] of all members before the token returns.
+//! ring's [`TotalOrder`], and is delivered to the [`Services`] of all members before the token returns.
 //! Replies to it are sent in the next round.
 //!
 //! With ring races it reaches its sender first, and is in [`Transit`] to the others for a
@@ -23,11 +23,11 @@ use quorate_random::Rng;
 use crate::membership::{Membership, NewRing, RecordedRing, Ring, RingKey};
 use crate::network::Network;
 use crate::node::{Node, PerNode};
-use crate::services::{Message, Phase, Services};
-use crate::event_queue::{Event, Timeline};
+use crate::services::{TotemMessage, Phase, Services};
+use crate::event_queue::{Event, EventQueue};
 use broken_ring::LastToken;
 pub use counters::Counters;
-use order::{Entry, Order};
+use order::{OrderEntry, TotalOrder};
 use send_queue::SendQueue;
 use transit::Transit;
 
@@ -36,24 +36,24 @@ const TOKEN_ROTATION: Duration = Duration::from_micros(100);
 
 /// With ring races, one round in this many is slow, as after a retransmission. It takes up to
 /// [`slow_round`] to reach all members.
-const SLOW: u64 = 8;
+const SLOW_ROUND_ODDS: u64 = 8;
 
-fn slow_round(ring: &Ring, cx: &Context<'_>) -> Duration {
+fn slow_round(ring: &Ring, cx: &DeliveryContext<'_>) -> Duration {
     Duration::from_millis(10).min(cx.services.timing(ring.members[0]).token / 100)
 }
 
 /// The other parts of the cluster.
-pub(crate) struct Context<'a> {
+pub(crate) struct DeliveryContext<'a> {
     pub(crate) network: &'a Network,
     pub(crate) membership: &'a Membership,
     pub(crate) services: &'a mut Services,
-    pub(crate) timeline: &'a mut Timeline,
+    pub(crate) events: &'a mut EventQueue,
 }
 
 /// The messages of one ring.
 #[derive(Clone, Debug)]
 struct Traffic {
-    order: Order,
+    order: TotalOrder,
     transit: Transit,
     /// An [`Event::Rotate`] is scheduled.
     is_rotating: bool,
@@ -71,7 +71,7 @@ pub(crate) struct Delivery {
     /// A generator of its own, so that the order of messages does not affect their times.
     rng: Rng,
     /// What [`RecordedRing::senders_before`] have sent. Members of several rings can receive it.
-    sent_before: BTreeMap<Node, Vec<Entry>>,
+    sent_before: BTreeMap<Node, Vec<OrderEntry>>,
 }
 
 impl Delivery {
@@ -143,11 +143,11 @@ impl Delivery {
         &mut self,
         new: &NewRing,
         recorded: Option<RecordedRing>,
-        cx: &mut Context<'_>,
+        cx: &mut DeliveryContext<'_>,
     ) {
         let ring = &new.ring;
         let traffic = Traffic {
-            order: Order::new(ring, recorded, cx.timeline.now()),
+            order: TotalOrder::new(ring, recorded, cx.events.now()),
             transit: Transit::default(),
             is_rotating: false,
             is_arriving: false,
@@ -171,21 +171,21 @@ impl Delivery {
             }
             self.queues[member].on_new_ring();
             cx.services
-                .on(member, cx.timeline)
+                .on(member, cx.events)
                 .sync_init(ring.id, &ids, stayed);
         }
         self.collect(cx);
     }
 
     /// Follows the rings that have ended, have broken, or are whole again.
-    pub(crate) fn rings_changed(&mut self, cx: &mut Context<'_>) {
+    pub(crate) fn rings_changed(&mut self, cx: &mut DeliveryContext<'_>) {
         let mut changed = Vec::new();
         self.rings.retain(|key, traffic| {
             let Some(ring) = cx.membership.ring(*key) else {
                 return false;
             };
             if std::mem::replace(&mut traffic.is_stalled, ring.is_stalled()) != ring.is_stalled() {
-                let has_last_token = ring.is_stalled() && cx.timeline.has_ring_races;
+                let has_last_token = ring.is_stalled() && cx.events.has_ring_races;
                 traffic.last_token =
                     has_last_token.then(|| LastToken::new(ring, &mut self.rng, cx));
                 changed.push(ring);
@@ -194,21 +194,21 @@ impl Delivery {
         });
         changed
             .into_iter()
-            .for_each(|ring| self.wake(ring, cx.timeline));
+            .for_each(|ring| self.wake(ring, cx.events));
     }
 
     /// Queues what the services have sent for the next token round.
-    pub(crate) fn collect(&mut self, cx: &mut Context<'_>) {
+    pub(crate) fn collect(&mut self, cx: &mut DeliveryContext<'_>) {
         for (node, message) in cx.services.outbox.to_totem.drain(..) {
             self.queues[node].push(message);
             if let Some(ring) = cx.membership.ring_of(node) {
-                self.wake(ring, cx.timeline);
+                self.wake(ring, cx.events);
             }
         }
     }
 
     /// Schedules a token round if there is a token, and something to send or to receive.
-    fn wake(&mut self, ring: &Ring, timeline: &mut Timeline) {
+    fn wake(&mut self, ring: &Ring, events: &mut EventQueue) {
         let Some(traffic) = self
             .rings
             .get_mut(&ring.key)
@@ -216,7 +216,7 @@ impl Delivery {
         else {
             return;
         };
-        let now = timeline.now();
+        let now = events.now();
         let has_token =
             !ring.is_stalled() || traffic.last_token.is_some_and(|token| token.exists(now));
         let sends = |&member: &Node| !self.queues[member].is_empty();
@@ -224,13 +224,13 @@ impl Delivery {
         if has_token && (is_awaited || ring.members.iter().any(sends)) {
             traffic.is_rotating = true;
             traffic.order.wake(now, &mut self.rng);
-            let delay = TOKEN_ROTATION + timeline.rng.below(TOKEN_ROTATION);
-            timeline.after(delay, Event::Rotate(ring.key));
+            let delay = TOKEN_ROTATION + events.rng.below(TOKEN_ROTATION);
+            events.schedule_in(delay, Event::Rotate(ring.key));
         }
     }
 
     /// The token has completed a round, or the messages of the last one arrive.
-    pub(crate) fn rotate(&mut self, key: RingKey, cx: &mut Context<'_>) {
+    pub(crate) fn rotate(&mut self, key: RingKey, cx: &mut DeliveryContext<'_>) {
         let (Some(ring), Some(traffic)) = (cx.membership.ring(key), self.rings.get_mut(&key))
         else {
             return;
@@ -244,10 +244,10 @@ impl Delivery {
             0 => self.round(ring, cx),
             count => self.catch_up(ring, &ring.members, count, cx),
         }
-        self.wake(ring, cx.timeline);
+        self.wake(ring, cx.events);
     }
 
-    fn round(&mut self, ring: &Ring, cx: &mut Context<'_>) {
+    fn round(&mut self, ring: &Ring, cx: &mut DeliveryContext<'_>) {
         let Some(traffic) = self.rings.get_mut(&ring.key) else {
             return;
         };
@@ -255,18 +255,18 @@ impl Delivery {
         let (mut sent, mut has_command) = (0, false);
         let entries = traffic
             .order
-            .round(cx.timeline.now(), &mut self.rng, |from| {
+            .round(cx.events.now(), &mut self.rng, |from| {
                 let messages = self.queues[from].take();
                 self.counters[from].sent += messages.len() as u64;
                 sent += messages.len() as u64;
-                has_command |= messages.iter().any(Message::is_command);
+                has_command |= messages.iter().any(TotemMessage::is_command);
                 messages
             });
         for &member in &*ring.members {
             self.counters[member].received += sent;
             self.counters[member].tokens += 1;
         }
-        if !cx.timeline.has_ring_races
+        if !cx.events.has_ring_races
             || has_command
             || entries.is_empty()
             || ring.members.len() == 1
@@ -275,20 +275,20 @@ impl Delivery {
         }
         traffic.transit.extend(entries);
         (traffic.is_rotating, traffic.is_arriving) = (true, true);
-        let limit = if self.rng.one_in(SLOW) {
+        let limit = if self.rng.one_in(SLOW_ROUND_ODDS) {
             slow_round(ring, cx)
         } else {
             TOKEN_ROTATION
         };
         let delay = TOKEN_ROTATION / 2 + self.rng.below(limit);
-        cx.timeline.after(delay, Event::Rotate(ring.key));
+        cx.events.schedule_in(delay, Event::Rotate(ring.key));
         for (sender, count) in traffic.transit.senders() {
             self.catch_up(ring, &[sender], count, cx);
         }
     }
 
     /// Delivers to these members what they lack of the first `count` entries in transit.
-    fn catch_up(&mut self, ring: &Ring, members: &[Node], count: usize, cx: &mut Context<'_>) {
+    fn catch_up(&mut self, ring: &Ring, members: &[Node], count: usize, cx: &mut DeliveryContext<'_>) {
         let Some(Traffic { transit, .. }) = self.rings.get_mut(&ring.key) else {
             return;
         };
@@ -305,21 +305,21 @@ impl Delivery {
 
     /// Delivers messages member by member: a reaction can't reach another member within the same
     /// round, and this order is much faster in a large cluster.
-    fn deliver(&mut self, entries: &[Entry], members: &[Node], cx: &mut Context<'_>) {
+    fn deliver(&mut self, entries: &[OrderEntry], members: &[Node], cx: &mut DeliveryContext<'_>) {
         let are_messages =
-            |a: &Entry, b: &Entry| matches!((a, b), (Entry::Message(..), Entry::Message(..)));
+            |a: &OrderEntry, b: &OrderEntry| matches!((a, b), (OrderEntry::Message(..), OrderEntry::Message(..)));
         for batch in entries.chunk_by(are_messages) {
             let messages = batch.iter().filter_map(|entry| match entry {
-                Entry::Message(from, message) => Some((*from, message)),
-                Entry::Start(..) | Entry::End(..) => None,
+                OrderEntry::Message(from, message) => Some((*from, message)),
+                OrderEntry::Start(..) | OrderEntry::End(..) => None,
             });
             for &member in members {
-                let mut corosync = cx.services.on(member, cx.timeline);
+                let mut corosync = cx.services.on(member, cx.events);
                 match batch[0] {
-                    Entry::Message(..) => corosync.deliver(messages.clone()),
-                    Entry::Start(phase, node) if node == member => corosync.sync_process(phase),
-                    Entry::Start(..) => {}
-                    Entry::End(phase, _) => {
+                    OrderEntry::Message(..) => corosync.deliver(messages.clone()),
+                    OrderEntry::Start(phase, node) if node == member => corosync.sync_process(phase),
+                    OrderEntry::Start(..) => {}
+                    OrderEntry::End(phase, _) => {
                         corosync.sync_activate(phase);
                         if phase == Phase::VoteQuorum {
                             self.queues[member].on_synchronized();

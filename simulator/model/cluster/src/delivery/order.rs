@@ -12,13 +12,13 @@ use quorate_random::Rng;
 use super::token::Token;
 use crate::membership::{RecordedRing, Ring};
 use crate::node::Node;
-use crate::services::{Message, Phase};
+use crate::services::{TotemMessage, Phase};
 
 /// An element of the total order.
 #[derive(Clone, Debug)]
-pub(super) enum Entry {
+pub(super) enum OrderEntry {
     /// Every member receives this message of a node.
-    Message(Node, Message),
+    Message(Node, TotemMessage),
     /// This member runs a phase.
     Start(Phase, Node),
     /// Every member activates the service of a phase, whose last barrier this node has sent.
@@ -26,7 +26,7 @@ pub(super) enum Entry {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Order {
+pub(super) struct TotalOrder {
     token: Token,
     /// `None` when the synchronization is complete.
     phase: Option<Phase>,
@@ -39,9 +39,9 @@ pub(super) struct Order {
     recorded: Option<(RecordedRing, usize)>,
 }
 
-impl Order {
+impl TotalOrder {
     pub(super) fn new(ring: &Ring, recorded: Option<RecordedRing>, now: Duration) -> Self {
-        Order {
+        TotalOrder {
             token: Token::new(ring.members.clone(), now),
             phase: Some(Phase::ServiceLists),
             awaited: ring.members.len(),
@@ -77,8 +77,8 @@ impl Order {
         &mut self,
         now: Duration,
         rng: &mut Rng,
-        mut take: impl FnMut(Node) -> Vec<Message>,
-    ) -> Vec<Entry> {
+        mut take: impl FnMut(Node) -> Vec<TotemMessage>,
+    ) -> Vec<OrderEntry> {
         let late = self.late.pop_front().unwrap_or_default();
         let recorded = self.recorded_sender();
         let mut entries = Vec::new();
@@ -97,18 +97,18 @@ impl Order {
     pub(super) fn send(
         &mut self,
         from: Node,
-        messages: Vec<Message>,
+        messages: Vec<TotemMessage>,
         now: Duration,
         rng: &mut Rng,
-    ) -> Vec<Entry> {
+    ) -> Vec<OrderEntry> {
         if self.is_synchronized() && !messages.is_empty() {
             self.token.pass(from, now);
         }
         let mut entries = Vec::new();
         for message in messages {
             match message {
-                Message::Barrier => self.count_barrier(from, now, rng, &mut entries),
-                message => entries.push(Entry::Message(from, message)),
+                TotemMessage::Barrier => self.count_barrier(from, now, rng, &mut entries),
+                message => entries.push(OrderEntry::Message(from, message)),
             }
         }
         entries
@@ -120,14 +120,14 @@ impl Order {
         from: Node,
         now: Duration,
         rng: &mut Rng,
-        entries: &mut Vec<Entry>,
+        entries: &mut Vec<OrderEntry>,
     ) {
         let Some(phase) = self.phase else { return };
         self.awaited -= 1;
         if self.awaited > 0 {
             return;
         }
-        entries.push(Entry::End(phase, from));
+        entries.push(OrderEntry::End(phase, from));
         self.phase = phase.next();
         self.awaited = self.token.members().len();
         if self.is_synchronized() {
@@ -146,9 +146,9 @@ impl Order {
         entries.extend(self.starts(at_once));
     }
 
-    fn starts(&self, nodes: impl IntoIterator<Item = Node>) -> impl Iterator<Item = Entry> {
+    fn starts(&self, nodes: impl IntoIterator<Item = Node>) -> impl Iterator<Item = OrderEntry> {
         let nodes = nodes.into_iter();
-        nodes.filter_map(|node| Some(Entry::Start(self.phase?, node)))
+        nodes.filter_map(|node| Some(OrderEntry::Start(self.phase?, node)))
     }
 
     fn recorded_phase(&self) -> Option<&(RecordedRing, usize)> {

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use crate::services::Message;
+use crate::services::TotemMessage;
 
 /// The size of a cpg message's headers, approximately as in corosync.
 const HEADER_BYTES: usize = 220;
@@ -14,14 +14,14 @@ const MAX_BYTES_PER_TOKEN: usize = 12 << 10;
 
 /// corosync refuses requests once totem's queue of 4 MiB is three quarters full
 /// (`TOTEM_Q_LEVEL_CRITICAL` in `totempg.c`).
-const CRITICAL: usize = 3 << 20;
+const CRITICAL_BYTES: usize = 3 << 20;
 
 /// Messages that wait for the token. As in totem, those that are queued when a ring breaks are sent
 /// after the synchronization of the next one.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SendQueue {
-    now: VecDeque<Message>,
-    later: VecDeque<Message>,
+    ready: VecDeque<TotemMessage>,
+    deferred: VecDeque<TotemMessage>,
     /// Size of cpg's messages.
     bytes: usize,
     /// Number of votequorum's messages.
@@ -31,32 +31,32 @@ pub(super) struct SendQueue {
     pub(super) full_until: Duration,
 }
 
-fn bytes(message: &Message) -> usize {
+fn bytes(message: &TotemMessage) -> usize {
     match message {
-        Message::Cpg(message, _)
-        | Message::CpgOvertakingLeave(message)
-        | Message::CpgSync(message) => message.size() + HEADER_BYTES,
+        TotemMessage::Cpg(message, _)
+        | TotemMessage::CpgOvertakingLeave(message)
+        | TotemMessage::CpgSync(message) => message.size() + HEADER_BYTES,
         _ => 0,
     }
 }
 
-fn is_votequorums(message: &Message) -> bool {
-    matches!(message, Message::VoteQuorum(_))
+fn is_votequorums(message: &TotemMessage) -> bool {
+    matches!(message, TotemMessage::VoteQuorum(_))
 }
 
 impl SendQueue {
-    pub(super) fn push(&mut self, message: Message) {
+    pub(super) fn push(&mut self, message: TotemMessage) {
         self.bytes += bytes(&message);
         self.backlog += usize::from(is_votequorums(&message));
         match message {
-            Message::Cpg(..) if self.is_synchronizing => self.later.push_back(message),
-            _ => self.now.push_back(message),
+            TotemMessage::Cpg(..) if self.is_synchronizing => self.deferred.push_back(message),
+            _ => self.ready.push_back(message),
         }
     }
 
     /// Whether nothing waits for the next token.
     pub(super) fn is_empty(&self) -> bool {
-        self.now.is_empty()
+        self.ready.is_empty()
     }
 
     /// Whether the node refuses cpg requests.
@@ -65,19 +65,19 @@ impl SendQueue {
     }
 
     pub(super) fn is_full(&self, now: Duration) -> bool {
-        self.bytes >= CRITICAL || now < self.full_until
+        self.bytes >= CRITICAL_BYTES || now < self.full_until
     }
 
     /// Removes the messages that are sent with the current token.
-    pub(super) fn take(&mut self) -> Vec<Message> {
+    pub(super) fn take(&mut self) -> Vec<TotemMessage> {
         let mut size = 0;
-        let fits = |message: &&Message| {
+        let fits = |message: &&TotemMessage| {
             let fits = size == 0 || size + bytes(message) <= MAX_BYTES_PER_TOKEN;
             size += if fits { bytes(message) } else { 0 };
             fits
         };
-        let count = self.now.iter().take_while(fits).count();
-        let taken: Vec<_> = self.now.drain(..count).collect();
+        let count = self.ready.iter().take_while(fits).count();
+        let taken: Vec<_> = self.ready.drain(..count).collect();
         self.bytes -= size;
         self.backlog -= taken
             .iter()
@@ -88,11 +88,11 @@ impl SendQueue {
 
     /// Drops messages that belong to the synchronization of the broken ring, and keeps the others.
     pub(super) fn on_ring_broken(&mut self) {
-        for message in std::mem::take(&mut self.now) {
+        for message in std::mem::take(&mut self.ready) {
             match message {
-                Message::Barrier | Message::CpgSync(_) => self.bytes -= bytes(&message),
-                _ if self.is_synchronizing => self.now.push_back(message),
-                _ => self.later.push_back(message),
+                TotemMessage::Barrier | TotemMessage::CpgSync(_) => self.bytes -= bytes(&message),
+                _ if self.is_synchronizing => self.ready.push_back(message),
+                _ => self.deferred.push_back(message),
             }
         }
     }
@@ -104,7 +104,7 @@ impl SendQueue {
     /// Releases messages that were queued for after the synchronization.
     pub(super) fn on_synchronized(&mut self) {
         self.is_synchronizing = false;
-        self.later.append(&mut self.now);
-        std::mem::swap(&mut self.later, &mut self.now);
+        self.deferred.append(&mut self.ready);
+        std::mem::swap(&mut self.deferred, &mut self.ready);
     }
 }

@@ -18,7 +18,7 @@ use quorate_random::Rng;
 use crate::node::Node;
 
 /// One in this many nodes learns of the end of a phase after the token has passed.
-const LATE: u64 = 16;
+const LATE_ODDS: u64 = 16;
 
 /// The position of a ring's token.
 #[derive(Clone, Debug)]
@@ -53,7 +53,7 @@ impl Token {
         for (place, member) in self.round().into_iter().enumerate() {
             let mut late = 0;
             // The first member ended the last phase itself.
-            while place > 0 && rng.one_in(LATE) {
+            while place > 0 && rng.one_in(LATE_ODDS) {
                 late += 1;
             }
             rounds.resize(rounds.len().max(late + 1), Vec::new());

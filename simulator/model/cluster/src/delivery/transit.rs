@@ -6,12 +6,12 @@
 
 use std::collections::BTreeMap;
 
-use super::order::Entry;
+use super::order::OrderEntry;
 use crate::node::Node;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Transit {
-    entries: Vec<Entry>,
+    entries: Vec<OrderEntry>,
     /// How many of them each member has received.
     received: BTreeMap<Node, usize>,
 }
@@ -21,15 +21,15 @@ impl Transit {
         self.entries.len()
     }
 
-    pub(super) fn extend(&mut self, entries: Vec<Entry>) {
+    pub(super) fn extend(&mut self, entries: Vec<OrderEntry>) {
         self.entries.extend(entries);
     }
 
     /// Each sender, with the number of entries up to its last one.
     pub(super) fn senders(&self) -> BTreeMap<Node, usize> {
-        let sender = |(entry, count): (&Entry, usize)| match entry {
-            Entry::Message(from, _) | Entry::End(_, from) => Some((*from, count)),
-            Entry::Start(..) => None,
+        let sender = |(entry, count): (&OrderEntry, usize)| match entry {
+            OrderEntry::Message(from, _) | OrderEntry::End(_, from) => Some((*from, count)),
+            OrderEntry::Start(..) => None,
         };
         self.entries.iter().zip(1..).filter_map(sender).collect()
     }
@@ -38,11 +38,11 @@ impl Transit {
     pub(super) fn ends_phase(&self) -> bool {
         self.entries
             .iter()
-            .any(|entry| matches!(entry, Entry::End(..)))
+            .any(|entry| matches!(entry, OrderEntry::End(..)))
     }
 
     /// The most that one of these members has received.
-    pub(super) fn most(&self, members: &[Node]) -> usize {
+    pub(super) fn most_received(&self, members: &[Node]) -> usize {
         let counts = members
             .iter()
             .filter_map(|member| self.received.get(member));
@@ -50,7 +50,7 @@ impl Transit {
     }
 
     /// Returns what a member lacks of the first `count` entries; it has received them afterwards.
-    pub(super) fn receive(&mut self, member: Node, count: usize) -> Vec<Entry> {
+    pub(super) fn receive(&mut self, member: Node, count: usize) -> Vec<OrderEntry> {
         let received = self.received.entry(member).or_default();
         let missing = self.entries[*received..count.max(*received)].to_vec();
         *received += missing.len();

@@ -7,14 +7,14 @@
 use std::time::Duration;
 
 use super::ring::{Outlook, Ring, RingKey};
-use crate::event_queue::Timeline;
+use crate::event_queue::EventQueue;
 
 /// The members of a ring that are in one group.
-pub(super) type Part<'a> = (&'a Ring, Outlook);
+pub(super) type RingPart<'a> = (&'a Ring, Outlook);
 
 /// A ring that is going to form.
 #[derive(Clone, Debug)]
-pub(super) struct Plan {
+pub(super) struct PlannedRing {
     pub(super) at: Duration,
     /// The rings that its members come from, ascending.
     pub(super) from: Vec<RingKey>,
@@ -22,20 +22,20 @@ pub(super) struct Plan {
 
 /// Rings that reach each other.
 #[derive(Clone, Debug)]
-pub(super) struct Merge {
+pub(super) struct RingMerge {
     /// When they hear from each other.
     at: Duration,
     /// Those that form an intermediate ring, because links to the others come up late. Ascending.
     first: Vec<RingKey>,
 }
 
-impl Merge {
+impl RingMerge {
     /// `interval` is `totem.merge`.
-    pub(super) fn new(parts: &[Part<'_>], interval: Duration, timeline: &mut Timeline) -> Self {
-        let at = timeline.now() + timeline.rng.below(interval);
-        let first = match timeline.has_ring_races.then(|| timeline.rng.below(3)) {
+    pub(super) fn new(parts: &[RingPart<'_>], interval: Duration, events: &mut EventQueue) -> Self {
+        let at = events.now() + events.rng.below(interval);
+        let first = match events.has_ring_races.then(|| events.rng.below(3)) {
             Some(0) => {
-                let some = parts.iter().filter(|_| timeline.rng.one_in(2));
+                let some = parts.iter().filter(|_| events.rng.one_in(2));
                 some.map(|(ring, _)| ring.key).collect()
             }
             Some(1) => {
@@ -46,25 +46,25 @@ impl Merge {
             }
             _ => Vec::new(),
         };
-        Merge { at, first }
+        RingMerge { at, first }
     }
 }
 
 /// The next ring of a group; `None` if it needs none.
-pub(super) fn plan(parts: &[Part<'_>], merge: Option<&Merge>) -> Option<Plan> {
+pub(super) fn plan(parts: &[RingPart<'_>], merge: Option<&RingMerge>) -> Option<PlannedRing> {
     let Some(merge) = merge else {
         return plan_for(parts, None);
     };
-    let is_first = |(ring, _): &Part<'_>| merge.first.binary_search(&ring.key).is_ok();
-    let first: Vec<Part<'_>> = parts.iter().copied().filter(is_first).collect();
+    let is_first = |(ring, _): &RingPart<'_>| merge.first.binary_search(&ring.key).is_ok();
+    let first: Vec<RingPart<'_>> = parts.iter().copied().filter(is_first).collect();
     // These would drop a member without having waited for it.
     let needs_all =
-        |(_, outlook): &Part<'_>| matches!(outlook, Outlook::AwaitsMerge | Outlook::Reforms(_));
+        |(_, outlook): &RingPart<'_>| matches!(outlook, Outlook::AwaitsMerge | Outlook::Reforms(_));
     let intermediate = plan_for(&first, Some(merge.at)).filter(|_| !first.iter().any(needs_all));
     intermediate.or_else(|| plan_for(parts, Some(merge.at)))
 }
 
-fn plan_for(parts: &[Part<'_>], heard_at: Option<Duration>) -> Option<Plan> {
+fn plan_for(parts: &[RingPart<'_>], heard_at: Option<Duration>) -> Option<PlannedRing> {
     let (mut without_loss, mut with_loss) = (heard_at.filter(|_| parts.len() > 1), None);
     for &(ring, outlook) in parts {
         match outlook {
@@ -90,7 +90,7 @@ fn plan_for(parts: &[Part<'_>], heard_at: Option<Duration>) -> Option<Plan> {
             }
         }
     }
-    Some(Plan {
+    Some(PlannedRing {
         at: with_loss.or(without_loss)?,
         from: parts.iter().map(|(ring, _)| ring.key).collect(),
     })

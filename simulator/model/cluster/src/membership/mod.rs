@@ -16,8 +16,8 @@ use quorate_scenario::log::LogEvent;
 
 use crate::network::Network;
 use crate::node::{Node, PerNode};
-use crate::event_queue::{Event, Timeline};
-use detection::{Merge, Part, Plan};
+use crate::event_queue::{Event, EventQueue};
+use detection::{RingMerge, RingPart, PlannedRing};
 use ring::{Outlook, Presence};
 
 /// A ring that has just formed.
@@ -44,8 +44,8 @@ pub(crate) struct Membership {
     members: PerNode<Member>,
     rings: BTreeMap<RingKey, Ring>,
     /// Both by the group of the network.
-    merges: BTreeMap<usize, Merge>,
-    plans: BTreeMap<usize, Plan>,
+    merges: BTreeMap<usize, RingMerge>,
+    plans: BTreeMap<usize, PlannedRing>,
 }
 
 impl Membership {
@@ -128,11 +128,11 @@ impl Membership {
         &mut self,
         network: &Network,
         timing: Timings<'_>,
-        timeline: &mut Timeline,
+        events: &mut EventQueue,
     ) {
         self.rings.retain(|_, ring| !ring.is_empty());
         for ring in self.rings.values_mut() {
-            ring.update(network, timing, timeline);
+            ring.update(network, timing, events);
         }
     }
 
@@ -141,7 +141,7 @@ impl Membership {
         &mut self,
         network: &Network,
         timing: Timings<'_>,
-        timeline: &mut Timeline,
+        events: &mut EventQueue,
     ) {
         let mut groups: BTreeMap<usize, BTreeSet<RingKey>> = BTreeMap::new();
         for node in network.nodes().filter(|&n| network.state(n).is_reachable()) {
@@ -150,21 +150,21 @@ impl Membership {
         }
         self.merges
             .retain(|group, _| groups.get(group).is_some_and(|rings| rings.len() > 1));
-        let (before, now) = (std::mem::take(&mut self.plans), timeline.now());
+        let (before, now) = (std::mem::take(&mut self.plans), events.now());
         for (group, keys) in groups {
             let rings = keys.iter().map(|key| &self.rings[key]);
-            let parts: Vec<Part<'_>> = rings
+            let parts: Vec<RingPart<'_>> = rings
                 .map(|ring| (ring, ring.outlook(group, network, timing, now)))
                 .collect();
             if parts.len() > 1 {
                 self.merges.entry(group).or_insert_with(|| {
-                    Merge::new(&parts, timing(parts[0].0.members[0]).merge, timeline)
+                    RingMerge::new(&parts, timing(parts[0].0.members[0]).merge, events)
                 });
             }
             if let Some(mut plan) = detection::plan(&parts, self.merges.get(&group)) {
                 plan.at = plan.at.max(now);
                 if before.get(&group).is_none_or(|old| old.at != plan.at) {
-                    timeline.at(plan.at, Event::Form { group });
+                    events.schedule_at(plan.at, Event::Form { group });
                 }
                 self.plans.insert(group, plan);
             }
@@ -234,7 +234,7 @@ impl Membership {
         &mut self,
         members: &[Node],
         id: Option<RingId>,
-        timeline: &mut Timeline,
+        events: &mut EventQueue,
     ) -> NewRing {
         let before: Vec<Member> = members.iter().map(|&m| self.members[m]).collect();
         let id = id.unwrap_or_else(|| RingId {
@@ -245,8 +245,8 @@ impl Membership {
             ring: id.to_string(),
             members: members.iter().map(|member| member.id().0).collect(),
         };
-        timeline.record(None, event);
-        let ring = Ring::new(timeline.number(), id, members);
+        events.record(None, event);
+        let ring = Ring::new(events.new_number(), id, members);
         for &member in members {
             self.remove(member, Presence::InLaterRing);
             let member = &mut self.members[member];

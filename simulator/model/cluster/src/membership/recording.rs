@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_engine::{NodeId, RingId};
 
-use crate::event_queue::{Event, Timeline};
+use crate::event_queue::{Event, EventQueue};
 
 /// A ring that formed on a real cluster. Detection times, intermediate rings and the order of
 /// senders are random on a real cluster; a recording fixes them.
@@ -36,10 +36,10 @@ const RETRY: Duration = Duration::from_micros(100);
 pub(crate) struct Recording(BTreeMap<u64, (RecordedRing, Duration)>);
 
 impl Recording {
-    pub(crate) fn schedule(rings: Vec<RecordedRing>, timeline: &mut Timeline) -> Self {
+    pub(crate) fn schedule(rings: Vec<RecordedRing>, events: &mut EventQueue) -> Self {
         let schedule = |ring: RecordedRing| {
-            let (number, at) = (timeline.number(), timeline.now() + ring.after);
-            timeline.at(at, Event::Recorded(number));
+            let (number, at) = (events.new_number(), events.now() + ring.after);
+            events.schedule_at(at, Event::Recorded(number));
             (number, (ring, at + MAX_WAIT))
         };
         Recording(rings.into_iter().map(schedule).collect())
@@ -54,11 +54,11 @@ impl Recording {
         &mut self,
         number: u64,
         is_busy: impl Fn(NodeId) -> bool,
-        timeline: &mut Timeline,
+        events: &mut EventQueue,
     ) -> Option<RecordedRing> {
         let (ring, latest) = self.0.get(&number)?;
-        if timeline.now() < *latest && ring.members.iter().copied().any(is_busy) {
-            timeline.after(RETRY, Event::Recorded(number));
+        if events.now() < *latest && ring.members.iter().copied().any(is_busy) {
+            events.schedule_in(RETRY, Event::Recorded(number));
             return None;
         }
         self.0.remove(&number).map(|(ring, _)| ring)

@@ -9,7 +9,7 @@ use quorate_engine::{NodeId, RingId};
 
 use crate::network::Network;
 use crate::node::Node;
-use crate::event_queue::Timeline;
+use crate::event_queue::EventQueue;
 
 /// The time in which the others form a new ring after a clean stop.
 const LEAVE_DETECTION: Duration = Duration::from_millis(5);
@@ -169,9 +169,9 @@ impl Ring {
         &mut self,
         network: &Network,
         timing: Timings<'_>,
-        timeline: &mut Timeline,
+        events: &mut EventQueue,
     ) {
-        let now = timeline.now();
+        let now = events.now();
         let group = network.group(self.members[0]);
         let is_whole = self
             .with_contacts()
@@ -183,7 +183,7 @@ impl Ring {
             (false, None) => {
                 let timings = self.remaining().map(|(member, _)| timing(member));
                 let first = timings.min_by_key(|timing| timing.token);
-                let rest = first.map(|timing| timing.token - lead(timing, timeline));
+                let rest = first.map(|timing| timing.token - lead(timing, events));
                 self.broken = Some((now, now + rest.unwrap_or_default()));
             }
             (false, Some(_)) => {}
@@ -206,14 +206,14 @@ impl Ring {
             let before = std::mem::replace(&mut contact.side, side_of(member));
             if contact.side.is_some() && (before.is_none() || parts[&before].len() > 1) {
                 contact.lost_at = now;
-                let (own, draw): (_, fn(Timing, &mut Timeline) -> Duration) = if was_stalled {
+                let (own, draw): (_, fn(Timing, &mut EventQueue) -> Duration) = if was_stalled {
                     (&mut contact.lag, lag)
                 } else {
                     (&mut contact.lead, lead)
                 };
                 *own = *drawn
                     .entry(contact.side)
-                    .or_insert_with(|| draw(timing(member), timeline));
+                    .or_insert_with(|| draw(timing(member), events));
             }
         }
     }
@@ -274,20 +274,20 @@ impl Ring {
 }
 
 /// The token timeout runs from the last token, which an idle ring may have held for some time.
-fn lead(timing: Timing, timeline: &mut Timeline) -> Duration {
-    if !timeline.has_ring_races {
+fn lead(timing: Timing, events: &mut EventQueue) -> Duration {
+    if !events.has_ring_races {
         return Duration::ZERO;
     }
-    timeline.rng.below(timing.hold.min(timing.token))
+    events.rng.below(timing.hold.min(timing.token))
 }
 
 /// In a ring that is broken already, a side notices a further loss up to one consensus timeout
 /// later if a join message from the other side has restarted that timer.
-fn lag(timing: Timing, timeline: &mut Timeline) -> Duration {
-    if !timeline.has_ring_races {
+fn lag(timing: Timing, events: &mut EventQueue) -> Duration {
+    if !events.has_ring_races {
         return Duration::ZERO;
     }
     let hold = timing.hold.min(timing.token);
-    let limit = timeline.rng.pick(&[hold, hold, timing.consensus]);
-    timeline.rng.below(limit)
+    let limit = events.rng.pick(&[hold, hold, timing.consensus]);
+    events.rng.below(limit)
 }

@@ -13,7 +13,7 @@ use quorate_scenario::fault::Call;
 use quorate_scenario::{ClusterEvent, Point, PointKind};
 
 /// Calls and events belong to one round of messages until there is a gap of this length.
-const QUIET: Duration = Duration::from_millis(20);
+const ROUND_GAP: Duration = Duration::from_millis(20);
 
 /// Only the first rounds and calls after a change are recorded, because the later ones are ordinary
 /// traffic.
@@ -106,7 +106,7 @@ impl Points {
         if self
             .last
             .replace(now)
-            .is_some_and(|last| now > last + QUIET)
+            .is_some_and(|last| now > last + ROUND_GAP)
         {
             self.round += 1;
             self.connecting.clear();

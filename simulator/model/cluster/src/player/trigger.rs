@@ -11,7 +11,7 @@ use quorate_scenario::{
 
 /// Counts, since the previous step, the calls or events that trigger the next step.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Counter {
+pub(super) struct TriggerCounter {
     count: u64,
     /// How often the awaited kind of event had happened when counting began.
     start: Option<u64>,
@@ -22,7 +22,7 @@ pub(super) struct Counter {
     has_joined: bool,
 }
 
-impl Counter {
+impl TriggerCounter {
     pub(super) fn count(&self) -> u64 {
         self.count
     }
@@ -91,7 +91,7 @@ impl Counter {
 
     /// Returns the name of a step's trigger, as in `on_call cpg_join`, if the awaited call or event
     /// has come.
-    pub(super) fn came(&self, when: &When) -> Option<String> {
+    pub(super) fn fired(&self, when: &When) -> Option<String> {
         match when {
             When::Call(call) if self.count >= call.nth => {
                 Some(format!("on_call {}", call.function.name))

@@ -16,7 +16,7 @@ use quorate_scenario::log::LogEvent;
 
 use crate::node::Node;
 use crate::services::{Corosync, OutputKind, Services};
-use crate::event_queue::{Event, Timeline};
+use crate::event_queue::{Event, EventQueue};
 use qnetd::Qnetd;
 use session::Session;
 
@@ -61,19 +61,19 @@ impl Device {
 }
 
 /// The other parts of the cluster.
-pub(crate) struct Context<'a> {
+pub(crate) struct DeviceContext<'a> {
     pub(crate) services: &'a mut Services,
-    pub(crate) timeline: &'a mut Timeline,
+    pub(crate) events: &'a mut EventQueue,
 }
 
-impl Context<'_> {
+impl DeviceContext<'_> {
     fn on(&mut self, node: Node) -> Corosync<'_> {
-        self.services.on(node, self.timeline)
+        self.services.on(node, self.events)
     }
 
     fn record(&mut self, node: Node, action: &str) {
         let action = action.to_owned();
-        self.timeline.record(node, LogEvent::Qdevice { action });
+        self.events.record(node, LogEvent::Qdevice { action });
     }
 }
 
@@ -115,7 +115,7 @@ impl Devices {
     }
 
     /// Returns false if the action requires a device, and none runs.
-    pub(crate) fn act(&mut self, node: Node, action: DeviceAction, cx: &mut Context<'_>) -> bool {
+    pub(crate) fn act(&mut self, node: Node, action: DeviceAction, cx: &mut DeviceContext<'_>) -> bool {
         match (action, self.devices.contains_key(&node)) {
             (DeviceAction::Start { vote }, false) => self.start(node, Some(vote), cx),
             (DeviceAction::Enabled(true), _) => return self.enable(node, cx),
@@ -148,7 +148,7 @@ impl Devices {
     }
 
     /// Returns false if the node's configuration has no device that `corosync-qdevice` can run.
-    fn enable(&mut self, node: Node, cx: &mut Context<'_>) -> bool {
+    fn enable(&mut self, node: Node, cx: &mut DeviceContext<'_>) -> bool {
         let Some(server) = Qnetd::new(&cx.services.config(node).keys) else {
             return false;
         };
@@ -164,7 +164,7 @@ impl Devices {
     }
 
     /// To votequorum, a device that hangs is one that has disconnected: it stays registered, and does not poll.
-    fn hang(&mut self, node: Node, hangs: bool, cx: &mut Context<'_>) {
+    fn hang(&mut self, node: Node, hangs: bool, cx: &mut DeviceContext<'_>) {
         let Some(device) = self.devices.get_mut(&node).filter(|it| it.is_hung != hangs) else {
             return;
         };
@@ -190,7 +190,7 @@ impl Devices {
     }
 
     /// A device that follows `corosync-qnetd` starts with its node.
-    pub(crate) fn node_started(&mut self, node: Node, cx: &mut Context<'_>) {
+    pub(crate) fn node_started(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         let keys = &cx.services.config(node).keys;
         let is_wanted = keys.get("quorum.device.model").is_some() && !self.disabled.contains(&node);
         if is_wanted && self.qnetd.is_some() && !self.devices.contains_key(&node) {
@@ -198,7 +198,7 @@ impl Devices {
         }
     }
 
-    pub(crate) fn node_stopped(&mut self, node: Node, cx: &mut Context<'_>) {
+    pub(crate) fn node_stopped(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         self.leave_qnetd(node, cx);
         self.devices.remove(&node);
     }
@@ -209,7 +209,7 @@ impl Devices {
         &mut self,
         client: ClientId,
         request: &Request,
-        cx: &mut Context<'_>,
+        cx: &mut DeviceContext<'_>,
     ) -> bool {
         if !matches!(request, Request::QdeviceRegister { .. }) {
             return false;
@@ -218,7 +218,7 @@ impl Devices {
             for node in self.nodes_with(|device| device.follows_qnetd) {
                 self.unregister(node, cx);
             }
-            cx.timeline.after(Duration::ZERO, Event::Register);
+            cx.events.schedule_in(Duration::ZERO, Event::Register);
         } else if self.registrations.is_empty() {
             return false;
         }
@@ -227,9 +227,9 @@ impl Devices {
     }
 
     /// Passes the requests that wait to votequorum, once all messages are delivered.
-    pub(crate) fn register_programs(&mut self, is_delivered: bool, cx: &mut Context<'_>) {
+    pub(crate) fn register_programs(&mut self, is_delivered: bool, cx: &mut DeviceContext<'_>) {
         if !is_delivered {
-            return cx.timeline.after(RETRY, Event::Register);
+            return cx.events.schedule_in(RETRY, Event::Register);
         }
         for (client, request) in std::mem::take(&mut self.registrations) {
             // It may have disconnected.
@@ -241,7 +241,7 @@ impl Devices {
     }
 
     /// Handles the replies and notifications that corosync has sent to devices.
-    pub(crate) fn dispatch(&mut self, cx: &mut Context<'_>) {
+    pub(crate) fn dispatch(&mut self, cx: &mut DeviceContext<'_>) {
         for node in std::mem::take(&mut cx.services.outbox.reconfigured) {
             self.on_reload(node, cx);
         }
@@ -258,7 +258,7 @@ impl Devices {
         }
     }
 
-    pub(crate) fn poll(&mut self, node: Node, number: u64, cx: &mut Context<'_>) {
+    pub(crate) fn poll(&mut self, node: Node, number: u64, cx: &mut DeviceContext<'_>) {
         let device = self.devices.get_mut(&node);
         let Some(device) = device.filter(|device| device.next_poll == number) else {
             return;
@@ -288,7 +288,7 @@ impl Devices {
         wanted.map(|(node, _)| *node).collect()
     }
 
-    fn change_vote(&mut self, node: Node, vote: bool, wait: Duration, cx: &mut Context<'_>) {
+    fn change_vote(&mut self, node: Node, vote: bool, wait: Duration, cx: &mut DeviceContext<'_>) {
         let device = self.devices.get_mut(&node);
         if let Some(device) =
             device.filter(|device| !device.follows_qnetd || device.vote != Some(vote))
@@ -300,7 +300,7 @@ impl Devices {
     }
 
     /// Without a vote, the device follows `corosync-qnetd`.
-    fn start(&mut self, node: Node, vote: Option<bool>, cx: &mut Context<'_>) {
+    fn start(&mut self, node: Node, vote: Option<bool>, cx: &mut DeviceContext<'_>) {
         let action = match vote {
             Some(true) => "starts and votes",
             Some(false) => "starts and does not vote",
@@ -309,7 +309,7 @@ impl Devices {
         cx.record(node, action);
         let device = Device {
             client: cx.on(node).connect_device(),
-            started_at: cx.timeline.now(),
+            started_at: cx.events.now(),
             vote,
             follows_qnetd: vote.is_none(),
             registered: false,
@@ -328,33 +328,33 @@ impl Devices {
         self.request(node, Request::QdeviceRegister { name }, cx);
     }
 
-    fn unregister(&mut self, node: Node, cx: &mut Context<'_>) {
+    fn unregister(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         cx.record(node, "unregisters");
         let name = DEVICE_NAME.to_vec();
         self.request(node, Request::QdeviceUnregister { name }, cx);
         self.remove(node, cx);
     }
 
-    fn remove(&mut self, node: Node, cx: &mut Context<'_>) {
+    fn remove(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         self.leave_qnetd(node, cx);
         if let Some(device) = self.devices.remove(&node) {
             cx.on(node).disconnect(device.client);
         }
     }
 
-    fn request(&mut self, node: Node, request: Request, cx: &mut Context<'_>) {
+    fn request(&mut self, node: Node, request: Request, cx: &mut DeviceContext<'_>) {
         if let Some(&Device { client, .. }) = self.devices.get(&node) {
             cx.on(node).handle(Input::Request { client, request });
             self.dispatch(cx);
         }
     }
 
-    fn track(&mut self, node: Node, cx: &mut Context<'_>) {
+    fn track(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         let (context, flags) = (0, track::CHANGES);
         self.request(node, Request::TrackStart { context, flags }, cx);
     }
 
-    fn on_reply(&mut self, node: Node, reply: &Reply, cx: &mut Context<'_>) {
+    fn on_reply(&mut self, node: Node, reply: &Reply, cx: &mut DeviceContext<'_>) {
         // A poll with an outdated ring id fails; the device polls again for the new ring.
         let Some(device) = self
             .devices
@@ -372,7 +372,7 @@ impl Devices {
         }
     }
 
-    fn on_notification(&mut self, node: Node, notification: Notification, cx: &mut Context<'_>) {
+    fn on_notification(&mut self, node: Node, notification: Notification, cx: &mut DeviceContext<'_>) {
         let is_connected = self.is_connected(node);
         let Some(device) = self.devices.get_mut(&node) else {
             return;
@@ -402,10 +402,10 @@ impl Devices {
         }
     }
 
-    fn schedule_poll(&mut self, node: Node, wait: Duration, cx: &mut Context<'_>) {
+    fn schedule_poll(&mut self, node: Node, wait: Duration, cx: &mut DeviceContext<'_>) {
         if let Some(device) = self.devices.get_mut(&node) {
-            (device.next_poll, device.poll_at) = (cx.timeline.number(), cx.timeline.now() + wait);
-            cx.timeline.after(wait, Event::Poll(node, device.next_poll));
+            (device.next_poll, device.poll_at) = (cx.events.new_number(), cx.events.now() + wait);
+            cx.events.schedule_in(wait, Event::Poll(node, device.next_poll));
         }
     }
 }

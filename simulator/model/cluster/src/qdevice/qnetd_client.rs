@@ -9,7 +9,7 @@ use quorate_proto::votequorum::{VOTEQUORUM_INFO_QDEVICE_ALIVE, VOTEQUORUM_INFO_Q
 
 use super::qnetd::{Algorithm, Qnetd, Votes, suits_ffsplit};
 use super::session::{Loss, Obstacles, Session};
-use super::{Context, DECISION_TIME, Device, Devices};
+use super::{DeviceContext, DECISION_TIME, Device, Devices};
 use crate::node::Node;
 use crate::services::Services;
 use crate::event_queue::Event;
@@ -28,7 +28,7 @@ impl Devices {
     }
 
     /// Kills the server, whose machine then closes its connections, or starts it.
-    pub(crate) fn set_qnetd_running(&mut self, is_running: bool, cx: &mut Context<'_>) {
+    pub(crate) fn set_qnetd_running(&mut self, is_running: bool, cx: &mut DeviceContext<'_>) {
         if self.qnetd.is_none() || is_running == self.is_qnetd_running {
             return;
         }
@@ -41,13 +41,13 @@ impl Devices {
     }
 
     /// The nodes that a partition separates from `corosync-qnetd` have changed.
-    pub(crate) fn set_cut_off(&mut self, cut_off: BTreeSet<Node>, cx: &mut Context<'_>) {
+    pub(crate) fn set_cut_off(&mut self, cut_off: BTreeSet<Node>, cx: &mut DeviceContext<'_>) {
         self.cut_off = cut_off;
         self.update_all(cx);
     }
 
     /// A node's device is about to end without closing its connection.
-    pub(crate) fn power_off(&mut self, node: Node, cx: &mut Context<'_>) {
+    pub(crate) fn power_off(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         if self.sessions.contains_key(&node) {
             self.without_power.insert(node);
             self.update(node, cx);
@@ -55,7 +55,7 @@ impl Devices {
     }
 
     /// With `mode: sync`, a device reports the result only with its next ring.
-    pub(crate) fn set_heuristics(&mut self, node: Node, pass: bool, cx: &mut Context<'_>) {
+    pub(crate) fn set_heuristics(&mut self, node: Node, pass: bool, cx: &mut DeviceContext<'_>) {
         let verb = if pass { "passes" } else { "fails" };
         cx.record(node, &format!("{verb} its heuristics"));
         if pass {
@@ -97,7 +97,7 @@ impl Devices {
         })
     }
 
-    fn update_all(&mut self, cx: &mut Context<'_>) {
+    fn update_all(&mut self, cx: &mut DeviceContext<'_>) {
         let nodes = self
             .sessions
             .keys()
@@ -109,8 +109,8 @@ impl Devices {
     }
 
     /// Lets a node's connection follow the time, the network, and the states of its ends.
-    pub(crate) fn update(&mut self, node: Node, cx: &mut Context<'_>) {
-        let (now, is_paused) = (cx.timeline.now(), cx.on(node).is_paused());
+    pub(crate) fn update(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
+        let (now, is_paused) = (cx.events.now(), cx.on(node).is_paused());
         let blocked_from = self.devices.get(&node).and_then(|device| {
             let by_pause = is_paused.then_some(device.poll_at.max(now));
             device.is_hung.then_some(now).or(by_pause)
@@ -132,7 +132,7 @@ impl Devices {
             Some(session) if session.works() && session.is_behind => self.report_all(node, cx),
             Some(session) if session.has_server || session.has_device => {
                 if let Some(at) = session.deadline().filter(|at| Some(*at) != before) {
-                    cx.timeline.at(at, Event::Heartbeat(node));
+                    cx.events.schedule_at(at, Event::Heartbeat(node));
                 }
             }
             _ => {
@@ -146,10 +146,10 @@ impl Devices {
         }
     }
 
-    fn lose(&mut self, node: Node, loss: Loss, cx: &mut Context<'_>) {
+    fn lose(&mut self, node: Node, loss: Loss, cx: &mut DeviceContext<'_>) {
         if loss == Loss::OfDevice {
             if self.sessions.get(&node).is_some_and(|it| {
-                it.has_device || it.deadline().is_some_and(|at| at <= cx.timeline.now())
+                it.has_device || it.deadline().is_some_and(|at| at <= cx.events.now())
             }) {
                 cx.record(node, "is given up by corosync-qnetd");
             }
@@ -163,7 +163,7 @@ impl Devices {
         let keeps_vote = is_lms && running.keys.u8("quorum.wait_for_all") == Some(1);
         let delay = self.rng.below(running.config.heartbeat().poll * 9 / 10);
         if let Some(device) = self.devices.get_mut(&node) {
-            device.attempt_at = Some(cx.timeline.now() + delay);
+            device.attempt_at = Some(cx.events.now() + delay);
             if !(keeps_vote && device.quorate && device.vote.is_some()) {
                 self.change_vote(node, false, Duration::ZERO, cx);
             }
@@ -171,7 +171,7 @@ impl Devices {
     }
 
     /// Connects a device if that is possible and its next attempt is due, or else schedules that.
-    fn connect(&mut self, node: Node, is_possible: bool, cx: &mut Context<'_>) {
+    fn connect(&mut self, node: Node, is_possible: bool, cx: &mut DeviceContext<'_>) {
         let Some(device) = self
             .devices
             .get_mut(&node)
@@ -180,7 +180,7 @@ impl Devices {
             return;
         };
         let (now, heartbeat) = (
-            cx.timeline.now(),
+            cx.events.now(),
             cx.services.config(node).config.heartbeat(),
         );
         let (is_first, attempt) = (
@@ -195,7 +195,7 @@ impl Devices {
         }
         device.is_connecting = is_possible && *attempt > now;
         if device.is_connecting {
-            cx.timeline.at(*attempt, Event::Heartbeat(node));
+            cx.events.schedule_at(*attempt, Event::Heartbeat(node));
         } else if is_possible {
             let is_started_by_step = is_first && !device.started_at.is_zero();
             let opened_at = if is_started_by_step {
@@ -213,7 +213,7 @@ impl Devices {
     }
 
     /// The device of a node ends, or no longer follows `corosync-qnetd`.
-    pub(super) fn leave_qnetd(&mut self, node: Node, cx: &mut Context<'_>) {
+    pub(super) fn leave_qnetd(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         if let Some(device) = self.devices.get_mut(&node) {
             (device.follows_qnetd, device.is_connecting) = (false, false);
         }
@@ -230,7 +230,7 @@ impl Devices {
             .is_some_and(|session| session.has_device)
     }
 
-    fn report_all(&mut self, node: Node, cx: &mut Context<'_>) {
+    fn report_all(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         self.sessions
             .entry(node)
             .and_modify(|session| session.is_behind = false);
@@ -239,7 +239,7 @@ impl Devices {
     }
 
     /// The device does not poll until the server has answered.
-    pub(super) fn report_members(&mut self, node: Node, cx: &mut Context<'_>) {
+    pub(super) fn report_members(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         let Some(device) = self.devices.get_mut(&node) else {
             return;
         };
@@ -256,7 +256,7 @@ impl Devices {
     }
 
     /// A device reports a new node list. With ffsplit, it exits unless it and every node still have one vote.
-    pub(super) fn on_reload(&mut self, node: Node, cx: &mut Context<'_>) {
+    pub(super) fn on_reload(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         if !self.devices.get(&node).is_some_and(Device::is_client) {
             return;
         }
@@ -276,12 +276,12 @@ impl Devices {
     pub(super) fn report(
         &mut self,
         node: Node,
-        cx: &mut Context<'_>,
+        cx: &mut DeviceContext<'_>,
         message: impl FnOnce(&mut Qnetd) -> Votes,
     ) {
         match (self.sessions.get_mut(&node), &mut self.qnetd) {
             (Some(session), Some(qnetd)) if session.works() => {
-                session.reported_at = cx.timeline.now();
+                session.reported_at = cx.events.now();
                 let votes = message(qnetd);
                 self.apply_votes(votes, cx);
             }
@@ -291,7 +291,7 @@ impl Devices {
     }
 
     /// As ffsplit does, first takes votes, and gives them when each device has confirmed that.
-    fn apply_votes(&mut self, votes: Votes, cx: &mut Context<'_>) {
+    fn apply_votes(&mut self, votes: Votes, cx: &mut DeviceContext<'_>) {
         let mut votes_sent = Vec::new();
         let mut is_confirmed = true;
         for (node, session) in &mut self.sessions {

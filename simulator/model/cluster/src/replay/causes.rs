@@ -13,7 +13,7 @@ use quorate_scenario::{Device, DeviceAction, ExpectedVotes, Operation, Votes};
 use super::events::{EventKind, Observation, RecordedEvent};
 
 /// The maximum number of groups of returning nodes that are told apart.
-const GROUPS: usize = 3;
+const MAX_GROUPS: usize = 3;
 
 /// How nodes were lost.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -38,9 +38,9 @@ pub(super) fn node_losses(nodes: &BTreeSet<u32>, rest: &[RecordedEvent]) -> Vec<
     }
     let lost = returns.remove(&None).unwrap_or_default();
     let mut groups: Vec<Vec<u32>> = returns.into_values().collect();
-    while groups.len() > GROUPS {
+    while groups.len() > MAX_GROUPS {
         let more = groups.pop().unwrap_or_default();
-        groups[GROUPS - 1].extend(more);
+        groups[MAX_GROUPS - 1].extend(more);
     }
     let loss = |killed_groups: usize| {
         let mut loss = NodeLoss {

@@ -80,7 +80,7 @@ pub struct Replay {
 }
 
 /// The maximum number of candidate explanations that are kept.
-const CANDIDATES: usize = 24;
+const MAX_CANDIDATES: usize = 24;
 
 /// Makes a scenario from a recording; `file` is its name in errors.
 ///
@@ -93,7 +93,7 @@ pub fn replay(file: &str, lines: &[LogLine], compat: Compat) -> Result<Replay, L
         let reason = "not a recording; expected a file written by quorate record";
         return Err(LogError::new(file, 1, reason));
     }
-    let (node, config) = subject(file, lines)?;
+    let (node, config) = recorded_node(file, lines)?;
     let recorded_events = events::recorded_events(file, lines, node)?;
     let added = recorded_events.iter().flat_map(|event| match &event.event {
         EventKind::Operation(Operation::Reload(reload)) => reload.nodes().collect(),
@@ -151,11 +151,11 @@ fn best_of_each_state(sorted: Vec<Candidate>) -> Vec<Candidate> {
         states.extend(is_new.then_some(state));
         is_new
     };
-    sorted.into_iter().filter(is_new).take(CANDIDATES).collect()
+    sorted.into_iter().filter(is_new).take(MAX_CANDIDATES).collect()
 }
 
 /// The recorded node and its first configuration.
-fn subject(file: &str, lines: &[LogLine]) -> Result<(NodeId, ClusterConfig), LogError> {
+fn recorded_node(file: &str, lines: &[LogLine]) -> Result<(NodeId, ClusterConfig), LogError> {
     let configured = lines.iter().find_map(|line| match &line.record.event {
         LogEvent::Configured { keys } => Some((line, keys)),
         _ => None,

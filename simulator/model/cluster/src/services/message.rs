@@ -5,19 +5,19 @@ use std::sync::Arc;
 use quorate_conf::Keys;
 use quorate_engine::NodeId;
 
-use super::cpg;
+use super::cpg::CpgMessage;
 
 /// A message on a ring.
 #[derive(Clone, Debug)]
-pub(crate) enum Message {
+pub(crate) enum TotemMessage {
     VoteQuorum(quorate_engine::Message),
     /// A message for a client of cpg, with its number among those of its node.
-    Cpg(cpg::Message, u64),
+    Cpg(CpgMessage, u64),
     /// The leave of a closed connection, with `Compat::dead_members`. It has no number, because it
     /// does not wait for the end of a synchronization and so overtakes its node's other messages.
-    CpgOvertakingLeave(cpg::Message),
+    CpgOvertakingLeave(CpgMessage),
     /// A message of cpg's synchronization.
-    CpgSync(cpg::Message),
+    CpgSync(CpgMessage),
     /// The sender's `totem.config_version`.
     ConfigVersion(u64),
     /// The sender has finished its part of a phase.
@@ -36,7 +36,7 @@ pub(crate) enum Message {
     ShutDown,
 }
 
-impl Message {
+impl TotemMessage {
     /// Whether it is one of cfg's.
     pub(crate) fn is_command(&self) -> bool {
         matches!(

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use quorate_engine::{ClientId, Engine, Input, Timer};
 
-use super::cpg;
+use super::cpg::CpgService;
 use super::output::OutputKind;
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Process {
+pub(super) struct CorosyncProcess {
     /// Both are `None` while the node is down.
     pub(super) engine: Option<Engine>,
-    pub(super) cpg: Option<cpg::Node>,
+    pub(super) cpg: Option<CpgService>,
     /// Whether its ring follows another one.
     pub(super) has_had_ring: bool,
     /// What libquorum's nodelist callback is going to report of the new ring.
@@ -48,15 +48,15 @@ pub(super) struct Deferred {
     pub(super) service_timers: Vec<u64>,
 }
 
-/// The index into [`Process::timers`].
-pub(super) fn slot(timer: Timer) -> usize {
+/// The index into [`CorosyncProcess::timers`].
+pub(super) fn timer_slot(timer: Timer) -> usize {
     match timer {
         Timer::LastManStanding => 0,
         Timer::Qdevice => 1,
     }
 }
 
-impl Process {
+impl CorosyncProcess {
     /// Whether it is stopping, or a timeout is running that nothing will restart: that of a quorum
     /// device whose process has disconnected, or that of a service.
     pub(super) fn awaits_timeout(&self) -> bool {
@@ -69,6 +69,6 @@ impl Process {
     }
 
     pub(super) fn awaits(&self, timer: Timer) -> bool {
-        self.paused.is_none() && self.timers[slot(timer)].is_some()
+        self.paused.is_none() && self.timers[timer_slot(timer)].is_some()
     }
 }

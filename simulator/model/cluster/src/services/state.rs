@@ -8,9 +8,9 @@ use quorate_engine::{ClientId, Compat, Engine, NodeId, Timer};
 use quorate_scenario::ClusterEvent;
 
 use super::configuration::{ConfigFile, RunningConfig};
-use super::message::Message;
+use super::message::TotemMessage;
 use super::output::{Output, OutputKind};
-use super::process::Process;
+use super::process::CorosyncProcess;
 use crate::node::{Node, PerNode};
 use crate::synchrony::{self, Checker};
 
@@ -22,7 +22,7 @@ pub(crate) struct Services {
     pub(super) file: ConfigFile,
     /// The nodes that have another file than that.
     pub(crate) own_files: BTreeMap<Node, ConfigFile>,
-    pub(super) nodes: PerNode<NodeState>,
+    pub(super) nodes: PerNode<NodeServices>,
     pub(super) clients: BTreeMap<ClientId, Node>,
     /// Examines what the nodes receive.
     pub(crate) checker: Option<Checker>,
@@ -30,13 +30,13 @@ pub(crate) struct Services {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct NodeState {
+pub(super) struct NodeServices {
     pub(super) config: RunningConfig,
-    pub(super) process: Process,
+    pub(super) process: CorosyncProcess,
     pub(super) is_subscribed: bool,
     /// On disk: the barrier of `expected_votes_tracking`.
     pub(super) stored_barrier: u32,
-    /// The number of its last [`Message::Cpg`]. It continues after a restart.
+    /// The number of its last [`TotemMessage::Cpg`]. It continues after a restart.
     pub(super) cpg_sent: u64,
     pub(super) progress: Progress,
 }
@@ -74,7 +74,7 @@ impl Progress {
 /// The results of calls, by their receivers.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Outbox {
-    pub(crate) to_totem: Vec<(Node, Message)>,
+    pub(crate) to_totem: Vec<(Node, TotemMessage)>,
     pub(crate) to_clients: Vec<Output>,
     pub(crate) to_devices: Vec<(Node, OutputKind)>,
     /// Nodes that a delivered message tells to exit.
@@ -111,9 +111,9 @@ impl Services {
 
     /// A new node is subscribed if the first one is.
     pub(crate) fn add(&mut self, id: NodeId) {
-        let state = NodeState {
+        let state = NodeServices {
             config: RunningConfig::new(id, &self.file),
-            process: Process::default(),
+            process: CorosyncProcess::default(),
             is_subscribed: self.nodes.values().take(1).any(|first| first.is_subscribed),
             stored_barrier: 0,
             cpg_sent: 0,

@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorate_engine::NodeId;
 use quorate_scenario::{COMMAND_TIMEOUT, Check, CheckCommand, CommandResult, ConditionKind, Nodes};
 
-use super::{Attempt, Due, ScenarioPlayer, State};
+use super::{Attempt, Due, ScenarioPlayer, Awaiting};
 
 impl<'a> ScenarioPlayer<'a> {
     /// Returns whether the shell command of a step's `check` has to run now.
@@ -19,7 +19,7 @@ impl<'a> ScenarioPlayer<'a> {
     /// Returns the shell command of a step's `check` if it is due, and marks it as running. The
     /// caller runs the command, and passes the result to [`command_ended`](Self::command_ended).
     pub fn start_command(&mut self, now: Duration) -> Option<&'a CheckCommand> {
-        let State::Condition(condition, attempt @ Attempt::Due, _) = &mut self.state else {
+        let Awaiting::Condition(condition, attempt @ Attempt::Due, _) = &mut self.state else {
             return None;
         };
         let ConditionKind::Command(command) = &condition.kind else {
@@ -33,13 +33,13 @@ impl<'a> ScenarioPlayer<'a> {
     /// command has timed out, and the caller must kill it.
     #[must_use]
     pub fn expects_command(&self) -> bool {
-        matches!(self.state, State::Condition(_, Attempt::Running(_), _))
+        matches!(self.state, Awaiting::Condition(_, Attempt::Running(_), _))
     }
 
     /// Records the result of a `check` command. A command that fails is retried until the step's
     /// `within` has passed.
     pub fn command_ended(&mut self, now: Duration, result: CommandResult) {
-        let State::Condition(condition, attempt, _) = &mut self.state else {
+        let Awaiting::Condition(condition, attempt, _) = &mut self.state else {
             return;
         };
         let failure = match result.status {
@@ -62,8 +62,8 @@ impl<'a> ScenarioPlayer<'a> {
     /// Records that the cluster or a program has been active, so that a failed `check` is worth
     /// retrying. Without activity, the check is only repeated when its time is over.
     pub fn activity(&mut self) {
-        if let State::Condition(condition, Attempt::Failed(at), others) = self.state {
-            self.state = State::Condition(condition, Attempt::Outdated(at), others);
+        if let Awaiting::Condition(condition, Attempt::Failed(at), others) = self.state {
+            self.state = Awaiting::Condition(condition, Attempt::Outdated(at), others);
         }
     }
 
@@ -76,7 +76,7 @@ impl<'a> ScenarioPlayer<'a> {
     /// Continues a scenario that waits until programs have connected. `connected` lists the nodes
     /// on which they have.
     pub fn check_connections(&mut self, now: Duration, connected: impl Fn() -> BTreeSet<NodeId>) {
-        while let State::Condition(condition, ..) = self.state {
+        while let Awaiting::Condition(condition, ..) = self.state {
             match &condition.kind {
                 ConditionKind::Connected(nodes)
                     if connected().is_superset(&nodes.iter().copied().collect()) =>
@@ -94,13 +94,13 @@ impl<'a> ScenarioPlayer<'a> {
         failure: Option<String>,
         command: Option<CommandResult>,
     ) {
-        if let State::Condition(condition, _, others) = self.state {
+        if let Awaiting::Condition(condition, _, others) = self.state {
             self.checks.push(Check {
                 place: Some(self.scenario.place(condition.line)),
                 command,
                 ..Check::new(condition.to_string(), now, failure)
             });
-            self.state = State::of(others);
+            self.state = Awaiting::of(others);
             self.times.previous = now;
         }
     }
@@ -108,7 +108,7 @@ impl<'a> ScenarioPlayer<'a> {
     /// Fails a step's condition if its time is over, and otherwise schedules the next attempt of
     /// its command.
     pub(super) fn retry(&mut self, now: Duration) {
-        let State::Condition(condition, attempt, _) = &mut self.state else {
+        let Awaiting::Condition(condition, attempt, _) = &mut self.state else {
             return;
         };
         let failure = match (&condition.kind, *attempt) {

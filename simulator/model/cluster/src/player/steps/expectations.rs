@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate_scenario::client_event::ClientTrace;
 use quorate_scenario::{Allowed, Check, EventExpectation, EventKey, EventWindow, Failure, Nodes};
 
-use super::{ScenarioPlayer, State};
+use super::{ScenarioPlayer, Awaiting};
 use crate::player::compare::{differences, nodes_in};
 
 const DEVICE_OVERLAP: &str = "two partitions were quorate at once for a while, as a quorum device \
@@ -67,16 +67,16 @@ impl ScenarioPlayer<'_> {
     /// Checks the expectations that a step has postponed until the cluster is idle, if the cluster
     /// is idle now.
     pub fn verify_if_idle(&mut self, cluster: &dyn Nodes) {
-        if matches!(self.state, State::Idle(_)) && cluster.is_idle() {
+        if matches!(self.state, Awaiting::Idle(_)) && cluster.is_idle() {
             self.verify(cluster);
         }
     }
 
     pub(super) fn verify(&mut self, cluster: &dyn Nodes) {
-        let State::Idle(step) = self.state else {
+        let Awaiting::Idle(step) = self.state else {
             return;
         };
-        self.state = State::of(&step.conditions);
+        self.state = Awaiting::of(&step.conditions);
         for expectation in &step.expect {
             let nodes = nodes_in(expectation, cluster);
             if nodes.is_empty() {

@@ -14,7 +14,7 @@ use quorate_scenario::{
 
 use super::points::{Points, Position};
 use super::split_brain::Splits;
-use super::trigger::Counter;
+use super::trigger::TriggerCounter;
 use expectations::ExpectedEvents;
 
 /// Says when the next step of a scenario is due.
@@ -35,7 +35,7 @@ pub enum Due {
 
 /// What the player is waiting for before the scenario can continue.
 #[derive(Clone, Copy, Debug)]
-enum State<'a> {
+enum Awaiting<'a> {
     /// The player waits until the next step is due.
     Step,
     /// The player waits for the cluster to become idle, and then checks this step's expectations.
@@ -46,7 +46,7 @@ enum State<'a> {
     Condition(&'a Condition, Attempt, &'a [Condition]),
 }
 
-impl<'a> State<'a> {
+impl<'a> Awaiting<'a> {
     fn of(conditions: &'a [Condition]) -> Self {
         let split = conditions.split_first();
         split.map_or(Self::Step, |(first, others)| {
@@ -75,10 +75,10 @@ pub struct ScenarioPlayer<'a> {
     scenario: &'a Scenario,
     /// The index of the next step.
     next: usize,
-    state: State<'a>,
+    state: Awaiting<'a>,
     times: Times,
     /// Counts the calls or events that the next step waits for.
-    counter: Counter,
+    counter: TriggerCounter,
     events: ExpectedEvents<'a>,
     notes: SearchNotes,
     /// Whether an operation skips the nodes to which it cannot apply, such as a node that is
@@ -124,9 +124,9 @@ impl<'a> ScenarioPlayer<'a> {
         ScenarioPlayer {
             scenario,
             next: 0,
-            state: State::Step,
+            state: Awaiting::Step,
             times: Times::default(),
-            counter: Counter::default(),
+            counter: TriggerCounter::default(),
             events: ExpectedEvents::default(),
             notes: SearchNotes::default(),
             is_lenient: false,
@@ -138,7 +138,7 @@ impl<'a> ScenarioPlayer<'a> {
     /// Records the time at which the cluster has formed. Steps with an earlier time run then.
     pub fn begin(&mut self, now: Duration) {
         self.times.begin = now;
-        self.counter = Counter::default();
+        self.counter = TriggerCounter::default();
     }
 
     /// Makes the times of steps count from now. Real daemons take seconds to start, after which all
@@ -171,9 +171,9 @@ impl<'a> ScenarioPlayer<'a> {
     #[must_use]
     pub fn due(&self) -> Due {
         let (condition, attempt) = match self.state {
-            State::Step => return self.step_due(),
-            State::Idle(_) => return Due::Idle,
-            State::Condition(condition, attempt, _) => (condition, attempt),
+            Awaiting::Step => return self.step_due(),
+            Awaiting::Idle(_) => return Due::Idle,
+            Awaiting::Condition(condition, attempt, _) => (condition, attempt),
         };
         let end = self.times.previous + condition.within;
         match (&condition.kind, attempt) {
@@ -216,14 +216,14 @@ impl<'a> ScenarioPlayer<'a> {
     #[must_use]
     pub fn waits_for(&self) -> Option<String> {
         let (line, what) = match self.state {
-            State::Idle(step) => (step.line, "when the cluster is idle".to_owned()),
-            State::Condition(condition, ..) => match condition.kind {
+            Awaiting::Idle(step) => (step.line, "when the cluster is idle".to_owned()),
+            Awaiting::Condition(condition, ..) => match condition.kind {
                 ConditionKind::Connected(_) => (condition.line, format!("when {condition}")),
                 ConditionKind::Command(_) => {
                     (condition.line, format!("when '{condition}' succeeds"))
                 }
             },
-            State::Step => {
+            Awaiting::Step => {
                 let step = self.scenario.steps.get(self.next)?;
                 let what = match (&step.when, self.due()) {
                     (When::Call(Trigger { function, nth, .. }), _) => {
@@ -294,18 +294,18 @@ impl<'a> ScenarioPlayer<'a> {
             return false;
         };
         match self.state {
-            State::Step => self.counter.call(trigger, call, cluster),
+            Awaiting::Step => self.counter.call(trigger, call, cluster),
             // While the cluster still reacts to the previous step, calls do not count for the next
             // step.
-            State::Idle(_) if !cluster.is_stable() => false,
-            State::Idle(_) => {
+            Awaiting::Idle(_) if !cluster.is_stable() => false,
+            Awaiting::Idle(_) => {
                 let is_due = self.counter.call(trigger, call, cluster);
                 if is_due {
                     self.run_step(cluster);
                 }
                 is_due
             }
-            State::Condition(..) => {
+            Awaiting::Condition(..) => {
                 self.counter.call(trigger, call, cluster);
                 false
             }
@@ -321,7 +321,7 @@ impl<'a> ScenarioPlayer<'a> {
         }
         let when = self.scenario.steps.get(self.next).map(|step| &step.when);
         match (self.state, when) {
-            (State::Step, Some(When::Event(trigger))) => self.counter.observe(trigger, cluster),
+            (Awaiting::Step, Some(When::Event(trigger))) => self.counter.observe(trigger, cluster),
             (_, Some(When::Call(_))) => self.counter.remember_rings(cluster),
             _ => {}
         }
@@ -331,7 +331,7 @@ impl<'a> ScenarioPlayer<'a> {
     fn open_position(&self) -> Option<Position> {
         let steps = self.next;
         let previous = self.times.previous;
-        let is_open = matches!(self.state, State::Step) && !self.notes.are_steps_over;
+        let is_open = matches!(self.state, Awaiting::Step) && !self.notes.are_steps_over;
         is_open.then_some(Position { steps, previous })
     }
 
@@ -375,7 +375,7 @@ impl<'a> ScenarioPlayer<'a> {
             return;
         };
         let counter = std::mem::take(&mut self.counter);
-        if let Some(trigger) = counter.came(&step.when) {
+        if let Some(trigger) = counter.fired(&step.when) {
             self.notes.triggers.add(trigger, 1);
         }
         if let Some((name, failure)) = counter.missed(&step.when) {
@@ -400,7 +400,7 @@ impl<'a> ScenarioPlayer<'a> {
             cluster.run_until_idle();
         }
         self.start_step(cluster);
-        if let State::Idle(_) = self.state {
+        if let Awaiting::Idle(_) = self.state {
             cluster.run_until_idle();
             self.verify(cluster);
         }
@@ -411,7 +411,7 @@ impl<'a> ScenarioPlayer<'a> {
     /// [`verify_if_idle`](Self::verify_if_idle) after each event.
     pub fn start_step(&mut self, cluster: &mut Cluster) {
         let when = self.scenario.steps.get(self.next).map(|step| &step.when);
-        if let (State::Step, Some(When::Event(_))) = (self.state, when) {
+        if let (Awaiting::Step, Some(When::Event(_))) = (self.state, when) {
             self.run_until_event(cluster);
         }
         if let Some(step) = self.reach_step(cluster) {
@@ -439,7 +439,7 @@ impl<'a> ScenarioPlayer<'a> {
     /// Advances to the next step and returns it. If the last step still has expectations or
     /// conditions, works on those and returns `None`.
     fn reach_step(&mut self, cluster: &mut dyn Nodes) -> Option<&'a Step> {
-        if let State::Idle(_) = self.state {
+        if let Awaiting::Idle(_) = self.state {
             self.verify(cluster);
             return None;
         }
@@ -449,7 +449,7 @@ impl<'a> ScenarioPlayer<'a> {
             }
             Due::Idle | Due::Call | Due::Command | Due::Finished => None,
         };
-        if let State::Condition(..) = self.state {
+        if let Awaiting::Condition(..) = self.state {
             self.retry(cluster.now());
             return None;
         }
@@ -459,7 +459,7 @@ impl<'a> ScenarioPlayer<'a> {
             self.check(cluster, step.line, "the step is on time", Some(text));
         }
         self.advance(cluster);
-        self.state = State::of(&step.conditions);
+        self.state = Awaiting::of(&step.conditions);
         self.events.unchecked = &step.received;
         Some(step)
     }
@@ -476,7 +476,7 @@ impl<'a> ScenarioPlayer<'a> {
     }
 
     fn carry_out(&mut self, cluster: &mut dyn Nodes, step: &'a Step) {
-        self.state = State::Idle(step);
+        self.state = Awaiting::Idle(step);
         if let Some(operation) = &step.operation {
             self.events.window.step = self.next;
             let is_link =
@@ -501,7 +501,7 @@ impl<'a> ScenarioPlayer<'a> {
                 self.check(cluster, step.line, "the step is carried out", failure);
             }
             if step.when == When::Idle && !step.expect.is_empty() {
-                self.counter = Counter::default();
+                self.counter = TriggerCounter::default();
                 return;
             }
         }

@@ -44,7 +44,7 @@ pub(super) struct Archive(Vec<(Option<usize>, Vec<Step>, Vec<Deviation>)>);
 
 /// What a node contributes to later observations.
 #[derive(PartialEq, Eq, Debug)]
-pub(super) struct NodeState {
+pub(super) struct NodeSummary {
     daemon: Option<DaemonState>,
     /// The lowest node of its partition, if it is separated from the recorded one.
     side: Option<u32>,
@@ -116,7 +116,7 @@ impl Candidate {
     }
 
     /// The state of each node, without the history that led to it.
-    pub(super) fn state(&self) -> Vec<NodeState> {
+    pub(super) fn state(&self) -> Vec<NodeSummary> {
         let mut lowest = BTreeMap::new();
         for (node, partition) in &self.separated {
             lowest.entry(partition).or_insert(*node);
@@ -124,7 +124,7 @@ impl Candidate {
         let state = |node: NodeId| {
             let engine = self.cluster.engine(node);
             let ring = String::new();
-            NodeState {
+            NodeSummary {
                 daemon: self.cluster.daemon_state(node),
                 side: self
                     .separated

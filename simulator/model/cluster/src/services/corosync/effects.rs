@@ -10,19 +10,19 @@ use quorate_scenario::log::LogEvent;
 
 use super::Corosync;
 use crate::log_text;
-use crate::services::message::Message;
+use crate::services::message::TotemMessage;
 use crate::services::output::{Output, OutputKind};
-use crate::services::process::slot;
-use crate::services::{cpg, notifications};
+use crate::services::process::timer_slot;
+use crate::services::{cpg::CpgOutbox, cpg::CpgService, notifications};
 use crate::event_queue::Event;
 
 impl Corosync<'_> {
     /// Calls a function with cpg, and sends its events and messages.
     pub(crate) fn with_cpg<R>(
         &mut self,
-        call: impl FnOnce(&mut cpg::Node, &mut cpg::Outbox) -> R,
+        call: impl FnOnce(&mut CpgService, &mut CpgOutbox) -> R,
     ) -> Option<R> {
-        let mut outbox = cpg::Outbox::default();
+        let mut outbox = CpgOutbox::default();
         let result = call(self.state.process.cpg.as_mut()?, &mut outbox);
         self.outbox.oversized_groups.extend(outbox.oversized_groups);
         for (client, message) in outbox.events {
@@ -44,7 +44,7 @@ impl Corosync<'_> {
         }
         for message in outbox.messages {
             if self.compat.dead_members && message.is_of_closed_connection() {
-                self.multicast(Message::CpgOvertakingLeave(message));
+                self.multicast(TotemMessage::CpgOvertakingLeave(message));
                 continue;
             }
             self.state.cpg_sent += 1;
@@ -53,7 +53,7 @@ impl Corosync<'_> {
                     number: self.state.cpg_sent,
                 });
             }
-            self.multicast(Message::Cpg(message, self.state.cpg_sent));
+            self.multicast(TotemMessage::Cpg(message, self.state.cpg_sent));
         }
         Some(result)
     }
@@ -89,7 +89,7 @@ impl Corosync<'_> {
             Effect::Multicast(message) => {
                 let text = log_text::message(&message);
                 self.record(LogEvent::Multicast { message: text });
-                self.multicast(Message::VoteQuorum(message));
+                self.multicast(TotemMessage::VoteQuorum(message));
             }
             Effect::Notify {
                 client,
@@ -131,7 +131,7 @@ impl Corosync<'_> {
             }
             Effect::SyncDone => {
                 self.state.process.owes_barrier = false;
-                self.multicast(Message::Barrier);
+                self.multicast(TotemMessage::Barrier);
             }
             Effect::SyncWait => self.record(LogEvent::SyncWaitsForQdevice),
             Effect::SyncReleased if self.state.process.owes_barrier => {
@@ -139,13 +139,13 @@ impl Corosync<'_> {
             }
             Effect::SyncReleased => {}
             Effect::SetTimer { timer, after_ms } => {
-                let number = self.timeline.number();
-                self.state.process.timers[slot(timer)] = Some(number);
+                let number = self.events.new_number();
+                self.state.process.timers[timer_slot(timer)] = Some(number);
                 let after = Duration::from_millis(after_ms.into());
-                self.timeline
-                    .after(after, Event::Timer(self.node, timer, number));
+                self.events
+                    .schedule_in(after, Event::Timer(self.node, timer, number));
             }
-            Effect::CancelTimer(timer) => self.state.process.timers[slot(timer)] = None,
+            Effect::CancelTimer(timer) => self.state.process.timers[timer_slot(timer)] = None,
             Effect::PersistBarrier(barrier) => self.state.stored_barrier = barrier,
             Effect::SetRuntimeKey { name, value } => {
                 self.publish_key(format!("runtime.votequorum.{name}"), Some(value.into()));
@@ -173,16 +173,16 @@ impl Corosync<'_> {
     }
 
     fn output(&mut self, kind: OutputKind) {
-        let (at, node) = (self.timeline.now(), self.node.id());
+        let (at, node) = (self.events.now(), self.node.id());
         self.outbox.to_clients.push(Output { at, node, kind });
     }
 
     pub(super) fn record(&mut self, event: LogEvent) {
-        self.timeline.record(self.node, event);
+        self.events.record(self.node, event);
     }
 
     fn record_notification(&mut self, ClientId(client): ClientId, notification: String) {
-        if self.timeline.logs_notifications {
+        if self.events.logs_notifications {
             self.record(LogEvent::Notification {
                 client,
                 notification,

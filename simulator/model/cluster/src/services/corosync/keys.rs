@@ -8,7 +8,7 @@ use quorate_scenario::log::LogEvent;
 
 use super::Corosync;
 use crate::node::Node;
-use crate::services::{Exit, Message};
+use crate::services::{Exit, TotemMessage};
 
 const CANCEL_WAIT_FOR_ALL: &str = "quorum.cancel_wait_for_all";
 pub const FORCE_GATHER: &str = "runtime.force_gather";
@@ -63,7 +63,7 @@ impl Corosync<'_> {
             _ => 0,
         };
         if std::mem::replace(&mut self.state.process.sent_config_version, version) != version {
-            self.multicast(Message::ConfigVersion(version));
+            self.multicast(TotemMessage::ConfigVersion(version));
         }
     }
 

@@ -14,14 +14,14 @@ use quorate_ipc::Service;
 use quorate_scenario::log::LogEvent;
 
 use super::configuration::{ConfigFile, RunningConfig};
-use super::cpg;
+use super::cpg::CpgService;
 use super::output::OutputKind;
-use super::process::{Deferred, Process, slot};
-use super::state::{Exit, NodeState, Outbox, Services};
+use super::process::{Deferred, CorosyncProcess, timer_slot};
+use super::state::{Exit, NodeServices, Outbox, Services};
 use crate::log_text;
 use crate::node::Node;
 use crate::synchrony::Checker;
-use crate::event_queue::{Event, Timeline};
+use crate::event_queue::{Event, EventQueue};
 
 /// The time from a clean stop to the end of the process: enough token rounds for its last messages,
 /// which take longer with ring races.
@@ -31,17 +31,17 @@ const SEEDED_STOP_TIME: Duration = Duration::from_millis(30);
 /// The services of one node. Calls do nothing while it is down.
 pub(crate) struct Corosync<'a> {
     node: Node,
-    state: &'a mut NodeState,
+    state: &'a mut NodeServices,
     compat: Compat,
     file: &'a ConfigFile,
     clients: &'a mut BTreeMap<ClientId, Node>,
     checker: &'a mut Option<Checker>,
     outbox: &'a mut Outbox,
-    timeline: &'a mut Timeline,
+    events: &'a mut EventQueue,
 }
 
 impl Services {
-    pub(crate) fn on<'a>(&'a mut self, node: Node, timeline: &'a mut Timeline) -> Corosync<'a> {
+    pub(crate) fn on<'a>(&'a mut self, node: Node, events: &'a mut EventQueue) -> Corosync<'a> {
         Corosync {
             node,
             state: &mut self.nodes[node],
@@ -50,7 +50,7 @@ impl Services {
             clients: &mut self.clients,
             checker: &mut self.checker,
             outbox: &mut self.outbox,
-            timeline,
+            events,
         }
     }
 }
@@ -69,7 +69,7 @@ impl Corosync<'_> {
         })?;
         self.record(LogEvent::Started);
         self.state.process.engine = Some(engine);
-        self.state.process.cpg = Some(cpg::Node::new(id.0));
+        self.state.process.cpg = Some(CpgService::new(id.0));
         self.publish(OutputKind::Started);
         effects.into_iter().for_each(|effect| self.apply(effect));
         Ok(())
@@ -79,16 +79,16 @@ impl Corosync<'_> {
     pub(crate) fn leave(&mut self) {
         self.record(LogEvent::Leaving);
         self.handle(Input::Leave);
-        self.with_cpg(cpg::Node::disconnect_all);
-        let number = self.timeline.number();
+        self.with_cpg(CpgService::disconnect_all);
+        let number = self.events.new_number();
         self.state.process.stopping = Some(number);
-        let has_ring_races = self.timeline.has_ring_races;
+        let has_ring_races = self.events.has_ring_races;
         let time = if has_ring_races {
             SEEDED_STOP_TIME
         } else {
             STOP_TIME
         };
-        self.timeline.after(time, Event::Stop(self.node, number));
+        self.events.schedule_in(time, Event::Stop(self.node, number));
     }
 
     pub(crate) fn is_stopping(&self, number: u64) -> bool {
@@ -104,7 +104,7 @@ impl Corosync<'_> {
         if let Some(checker) = self.checker {
             checker.stopped(self.node.id().0);
         }
-        self.state.process = Process::default();
+        self.state.process = CorosyncProcess::default();
         self.state.config = RunningConfig::new(self.node.id(), self.file);
         self.publish(OutputKind::Stopped);
     }
@@ -112,7 +112,7 @@ impl Corosync<'_> {
     pub(crate) fn pause(&mut self) {
         self.record(LogEvent::Paused);
         self.state.process.paused = Some(Deferred {
-            since: self.timeline.now(),
+            since: self.events.now(),
             ..Deferred::default()
         });
         self.publish(OutputKind::Paused(true));
@@ -126,7 +126,7 @@ impl Corosync<'_> {
         self.record(LogEvent::Resumed);
         self.publish(OutputKind::Paused(false));
         let deferred = self.state.process.paused.take().unwrap_or_default();
-        let (now, token) = (self.timeline.now(), self.state.config.config.timing().token);
+        let (now, token) = (self.events.now(), self.state.config.config.timing().token);
         if now - deferred.since > token * 4 / 5 {
             self.state
                 .process
@@ -143,10 +143,10 @@ impl Corosync<'_> {
     }
 
     pub(crate) fn start_timer(&mut self, after: Duration) -> u64 {
-        let number = self.timeline.number();
+        let number = self.events.new_number();
         self.state.process.service_timers.insert(number);
-        self.timeline
-            .after(after, Event::ServiceTimer(self.node, number));
+        self.events
+            .schedule_in(after, Event::ServiceTimer(self.node, number));
         number
     }
 
@@ -165,7 +165,7 @@ impl Corosync<'_> {
     }
 
     pub(crate) fn timer_expired(&mut self, timer: Timer, number: u64) {
-        let armed = &mut self.state.process.timers[slot(timer)];
+        let armed = &mut self.state.process.timers[timer_slot(timer)];
         if armed.take_if(|armed| *armed == number).is_some() {
             if !self.is_paused() {
                 let timer = log_text::timer(timer).into();
@@ -177,7 +177,7 @@ impl Corosync<'_> {
 
     /// Connects a client to cpg or votequorum. A stopping node has unloaded cpg, so that service never answers the client.
     pub(crate) fn connect(&mut self, service: Service) -> ClientId {
-        let client = ClientId(self.timeline.number());
+        let client = ClientId(self.events.new_number());
         self.clients.insert(client, self.node);
         if service != Service::Cpg {
             self.state.process.clients.insert(client);

@@ -7,14 +7,14 @@ use quorate_scenario::log::LogEvent;
 
 use super::Corosync;
 use crate::node::Node;
-use crate::services::message::{Message, Phase, Refusal};
+use crate::services::message::{TotemMessage, Phase, Refusal};
 use crate::services::output::OutputKind;
 use crate::services::state::Exit;
-use crate::services::{cpg, ring_id};
+use crate::services::{cpg::CpgService, ring_id};
 use crate::synchrony::{self, Checker};
 
 impl Corosync<'_> {
-    pub(crate) fn multicast(&mut self, message: Message) {
+    pub(crate) fn multicast(&mut self, message: TotemMessage) {
         self.outbox.to_totem.push((self.node, message));
     }
 
@@ -59,14 +59,14 @@ impl Corosync<'_> {
             }
             Phase::Cpg => {
                 let cpg = self.state.process.cpg.iter();
-                for message in Vec::from_iter(cpg.flat_map(cpg::Node::own_processes)) {
-                    self.multicast(Message::CpgSync(message));
+                for message in Vec::from_iter(cpg.flat_map(CpgService::own_processes)) {
+                    self.multicast(TotemMessage::CpgSync(message));
                 }
             }
             // votequorum may wait for its quorum device before it is done.
             Phase::VoteQuorum => return self.handle(Input::SyncProcess),
         }
-        self.multicast(Message::Barrier);
+        self.multicast(TotemMessage::Barrier);
     }
 
     /// All members have finished a phase.
@@ -75,7 +75,7 @@ impl Corosync<'_> {
         match phase {
             Phase::ServiceLists => self.compare_config_versions(),
             Phase::Cpg => {
-                self.with_cpg(cpg::Node::sync_activated);
+                self.with_cpg(CpgService::sync_activated);
                 if let Some(node_list) = self.state.process.node_list.take() {
                     self.publish(node_list);
                 }
@@ -86,14 +86,14 @@ impl Corosync<'_> {
     }
 
     /// Passes messages, with their senders, to the services.
-    pub(crate) fn deliver<'m>(&mut self, messages: impl Iterator<Item = (Node, &'m Message)>) {
+    pub(crate) fn deliver<'m>(&mut self, messages: impl Iterator<Item = (Node, &'m TotemMessage)>) {
         let mut messages = messages.peekable();
         while let Some((from, message)) = messages.next() {
             match message {
-                Message::VoteQuorum(first) => {
+                TotemMessage::VoteQuorum(first) => {
                     // Most have no effect, and are much faster in a batch.
                     let more = std::iter::from_fn(|| match *messages.peek()? {
-                        (from, Message::VoteQuorum(next)) => {
+                        (from, TotemMessage::VoteQuorum(next)) => {
                             messages.next().and(Some((from.id(), next)))
                         }
                         _ => None,
@@ -106,7 +106,7 @@ impl Corosync<'_> {
                         .flatten()
                         .for_each(|effect| self.apply(effect));
                 }
-                Message::Cpg(message, number) => {
+                TotemMessage::Cpg(message, number) => {
                     self.check(|checker, node| checker.message(node, from.id().0, *number));
                     self.state.progress.deliveries += 1;
                     self.with_cpg(|cpg, outbox| {
@@ -114,21 +114,21 @@ impl Corosync<'_> {
                         cpg.deliver(from.id().0, message, outbox);
                     });
                 }
-                Message::CpgOvertakingLeave(message) => {
+                TotemMessage::CpgOvertakingLeave(message) => {
                     self.state.progress.deliveries += 1;
                     self.with_cpg(|cpg, outbox| cpg.deliver(from.id().0, message, outbox));
                 }
-                Message::CpgSync(message) => {
+                TotemMessage::CpgSync(message) => {
                     self.with_cpg(|cpg, outbox| cpg.deliver(from.id().0, message, outbox));
                 }
-                Message::ConfigVersion(version) => self.on_config_version(from, *version),
-                Message::Reload { number, refusal } => self.reload(from, *number, refusal.as_ref()),
-                Message::Kill { node, reason } if *node == self.node.id() => {
+                TotemMessage::ConfigVersion(version) => self.on_config_version(from, *version),
+                TotemMessage::Reload { number, refusal } => self.reload(from, *number, refusal.as_ref()),
+                TotemMessage::Kill { node, reason } if *node == self.node.id() => {
                     self.log("notice", format!("Killed by node {} : {reason}", from.id()));
                     self.outbox.exits.push((self.node, Exit::Killed));
                 }
-                Message::Kill { .. } | Message::Barrier => {}
-                Message::ShutDown => {
+                TotemMessage::Kill { .. } | TotemMessage::Barrier => {}
+                TotemMessage::ShutDown => {
                     self.log(
                         "notice",
                         format!("Node {} was shut down by sysadmin", from.id()),

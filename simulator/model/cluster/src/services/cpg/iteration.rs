@@ -5,24 +5,24 @@ use std::sync::Arc;
 
 use quorate_proto::cpg::iter_kind;
 
-use super::service::{Name, Process};
+use super::service::{GroupName, GroupMember};
 
 /// Maximum number of iterators of one connection.
 pub(crate) const ITERATORS_MAX: usize = 16;
 
 /// A group, and a process (node and process id) unless only names are listed.
-pub(super) type Entry = (Name, u32, u32);
+pub(super) type IterationEntry = (GroupName, u32, u32);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Iterators {
     /// The entries of each iterator, and the position of the next one.
-    open: BTreeMap<u64, (Arc<[Entry]>, usize)>,
+    open: BTreeMap<u64, (Arc<[IterationEntry]>, usize)>,
     last_handle: u64,
 }
 
 impl Iterators {
     /// Returns the handle of a new iterator; `None` if there are too many.
-    pub(super) fn create(&mut self, processes: &[Process], kind: u32, group: &[u8]) -> Option<u64> {
+    pub(super) fn create(&mut self, processes: &[GroupMember], kind: u32, group: &[u8]) -> Option<u64> {
         if self.open.len() >= ITERATORS_MAX {
             return None;
         }
@@ -34,7 +34,7 @@ impl Iterators {
 
     /// Returns the next entry, `None` at the end, after which it restarts; an error if the handle
     /// is unknown.
-    pub(super) fn next(&mut self, handle: u64) -> Result<Option<Entry>, ()> {
+    pub(super) fn next(&mut self, handle: u64) -> Result<Option<IterationEntry>, ()> {
         let (entries, next) = self.open.get_mut(&handle).ok_or(())?;
         let entry = entries.get(*next).cloned();
         *next = entry.as_ref().map_or(0, |_| *next + 1);
@@ -49,14 +49,14 @@ impl Iterators {
 
 /// The entries in corosync's order: the group of the highest node first; within a group the lowest
 /// process first, then the others in descending order.
-fn entries(processes: &[Process], kind: u32, group: &[u8]) -> Vec<Entry> {
-    let mut groups: Vec<Vec<Entry>> = Vec::new();
+fn entries(processes: &[GroupMember], kind: u32, group: &[u8]) -> Vec<IterationEntry> {
+    let mut groups: Vec<Vec<IterationEntry>> = Vec::new();
     for process in processes {
         if kind == iter_kind::ONE_GROUP && *process.group != *group {
             continue;
         }
         let known = groups.iter_mut().find(|list| list[0].0 == process.group);
-        let name = Name::clone(&process.group);
+        let name = GroupName::clone(&process.group);
         match known {
             Some(_) if kind == iter_kind::NAMES => {}
             Some(list) => list.insert(1, (name, process.node, process.pid)),
@@ -71,8 +71,8 @@ fn entries(processes: &[Process], kind: u32, group: &[u8]) -> Vec<Entry> {
 mod tests {
     use super::*;
 
-    fn process(node: u32, group: &str) -> Process {
-        Process {
+    fn process(node: u32, group: &str) -> GroupMember {
+        GroupMember {
             node,
             pid: 100 + node,
             group: group.as_bytes().into(),

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use quorate_proto::cpg::{Address, Event, MEMBERS_MAX};
 use quorate_scenario::log::KeptUntil;
 
-use super::service::{Client, Name, Node, Process, State};
-use super::{Content, Message, Outbox};
+use super::service::{CpgClient, GroupName, CpgService, GroupMember, JoinState};
+use super::{Content, CpgMessage, CpgOutbox};
 
 /// `cpg_reason_t`.
 pub(super) mod reason {
@@ -18,10 +18,10 @@ pub(super) mod reason {
 }
 
 /// Processes that joined or left, by group.
-type Changes = BTreeMap<Name, Vec<Address>>;
+type Changes = BTreeMap<GroupName, Vec<Address>>;
 
-impl Node {
-    pub(super) fn add_process(&mut self, node: u32, pid: u32, group: &[u8], outbox: &mut Outbox) {
+impl CpgService {
+    pub(super) fn add_process(&mut self, node: u32, pid: u32, group: &[u8], outbox: &mut CpgOutbox) {
         if self.add(node, pid, group) {
             let joined = [Address::new(node, pid, reason::JOIN)];
             self.notify_change(group, &joined, &[], outbox);
@@ -35,11 +35,11 @@ impl Node {
         pid: u32,
         group: &[u8],
         reason: u32,
-        outbox: &mut Outbox,
+        outbox: &mut CpgOutbox,
     ) {
         let left = [Address::new(node, pid, reason)];
         self.notify_change(group, &[], &left, outbox);
-        let is_it = |process: &Process| {
+        let is_it = |process: &GroupMember| {
             process.node == node && process.pid == pid && *process.group == *group
         };
         let has_overtaken_join =
@@ -51,10 +51,10 @@ impl Node {
     }
 
     /// The messages that list the node's own processes for the synchronization.
-    pub(crate) fn own_processes(&self) -> impl Iterator<Item = Message> {
+    pub(crate) fn own_processes(&self) -> impl Iterator<Item = CpgMessage> {
         let own = self.processes.iter().filter(|other| other.node == self.id);
-        own.map(|process| Message {
-            group: Name::clone(&process.group),
+        own.map(|process| CpgMessage {
+            group: GroupName::clone(&process.group),
             pid: process.pid,
             content: Content::Process {
                 ring: self.ring.seq,
@@ -63,7 +63,7 @@ impl Node {
     }
 
     /// All nodes of the ring have multicast their processes.
-    pub(crate) fn sync_activated(&mut self, outbox: &mut Outbox) {
+    pub(crate) fn sync_activated(&mut self, outbox: &mut CpgOutbox) {
         self.synced_members = self.members.clone();
         self.remove_lost_nodes(outbox);
         let (own, listed): (Vec<_>, Vec<_>) = std::mem::take(&mut self.listed)
@@ -82,14 +82,14 @@ impl Node {
     }
 
     /// Removes the processes of lost nodes; one event for each group, ordered by name.
-    fn remove_lost_nodes(&mut self, outbox: &mut Outbox) {
+    fn remove_lost_nodes(&mut self, outbox: &mut CpgOutbox) {
         let mut changes = Changes::new();
         let lost = std::mem::take(&mut self.lost);
         self.processes.retain(|process| {
             let stays = !lost.contains(&process.node);
             if !stays {
                 let address = Address::new(process.node, process.pid, reason::NODE_DOWN);
-                let group = Name::clone(&process.group);
+                let group = GroupName::clone(&process.group);
                 changes.entry(group).or_default().push(address);
             }
             stays
@@ -100,12 +100,12 @@ impl Node {
     }
 
     /// Adds the processes of new nodes, in reverse order of their lists, as corosync does.
-    fn add_new_nodes(&mut self, listed: &[Process], outbox: &mut Outbox) {
+    fn add_new_nodes(&mut self, listed: &[GroupMember], outbox: &mut CpgOutbox) {
         let mut changes = Changes::new();
         for process in listed.iter().rev() {
             if self.add(process.node, process.pid, &process.group) {
                 let address = Address::new(process.node, process.pid, reason::NODE_UP);
-                let group = Name::clone(&process.group);
+                let group = GroupName::clone(&process.group);
                 changes.entry(group).or_default().push(address);
             }
         }
@@ -115,32 +115,32 @@ impl Node {
     }
 
     /// Removes processes of other nodes that are missing from the lists: they ended meanwhile.
-    fn remove_missing_processes(&mut self, listed: &[Process], outbox: &mut Outbox) {
-        let missing = |process: &&Process| process.node != self.id && !listed.contains(process);
+    fn remove_missing_processes(&mut self, listed: &[GroupMember], outbox: &mut CpgOutbox) {
+        let missing = |process: &&GroupMember| process.node != self.id && !listed.contains(process);
         let missing: Vec<_> = self.processes.iter().filter(missing).cloned().collect();
-        for Process { node, pid, group } in missing {
+        for GroupMember { node, pid, group } in missing {
             self.remove_process(node, pid, &group, reason::PROCESS_DOWN, outbox);
         }
     }
 
     /// False if the process is a member already.
     fn add(&mut self, node: u32, pid: u32, group: &[u8]) -> bool {
-        let same = |process: &Process| (process.node, process.pid) == (node, pid);
+        let same = |process: &GroupMember| (process.node, process.pid) == (node, pid);
         let mut processes = self.processes.iter();
         if processes.any(|process| same(process) && *process.group == *group) {
             return false;
         }
-        let at = |process: &Process| (process.node, process.pid) <= (node, pid);
+        let at = |process: &GroupMember| (process.node, process.pid) <= (node, pid);
         let at = self.processes.partition_point(at);
         let group = self.shared_name(group);
-        self.processes.insert(at, Process { node, pid, group });
+        self.processes.insert(at, GroupMember { node, pid, group });
         true
     }
 
     /// The group's name, shared among its processes.
-    fn shared_name(&self, group: &[u8]) -> Name {
+    fn shared_name(&self, group: &[u8]) -> GroupName {
         let known = self.processes.iter().find(|known| *known.group == *group);
-        known.map_or_else(|| group.into(), |known| Name::clone(&known.group))
+        known.map_or_else(|| group.into(), |known| GroupName::clone(&known.group))
     }
 
     /// Notifies the group's local members of a change.
@@ -149,16 +149,16 @@ impl Node {
         group: &[u8],
         joined: &[Address],
         left: &[Address],
-        outbox: &mut Outbox,
+        outbox: &mut CpgOutbox,
     ) {
         for joined in joined.iter().filter(|who| who.nodeid.get() == self.id) {
             let mut clients = self.clients.values_mut();
-            let is_it = |client: &&mut Client| {
+            let is_it = |client: &&mut CpgClient| {
                 client.pid == joined.pid.get() && *client.group == *group && !client.finalized
             };
             // At most one: a process joins a group through one connection.
             if let Some(client) = clients.find(is_it) {
-                client.state = State::Joined;
+                client.state = JoinState::Joined;
             }
         }
         if !joined.is_empty() && self.members_of(group, left).len() > MEMBERS_MAX {
@@ -195,7 +195,7 @@ impl Node {
 
     /// Sends the initial ring to new members that requested it; corosync does so with the next
     /// change of any group.
-    fn send_initial_rings(&mut self, outbox: &mut Outbox) {
+    fn send_initial_rings(&mut self, outbox: &mut CpgOutbox) {
         let event = Event::TotemConfchg {
             ring: self.ring,
             nodes: &self.synced_members,
@@ -208,7 +208,7 @@ impl Node {
         }
     }
 
-    fn send_rings(&self, outbox: &mut Outbox) {
+    fn send_rings(&self, outbox: &mut CpgOutbox) {
         let clients = self.clients.iter().rev();
         let open = clients.filter(|(_, client)| !client.finalized);
         let event = Event::TotemConfchg {

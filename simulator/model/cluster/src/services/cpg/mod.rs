@@ -33,8 +33,8 @@ use quorate_engine::ClientId;
 use quorate_proto::cpg::Event;
 use quorate_scenario::log::KeptUntil;
 
-use service::Name;
-pub(crate) use service::Node;
+use service::GroupName;
+pub(crate) use service::CpgService;
 pub use requests::CpgReply;
 
 /// Maximum number of processes of one node in groups.
@@ -42,8 +42,8 @@ pub(crate) const PROCESSES_MAX: usize = 4096;
 
 /// A message between the cpg services of a ring's nodes.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Message {
-    group: Name,
+pub(crate) struct CpgMessage {
+    group: GroupName,
     pid: u32,
     content: Content,
 }
@@ -66,7 +66,7 @@ enum Content {
     },
 }
 
-impl Message {
+impl CpgMessage {
     /// Whether a program has sent the message, and not the service itself.
     pub(crate) fn is_data(&self) -> bool {
         matches!(self.content, Content::Data(_) | Content::Fragment { .. })
@@ -90,8 +90,8 @@ impl Message {
 
 /// Messages that a node multicasts, and events for its clients.
 #[derive(Debug, Default)]
-pub(crate) struct Outbox {
-    pub(crate) messages: Vec<Message>,
+pub(crate) struct CpgOutbox {
+    pub(crate) messages: Vec<CpgMessage>,
     /// The client and the encoded event.
     pub(crate) events: Vec<(ClientId, Vec<u8>)>,
     /// The sender and the number of the program's message that the events deliver.
@@ -99,13 +99,13 @@ pub(crate) struct Outbox {
     /// The groups that have grown beyond [`MEMBERS_MAX`](quorate_proto::cpg::MEMBERS_MAX).
     pub(crate) oversized_groups: Vec<Vec<u8>>,
     /// The groups that keep a dead process of this node.
-    pub(crate) dead_members: Vec<(Name, KeptUntil)>,
+    pub(crate) dead_members: Vec<(GroupName, KeptUntil)>,
 }
 
-impl Outbox {
-    fn multicast(&mut self, group: &Name, pid: u32, content: Content) {
-        let group = Name::clone(group);
-        self.messages.push(Message {
+impl CpgOutbox {
+    fn multicast(&mut self, group: &GroupName, pid: u32, content: Content) {
+        let group = GroupName::clone(group);
+        self.messages.push(CpgMessage {
             group,
             pid,
             content,

@@ -7,8 +7,8 @@ use quorate_proto::{HandleReply, WordReply, status};
 use zerocopy::IntoBytes;
 
 use super::membership::reason;
-use super::service::{Client, Node, State};
-use super::{Content, Outbox, PROCESSES_MAX};
+use super::service::{CpgClient, CpgService, JoinState};
+use super::{Content, CpgOutbox, PROCESSES_MAX};
 
 /// The result of a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -38,13 +38,13 @@ impl CpgReply {
     }
 }
 
-impl Node {
+impl CpgService {
     /// Handles a request; `None` if the client is unknown.
     pub(crate) fn handle_request(
         &mut self,
         client: ClientId,
         request: &Request<'_>,
-        outbox: &mut Outbox,
+        outbox: &mut CpgOutbox,
     ) -> Option<CpgReply> {
         // A stopping corosync has closed the connection, and answers nothing on it.
         if !self.clients.contains_key(&client) {
@@ -117,7 +117,7 @@ impl Node {
         group: &[u8],
         pid: u32,
         flags: u32,
-        outbox: &mut Outbox,
+        outbox: &mut CpgOutbox,
     ) -> CsError {
         let mut others = self.clients.values().filter(|other| !other.finalized);
         if others.any(|other| other.pid == pid && *other.group == *group) {
@@ -132,7 +132,7 @@ impl Node {
         if own().any(|process| process.pid == pid && *process.group == *group) {
             return CS_ERR_TRY_AGAIN;
         }
-        let joining = |client: &&Client| client.state == State::Joining;
+        let joining = |client: &&CpgClient| client.state == JoinState::Joining;
         if own().count() + self.clients.values().filter(joining).count() >= PROCESSES_MAX {
             return CS_ERR_NO_RESOURCES;
         }
@@ -140,11 +140,11 @@ impl Node {
             return CS_ERR_LIBRARY;
         };
         match client.state {
-            State::Unjoined => {}
-            State::Joining | State::Joined => return CS_ERR_EXIST,
-            State::Leaving => return CS_ERR_BUSY,
+            JoinState::Unjoined => {}
+            JoinState::Joining | JoinState::Joined => return CS_ERR_EXIST,
+            JoinState::Leaving => return CS_ERR_BUSY,
         }
-        client.state = State::Joining;
+        client.state = JoinState::Joining;
         client.group = group.into();
         client.pid = pid;
         client.initial_ring_requested = flags & 1 != 0;
@@ -153,23 +153,23 @@ impl Node {
     }
 }
 
-impl Client {
+impl CpgClient {
     /// Leaves the group that the request names, even if the client joined another one, as corosync
     /// does.
-    fn leave(&mut self, group: &[u8], pid: u32, outbox: &mut Outbox) -> CsError {
+    fn leave(&mut self, group: &[u8], pid: u32, outbox: &mut CpgOutbox) -> CsError {
         match self.state {
-            State::Unjoined | State::Leaving => return CS_ERR_NOT_EXIST,
-            State::Joining => return CS_ERR_BUSY,
-            State::Joined => {}
+            JoinState::Unjoined | JoinState::Leaving => return CS_ERR_NOT_EXIST,
+            JoinState::Joining => return CS_ERR_BUSY,
+            JoinState::Joined => {}
         }
-        self.state = State::Leaving;
+        self.state = JoinState::Leaving;
         let reason = reason::LEAVE;
         outbox.multicast(&group.into(), pid, Content::Leave { reason });
         CS_OK
     }
 
-    fn multicast(&self, data: &[u8], outbox: &mut Outbox) -> CsError {
-        if !matches!(self.state, State::Joining | State::Joined) {
+    fn multicast(&self, data: &[u8], outbox: &mut CpgOutbox) -> CsError {
+        if !matches!(self.state, JoinState::Joining | JoinState::Joined) {
             return CS_ERR_NOT_EXIST;
         }
         outbox.multicast(&self.group, self.pid, Content::Data(data.to_vec()));
@@ -181,7 +181,7 @@ impl Client {
         total: u32,
         fragment_kind: u32,
         data: &[u8],
-        outbox: &mut Outbox,
+        outbox: &mut CpgOutbox,
     ) -> CsError {
         if fragment_kind == kind::FIRST {
             self.changes_at_first_fragment = self.changes;
@@ -189,7 +189,7 @@ impl Client {
         if self.changes_at_first_fragment != self.changes {
             return CS_ERR_INTERRUPT;
         }
-        if !matches!(self.state, State::Joining | State::Joined) {
+        if !matches!(self.state, JoinState::Joining | JoinState::Joined) {
             return CS_ERR_NOT_EXIST;
         }
         if !self.accept_fragment(fragment_kind, total, data.len()) {

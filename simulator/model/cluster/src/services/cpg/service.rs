@@ -8,22 +8,22 @@ use quorate_proto::cpg::{Event, RingId, fragment_kind as kind};
 
 use super::iteration::Iterators;
 use super::membership::reason;
-use super::{Content, Message, Outbox};
+use super::{Content, CpgMessage, CpgOutbox};
 
 /// A group's name.
-pub(super) type Name = Arc<[u8]>;
+pub(super) type GroupName = Arc<[u8]>;
 
 /// A member of a group.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Process {
+pub(super) struct GroupMember {
     pub(super) node: u32,
     pub(super) pid: u32,
-    pub(super) group: Name,
+    pub(super) group: GroupName,
 }
 
 /// A connection can join one group, once.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(super) enum State {
+pub(super) enum JoinState {
     /// It has not called `cpg_join`.
     #[default]
     Unjoined,
@@ -43,9 +43,9 @@ pub(super) struct Fragments {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Client {
-    pub(super) state: State,
-    pub(super) group: Name,
+pub(super) struct CpgClient {
+    pub(super) state: JoinState,
+    pub(super) group: GroupName,
     pub(super) pid: u32,
     /// `CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF` was set, and the event was sent.
     pub(super) initial_ring_requested: bool,
@@ -59,11 +59,11 @@ pub(super) struct Client {
     pub(super) iterators: Iterators,
 }
 
-impl Client {
+impl CpgClient {
     /// Whether it receives the events of this group.
     pub(super) fn receives(&self, group: &[u8]) -> bool {
         !self.finalized
-            && matches!(self.state, State::Joined | State::Leaving)
+            && matches!(self.state, JoinState::Joined | JoinState::Leaving)
             && *self.group == *group
     }
 
@@ -89,11 +89,11 @@ impl Client {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Node {
+pub(crate) struct CpgService {
     pub(super) id: u32,
-    pub(super) clients: BTreeMap<ClientId, Client>,
+    pub(super) clients: BTreeMap<ClientId, CpgClient>,
     /// Members of all groups, ascending by node and process id.
-    pub(super) processes: Vec<Process>,
+    pub(super) processes: Vec<GroupMember>,
     /// The latest ring, synchronized or not, and its members.
     pub(super) ring: RingId,
     pub(super) members: Vec<u32>,
@@ -102,30 +102,30 @@ pub(crate) struct Node {
     /// Those of them that left.
     pub(super) lost: Vec<u32>,
     /// Processes that the nodes have multicast during this synchronization.
-    pub(super) listed: Vec<Process>,
+    pub(super) listed: Vec<GroupMember>,
 }
 
-impl Node {
+impl CpgService {
     pub(crate) fn new(id: u32) -> Self {
-        Node {
+        CpgService {
             id,
             ring: RingId { nodeid: id, seq: 0 },
-            ..Node::default()
+            ..CpgService::default()
         }
     }
 
     pub(crate) fn connect(&mut self, client: ClientId) {
-        self.clients.insert(client, Client::default());
+        self.clients.insert(client, CpgClient::default());
     }
 
     /// A connection has ended, which counts as the end of the process. As in corosync, the
     /// process stays a member until its node leaves if the group's name is empty, or if it called
     /// `cpg_leave` with another group's name.
-    pub(crate) fn disconnect(&mut self, client: ClientId, outbox: &mut Outbox) {
+    pub(crate) fn disconnect(&mut self, client: ClientId, outbox: &mut CpgOutbox) {
         let Some(client) = self.clients.remove(&client) else {
             return;
         };
-        let in_group = matches!(client.state, State::Joining | State::Joined);
+        let in_group = matches!(client.state, JoinState::Joining | JoinState::Joined);
         if in_group && !client.group.is_empty() {
             let reason = reason::PROCESS_DOWN;
             outbox.multicast(&client.group, client.pid, Content::Leave { reason });
@@ -133,7 +133,7 @@ impl Node {
     }
 
     /// A stopping corosync closes its connections first: the processes leave before their node.
-    pub(crate) fn disconnect_all(&mut self, outbox: &mut Outbox) {
+    pub(crate) fn disconnect_all(&mut self, outbox: &mut CpgOutbox) {
         for client in self.clients.keys().rev().copied().collect::<Vec<_>>() {
             self.disconnect(client, outbox);
         }
@@ -149,8 +149,8 @@ impl Node {
     }
 
     /// Handles a message that has been delivered.
-    pub(crate) fn deliver(&mut self, from: u32, message: &Message, outbox: &mut Outbox) {
-        let Message {
+    pub(crate) fn deliver(&mut self, from: u32, message: &CpgMessage, outbox: &mut CpgOutbox) {
+        let CpgMessage {
             group,
             pid,
             content,
@@ -161,8 +161,8 @@ impl Node {
             Content::Leave { reason } => self.remove_process(from, pid, group, *reason, outbox),
             Content::Process { ring } => {
                 if *ring == self.ring.seq {
-                    let (node, group) = (from, Name::clone(group));
-                    self.listed.push(Process { node, pid, group });
+                    let (node, group) = (from, GroupName::clone(group));
+                    self.listed.push(GroupMember { node, pid, group });
                 }
             }
             Content::Data(data) => {
@@ -189,7 +189,7 @@ impl Node {
     }
 
     /// Sends a message to the group's local members, unless the sending node has no member in it.
-    fn deliver_to_group(&self, from: u32, group: &[u8], event: &Event<'_>, outbox: &mut Outbox) {
+    fn deliver_to_group(&self, from: u32, group: &[u8], event: &Event<'_>, outbox: &mut CpgOutbox) {
         if self.has_member(from, group) {
             outbox.notify(&self.receivers(group), event);
         }
