@@ -1,4 +1,8 @@
-//! Virtual time: the events that are scheduled, and the log of those that have happened.
+//! The core of the discrete-event simulation: the virtual clock and the queue of scheduled events.
+//!
+//! Nothing in the model waits. A part that wants to act later schedules an [`Event`], and the
+//! cluster runs the earliest event by setting the clock to that event's time. The [`EventQueue`]
+//! also carries what every part needs while it handles an event: the random generator and the log.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,48 +13,59 @@ use quorate_scenario::log::{LogEvent, Record};
 
 use crate::node::Node;
 
-/// A scheduled event. None is ever removed: its owner ignores one whose number is outdated.
+/// Something that is scheduled to happen at a virtual time.
+///
+/// An event is never cancelled. Instead, many events carry a [unique
+/// number](EventQueue::new_number), and their handler ignores an event whose number it no longer
+/// expects.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Event {
-    /// The token of the ring with this key has completed a round.
+    /// The token of the ring with this key completes a round, or that round's messages arrive.
     Rotate(u64),
-    /// The nodes of a group form a ring.
+    /// The next ring of a group of connected nodes is due to form.
     Form { group: usize },
-    /// A link of knet goes down or comes up.
+    /// knet marks a link down or up.
     Link,
-    /// A recorded ring forms.
+    /// The ring with this number in a real cluster's recording is due to form.
     Recorded(u64),
-    /// A timer of votequorum expires.
+    /// A timer of a node's votequorum expires. The number identifies the start of the timer.
     Timer(Node, Timer, u64),
-    /// A timer of another service expires.
+    /// The timer with this number expires, which a service other than votequorum has started.
     ServiceTimer(Node, u64),
-    /// A node that is stopping cleanly has stopped.
+    /// A node's clean stop with this number is complete, and its corosync exits.
     Stop(Node, u64),
-    /// The simulated quorum device polls.
+    /// A node's simulated quorum device makes the poll with this number.
     Poll(Node, u64),
-    /// A quorum device or its server may give the other up, or the device connects.
+    /// A timeout between a node's quorum device and `corosync-qnetd` may expire, or the device
+    /// tries to connect.
     Heartbeat(Node),
-    /// Programs can register quorum devices.
+    /// The programs that wait to register their own quorum devices try again.
     Register,
-    /// A fault's delay ends.
+    /// An injected delay ends. The cluster is not idle until then.
     Wakeup,
-    /// A client may have waited for this time.
+    /// Time passes for a client that tracks statistics. The cluster may be idle before then.
     Tick,
 }
 
+/// The virtual clock and the scheduled events of a cluster, with its random generator and its log.
 #[derive(Clone, Debug)]
 pub(crate) struct EventQueue {
     now: Duration,
-    /// By their time, and the order in which they were scheduled.
+    /// The scheduled events, keyed by their time and a serial number, so that simultaneous events
+    /// run in the order in which they were scheduled.
     pending: BTreeMap<(Duration, u64), Event>,
+    /// The number of events that have ever been scheduled, which provides the serial numbers.
     scheduled: u64,
+    /// The last result of [`Self::new_number`].
     last_number: u64,
-    /// Decides how long things take.
+    /// The generator for random delays, and for the choices of the membership protocol.
     pub(crate) rng: Rng,
-    /// Whether the seed also decides on losses, see [`Cluster::set_ring_races`](crate::Cluster::set_seeded).
+    /// Whether the seed decides the outcomes that corosync leaves to chance when a ring breaks; see
+    /// [`Cluster::set_ring_races`](crate::Cluster::set_ring_races).
     pub(crate) has_ring_races: bool,
     pub(crate) log: Vec<Record>,
-    /// Whether services log the events for their clients. Daemons that delay them do so themselves.
+    /// Whether a service logs each notification that it sends to a client. This is off if
+    /// `quorate-daemon` delays the notifications, and logs them itself.
     pub(crate) logs_notifications: bool,
 }
 
@@ -72,7 +87,7 @@ impl EventQueue {
         self.now
     }
 
-    /// A new number for a ring, timer or client.
+    /// Returns a number that has not been used before, to identify a ring, a timer or a client.
     pub(crate) fn new_number(&mut self) -> u64 {
         self.last_number += 1;
         self.last_number
@@ -87,23 +102,26 @@ impl EventQueue {
         self.schedule_at(self.now + delay, event);
     }
 
+    /// Returns the time of the earliest scheduled event.
     pub(crate) fn next_at(&self) -> Option<Duration> {
         self.pending.first_key_value().map(|((at, _), _)| *at)
     }
 
-    /// Advances to the next event and removes it.
+    /// Removes the earliest event, and sets the clock to that event's time.
     pub(crate) fn pop(&mut self) -> Option<Event> {
         let ((at, _), event) = self.pending.pop_first()?;
         self.now = at;
         Some(event)
     }
 
-    /// Advances to a time before the next event, unless it has passed.
+    /// Sets the clock forward to `time`, which must not lie after the next event. Does nothing if
+    /// `time` has passed.
     pub(crate) fn advance_to(&mut self, time: Duration) {
         self.now = self.now.max(time);
     }
 
-    /// Logs an event of a node, or of the whole cluster.
+    /// Adds a record with the present time to the log. `node` is `None` for an event of the whole
+    /// cluster.
     pub(crate) fn record(&mut self, node: impl Into<Option<Node>>, event: LogEvent) {
         let (at, node) = (self.now, node.into().map(Node::id));
         self.log.push(Record { at, node, event });

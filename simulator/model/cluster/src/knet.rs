@@ -18,10 +18,10 @@ use quorate_scenario::{DaemonState, KNET_BACKOFF};
 
 use crate::node::Node;
 
-/// The interval at which knet looks at its links: `KNET_THREADS_TIMERES`.
+/// The interval at which knet examines its links: `KNET_THREADS_TIMERES`.
 const TICK: Duration = Duration::from_millis(200);
 
-/// The time from the start of corosync to its first ping, as measured.
+/// The time from the start of corosync to knet's first ping, as measured on real nodes.
 const STARTUP: Duration = Duration::from_millis(600);
 
 /// What the network tells knet about a node on which corosync runs.
@@ -46,13 +46,15 @@ struct Pinger {
     started_at: Duration,
     /// The time at which the node last lost a peer, or stopped answering.
     lost_at: Duration,
-    /// A time at which the node has sent pings. Without one, the seed chooses its moments.
+    /// A time at which the node is known to have sent pings, which fixes the times of all its later
+    /// pings. If `None`, the seed chooses those times.
     pinged_at: Option<Duration>,
 }
 
 /// A period in which no packets pass between two nodes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Outage {
+    /// The time at which packets stopped passing.
     pub(crate) lost_at: Duration,
     /// Pings from this time on get an answer. A paused peer also answers earlier pings, late.
     pub(crate) answered_from: Duration,
@@ -101,7 +103,7 @@ struct SideMerge {
     has_node_resumed: bool,
 }
 
-/// Where a node was before a merge.
+/// The set of nodes to which a node belonged before several sides merged.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Origin {
     Side(usize),
@@ -109,22 +111,25 @@ enum Origin {
     Alone(Node),
 }
 
-/// The state of the links between all nodes.
+/// The model of knet for a whole cluster, which decides when links notice a change of the network.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Knet {
     seed: u64,
     /// Whether links follow the network at once, without waiting for pings.
     pub(crate) is_instant: bool,
+    /// Whether the parts of a merged side may get their links back at different times.
     pub(crate) has_ring_races: bool,
     pingers: BTreeMap<Node, Pinger>,
     /// The present and coming holds, and the past holds that still raise a link's timeout.
     holds: Vec<Hold>,
-    /// The times at which links change, until the cluster takes them for its events.
+    /// The times at which links will change, until the cluster takes them and schedules events.
     changes: Vec<Duration>,
+    /// The latest time for which a change of a link has been scheduled.
     last_change: Duration,
 }
 
 impl RunningNode<'_> {
+    /// Returns the node's side, or `None` if the node answers no pings because it is paused.
     fn answering_side(&self) -> Option<usize> {
         self.state.is_reachable().then_some(self.side)
     }
@@ -138,16 +143,20 @@ impl Knet {
         }
     }
 
-    /// Whether no link is going to change.
+    /// Returns whether all links have caught up with the network, so that no link is going to
+    /// change.
     pub(crate) fn is_steady(&self, now: Duration) -> bool {
         now >= self.last_change
     }
 
-    /// Whether links have changed so recently that the cluster may just have become idle again.
+    /// Returns whether a link has changed within the last second, so that the cluster may only just
+    /// have become idle again.
     pub(crate) fn has_just_changed(&self, now: Duration) -> bool {
         !self.last_change.is_zero() && now <= self.last_change + Duration::from_secs(1)
     }
 
+    /// Removes and returns the times at which links will change, for which the caller must schedule
+    /// events.
     pub(crate) fn take_changes(&mut self) -> Vec<Duration> {
         std::mem::take(&mut self.changes)
     }
@@ -162,7 +171,8 @@ impl Knet {
             .collect()
     }
 
-    /// Follows a change of the network, or of the nodes that run.
+    /// Updates the links after a change of the network, or of the set of running nodes. Sides that
+    /// have merged are held apart until their links are up.
     pub(crate) fn update(&mut self, now: Duration, nodes: &RunningNodes<'_>) {
         if self.is_instant {
             return;
@@ -179,7 +189,8 @@ impl Knet {
             .collect();
     }
 
-    /// Returns the former sides of each present side that consists of several.
+    /// Returns, for each side that has just been formed by a merge, the former sides that it
+    /// consists of.
     fn merging_sides(&self, nodes: &RunningNodes<'_>) -> Vec<Vec<BTreeSet<Node>>> {
         let mut sides: BTreeMap<usize, BTreeMap<Origin, BTreeSet<Node>>> = BTreeMap::new();
         for (&node, running) in nodes {
@@ -248,7 +259,7 @@ impl Knet {
         pinger
     }
 
-    /// Keeps the parts of a merged side apart until their links are up again.
+    /// Keeps the former sides (`parts`) of a merged side apart until their links are up again.
     fn hold_parts(&mut self, now: Duration, parts: &[BTreeSet<Node>], nodes: &RunningNodes<'_>) {
         let pingers = || parts.iter().flatten().map(|node| self.pingers.get(node));
         // Nodes that start together are the beginning of a test, which need not wait for links.
@@ -275,8 +286,8 @@ impl Knet {
         }
     }
 
-    /// Returns the hold of one part of a merge, or `None` if no node of the part notices the
-    /// outage.
+    /// Returns the period for which one former side (`part`) stays apart after a merge, or `None`
+    /// if no node of that side notices the outage.
     fn hold_for(
         &self,
         part: &BTreeSet<Node>,
@@ -311,7 +322,8 @@ impl Knet {
         })
     }
 
-    /// Returns the period in which all working links of a node are down, or `None` if one stays up.
+    /// Returns the period in which all working links of a node are down around a merge, or `None`
+    /// if any of these links stays up.
     fn node_downtime(
         &self,
         node: Node,
@@ -399,6 +411,7 @@ impl Knet {
         }
     }
 
+    /// Records that the status of some link changes at `time`.
     fn change_at(&mut self, time: Duration) {
         if !self.is_instant {
             self.changes.push(time);
@@ -425,6 +438,8 @@ impl Knet {
         let last_pong = self
             .next_ping(node, pings, outage.lost_at)
             .saturating_sub(ticks(pings.interval));
+        // For some seconds after a link has gone down, knet multiplies the link's timeout by a
+        // factor that falls by one each second.
         let timeout = |at: Duration| {
             let rest = outage.backoff_from.map_or(Duration::ZERO, |from| {
                 (from + KNET_BACKOFF).saturating_sub(at)

@@ -1,11 +1,24 @@
-//! Which nodes reach each other: partitions, links, and node lists.
+//! Decides which nodes can exchange messages, given the partitions, cuts, links and node lists.
 //!
-//! Two nodes are connected if they are in the same partition, if each knows the other from its
-//! node list, and if they have a common link that is up on both and whose addresses they agree on. If A reaches B and B reaches C, but A
-//! does not reach C, corosync may form one ring after another. Here nodes with the same list and the
-//! same links stay together, and those with the lowest ids get the nodes that all of them reach.
+//! Two nodes are connected if all of these conditions hold:
 //!
-//! With knet, nodes that packets pass between may still be [held apart](crate::knet).
+//! - They are in the same partition, and no cut separates them.
+//! - Each has the other in its node list.
+//! - They have a common link that is up on both, and they agree on that link's addresses.
+//!
+//! The membership protocol needs disjoint sets of nodes, but this relation is not transitive. If A
+//! reaches B and B reaches C, but A does not reach C, corosync may form one ring after another. The
+//! model chooses a stable outcome instead: nodes with the same list and the same links stay
+//! together, and the nodes with the lowest ids are joined by the nodes that all of them reach.
+//!
+//! The nodes are divided in four steps, each finer than those before:
+//!
+//! | set | its nodes |
+//! |---|---|
+//! | partition | were put together by the operation `partition` |
+//! | island | are not separated by any `cut` |
+//! | side | share a partition and an island, and packets pass between them |
+//! | group | share a side, and [knet](crate::knet) has their links up, so they can form a ring |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,29 +32,33 @@ use crate::knet::{Downtime, Knet, Outage, RunningNode};
 use crate::node::{Node, PerNode};
 use crate::services::RunningConfig;
 
-/// A node as the others see it.
+/// The properties of one node that decide which other nodes it is connected to.
 #[derive(Clone, Debug, Default)]
 struct Endpoint {
     state: DaemonState,
     partition: usize,
-    /// Cuts separate nodes with different numbers.
+    /// The number of the node's island. A cut separates any two nodes of different islands.
     island: usize,
-    /// The nodes that packets pass between have the same side, and those that exchange data the same group.
+    /// The number of the node's side. Packets pass between the nodes of one side.
     side: usize,
+    /// The number of the node's group: the nodes of its side with which knet exchanges data.
     group: usize,
     config: Arc<ClusterConfig>,
-    /// A bit for each link that it has, and for each that is cut.
+    /// Bit N is set if the node's configuration has link N.
     links: u8,
+    /// Bit N is set if a step has taken the node's link N down.
     cut_links: u8,
-    /// The nodes to which it has links.
+    /// The nodes to which this node has configured links.
     known: Arc<BTreeSet<NodeId>>,
 }
 
 impl Endpoint {
+    /// Returns a bit for each of the node's links that no step has taken down.
     fn links_up(&self) -> u8 {
         self.links & !self.cut_links
     }
 
+    /// Returns whether two states of an endpoint are equal in all that affects the status of links.
     fn is_like(&self, other: &Endpoint) -> bool {
         let parts = |of: &Endpoint| {
             (
@@ -56,7 +73,8 @@ impl Endpoint {
         parts(self) == parts(other)
     }
 
-    /// Whether a link works in the direction of another node.
+    /// Returns whether this node's end of `link` works towards the node `id`, whose endpoint is
+    /// `other`.
     fn reaches(&self, (id, other): (NodeId, &Endpoint), link: usize) -> bool {
         (self.partition, self.island) == (other.partition, other.island)
             && self.links_up() & 1 << link != 0
@@ -66,23 +84,27 @@ impl Endpoint {
     }
 }
 
-/// Nodes with the same configuration and the same links.
+/// Running nodes of one partition that have the same configuration, island and working links. They
+/// all reach the same nodes, so connections are computed once for the class.
 #[derive(Debug)]
 struct Class {
     island: usize,
     known: Arc<BTreeSet<NodeId>>,
     config: Arc<ClusterConfig>,
+    /// Bit N is set if link N works on the members.
     links: u8,
     members: Vec<Node>,
 }
 
 impl Class {
+    /// Returns whether all members of this class are connected to all members of `other`.
     fn reaches(&self, other: &Class) -> bool {
         let knows = |one: &Class, other: &Class| {
             let mut members = other.members.iter();
             members.all(|member| one.known.contains(&member.id()))
         };
         let mut common = self.links & other.links;
+        // A link is useless if the two configurations disagree on a member's address for that link.
         if !Arc::ptr_eq(&self.config, &other.config) {
             for member in self.members.iter().chain(&other.members) {
                 common &= !self.config.moved_links(&other.config, member.id());
@@ -92,21 +114,25 @@ impl Class {
     }
 }
 
-/// The nodes, and the groups in which they reach each other. Changes take effect with
-/// [`regroup`](Self::regroup).
+/// The simulated network: all nodes, and the groups within which they can exchange messages. A
+/// change affects the groups only at the next call of [`regroup`](Self::regroup).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Network {
     nodes: BTreeMap<u32, Node>,
     endpoints: PerNode<Endpoint>,
-    /// Each endpoint after each of its changes. Counting for every pair of nodes would take too long.
+    /// The past states of each endpoint, with the times at which they began. The statistics of a
+    /// link are computed from this history on request, because updating counters for every pair of
+    /// nodes would take too long.
     history: PerNode<Vec<(Duration, Endpoint)>>,
-    /// The partition of the nodes that [`partition`](Self::partition) did not name.
+    /// The number of the partition for all nodes that the last call of
+    /// [`partition`](Self::partition) did not name. No partition has a higher number.
     last_partition: usize,
-    /// The two ends of each cut.
+    /// For each cut, the two sets of nodes that it separates.
     cuts: Vec<[BTreeSet<Node>; 2]>,
-    /// Whether a stopped node would connect two nodes without a common link if it started.
+    /// Whether a node that is down could, by starting, connect two nodes that have no common link.
+    /// The simulation must refuse such a start.
     pub(crate) has_stopped_bridge: bool,
-    /// The partition of `corosync-qnetd`; `None` if all nodes reach it.
+    /// The partition that contains `corosync-qnetd`, or `None` if all nodes reach that server.
     pub(crate) qnetd_partition: Option<usize>,
     pub(crate) knet: Knet,
 }
@@ -134,7 +160,7 @@ impl Network {
         self.nodes.get(&id.0).copied()
     }
 
-    /// All nodes, ascending.
+    /// Returns all nodes, in ascending order of their ids.
     pub(crate) fn nodes(&self) -> impl Iterator<Item = Node> {
         self.nodes.values().copied()
     }
@@ -147,21 +173,25 @@ impl Network {
         self.endpoints[node].state = state;
     }
 
+    /// Returns the number of a node's group. Only the nodes of one group can form a ring.
     pub(crate) fn group(&self, node: Node) -> usize {
         self.endpoints[node].group
     }
 
-    /// As [`Self::group`], whatever knet has found out.
+    /// Returns the number of a node's side. Packets pass within a side, even if knet has not yet
+    /// brought the links up.
     pub(crate) fn side(&self, node: Node) -> usize {
         self.endpoints[node].side
     }
 
-    /// Whether the nodes of a group get replies from this one.
+    /// Returns whether `node` answers the nodes of `group`: it belongs to that group, and is
+    /// neither down nor paused.
     pub(crate) fn reaches(&self, group: usize, node: Node) -> bool {
         self.group(node) == group && self.state(node).is_reachable()
     }
 
-    /// Splits the network. Nodes that are not named form one more partition.
+    /// Splits the network. `named` assigns nodes to the partitions `0..partitions`, and all other
+    /// nodes form one more partition.
     pub(crate) fn partition(&mut self, named: &BTreeMap<Node, usize>, partitions: usize) {
         self.last_partition = partitions;
         for node in self.nodes.values() {
@@ -169,8 +199,8 @@ impl Network {
         }
     }
 
-    /// Separates `from` from `to`. Fails with a running node that would still reach both, and changes
-    /// nothing then.
+    /// Separates the nodes `from` from the nodes `to`. If a running node would still reach both
+    /// ends of a cut, changes nothing and returns that node as the error.
     pub(crate) fn cut(&mut self, from: &[Node], to: &[Node]) -> Result<(), Node> {
         self.cuts
             .push([from, to].map(|end| end.iter().copied().collect()));
@@ -178,7 +208,7 @@ impl Network {
             .inspect_err(|_| drop(self.cuts.pop()))
     }
 
-    /// The nodes that are not down.
+    /// Returns the nodes whose corosync is not down, including the paused nodes.
     pub(crate) fn running(&self) -> Vec<Node> {
         self.nodes()
             .filter(|node| self.state(*node) != DaemonState::Down)
@@ -196,13 +226,17 @@ impl Network {
             .any(|cut| runs_from(cut, &one, &other) || runs_from(cut, &other, &one))
     }
 
-    /// Gives the nodes that no cut separates the same island. Fails with one of the `running` nodes
-    /// that reaches both ends of a cut, and changes nothing then.
+    /// Divides all nodes into islands, so that cuts run only between islands. If one of the
+    /// `running` nodes reaches both ends of a cut, changes nothing and returns that node as the
+    /// error.
     pub(crate) fn divide_into_islands(&mut self, running: &[Node]) -> Result<(), Node> {
         let mut islands: Vec<Vec<Node>> = Vec::new();
+        // The running nodes are placed first, because only their conflicts are errors.
         let stopped = self.nodes().filter(|node| !running.contains(node));
         for (position, node) in running.iter().copied().chain(stopped).enumerate() {
             let is_reached = |other: &Node| !self.has_cut(node, *other);
+            // `own` is an island of which the node reaches all members. `foreign` is a node that it
+            // reaches on any other island, which shows that some node bridges a cut.
             let own = islands
                 .iter()
                 .position(|island| island.iter().all(is_reached));
@@ -226,7 +260,8 @@ impl Network {
         Ok(())
     }
 
-    /// Whether a partition, a cut or failed links keep all packets from passing between two nodes.
+    /// Returns whether a partition, a cut or failed links keep all packets from passing between two
+    /// nodes.
     pub(crate) fn are_cut_apart(&self, one: Node, other: Node) -> bool {
         let [first, second] = [one, other].map(|node| &self.endpoints[node]);
         let has_lost_links =
@@ -244,7 +279,8 @@ impl Network {
             .for_each(|node| self.endpoints[*node].island = 0);
     }
 
-    /// These nodes by the partitions and cuts between them.
+    /// Returns the ids of `nodes`, divided into the sets that partitions and cuts separate. Failed
+    /// links are not considered.
     pub(crate) fn sides(&self, nodes: &[Node]) -> Vec<Vec<u32>> {
         let mut sides: BTreeMap<_, Vec<u32>> = BTreeMap::new();
         for &node in nodes {
@@ -257,7 +293,7 @@ impl Network {
         sides.into_values().collect()
     }
 
-    /// The nodes that are not in the partition of `corosync-qnetd`.
+    /// Returns the nodes that a partition separates from `corosync-qnetd`.
     pub(crate) fn without_qnetd(&self) -> BTreeSet<Node> {
         let is_cut_off = |node: &Node| {
             self.qnetd_partition
@@ -266,10 +302,13 @@ impl Network {
         self.nodes().filter(is_cut_off).collect()
     }
 
+    /// Takes one link of a node down or brings it up, and tells knet of the change.
     pub(crate) fn set_link(&mut self, node: Node, link: u8, up: bool, now: Duration) {
         let own = &self.endpoints[node];
         let pings = own.config.pings(link.into());
         if let (Some(pings), false) = (pings, own.state == DaemonState::Down) {
+            // In passive mode only the common link with the highest priority carries traffic. If
+            // that link fails and another remains, no data passes until knet has switched over.
             let is_in_use = |other: &Endpoint| {
                 let common = (0..8)
                     .rev()
@@ -290,8 +329,11 @@ impl Network {
         *cut = *cut & !(1 << link) | u8::from(!up) << link;
     }
 
-    /// One of these nodes that reaches two others which have no common link. `change` is a node, one
-    /// of its links, and whether that link is about to come up or to go down.
+    /// Returns a *bridge* among the nodes `all`: a node that shares a working link with each of two
+    /// nodes that have no working link in common.
+    ///
+    /// `change` is a change that is assumed to have happened: a node, the number of one of its
+    /// links, and whether that link is up.
     pub(crate) fn bridge(&self, change: Option<(Node, u8, bool)>, all: &[Node]) -> Option<Node> {
         let links_of = |node: Node| {
             let own = &self.endpoints[node];
@@ -301,6 +343,7 @@ impl Network {
                 None => own.links_up(),
             }
         };
+        // Nodes with equal links are equivalent, so the first node stands for each set of links.
         let sets = BTreeMap::from_iter(all.iter().rev().map(|node| (links_of(*node), *node)));
         let is_bridge = |middle: u8| {
             let reached = || sets.keys().filter(|links| *links & middle != 0);
@@ -311,7 +354,8 @@ impl Network {
             .map(|(_, node)| *node)
     }
 
-    /// Starts [`link_status`](Self::link_status) again with the last change of each node.
+    /// Discards all but the latest state of each endpoint, so that the counts of
+    /// [`link_status`](Self::link_status) start again.
     pub(crate) fn forget_history(&mut self) {
         for node in self.nodes.values() {
             let history = &mut self.history[*node];
@@ -319,8 +363,9 @@ impl Network {
         }
     }
 
-    /// Whether the first node has a link to the second one up, and how often that has gone down and come up since its start. As
-    /// in knet, it starts down.
+    /// Returns the status of a link from the first node to the second: whether the link is up, how
+    /// often it has gone down, and how often it has come up since the first node's start. As in
+    /// knet, a link starts down, which counts as going down once.
     pub(crate) fn link_status(
         &self,
         nodes: [Node; 2],
@@ -345,7 +390,7 @@ impl Network {
             })
         };
         let pings = self.endpoints[nodes[0]].config.pings(link);
-        // Without pings, and for the first connection, the link is as the network is.
+        // The link follows the network at once if it has no pings, or comes up for the first time.
         let downtime = |ups: u32, lost_at, answered_from| match pings {
             Some(pings) if ups > 0 => {
                 let outage = Outage {
@@ -360,6 +405,8 @@ impl Network {
                 up: answered_from,
             }),
         };
+        // Replay both nodes' histories. `lost_at` is the beginning of the current outage, and an
+        // outage counts only if knet has noticed it.
         let (mut ups, mut is_down, mut lost_at) = (0, false, Some(start));
         for time in BTreeSet::from_iter(changes) {
             if !is_up(time) {
@@ -371,19 +418,22 @@ impl Network {
                 ups += u32::from(up <= now);
             }
         }
+        // An outage that still lasts shows once the pings have timed out, or at once if the peer's
+        // corosync has stopped.
         let has_stopped = self.state(nodes[1]) == DaemonState::Down;
         let goes_down = |at| downtime(ups, at, now).is_some_and(|it| it.down <= now);
         is_down |= lost_at.is_some_and(|at| has_stopped || goes_down(at));
         (!is_down, ups + u32::from(is_down), ups)
     }
 
-    /// Divides the running nodes into groups, given the configuration that each runs with. Returns whether a node is in another
-    /// group than before.
+    /// Recomputes the sides and groups. `config_of` returns the configuration that a node runs
+    /// with. Returns whether any running node has changed its group.
     pub(crate) fn regroup<'a>(
         &mut self,
         now: Duration,
         config_of: impl Fn(Node) -> &'a RunningConfig,
     ) -> bool {
+        // Refresh each endpoint, and sort the running nodes of each partition into classes.
         let mut partitions: BTreeMap<usize, Vec<Class>> = BTreeMap::new();
         for &node in self.nodes.values() {
             let endpoint = &mut self.endpoints[node];
@@ -425,7 +475,8 @@ impl Network {
         }
         let mut last = self.last_partition + 1;
         for (partition, classes) in partitions {
-            // The first group has the number of the partition.
+            // Each class joins the first side of which it reaches all classes. The first side has
+            // the partition's number, and further sides get unused numbers.
             let mut groups: Vec<(usize, Vec<Class>)> = vec![(partition, Vec::new())];
             for class in classes {
                 let all_reach = |group: &&mut (usize, Vec<Class>)| {
@@ -448,7 +499,9 @@ impl Network {
         self.hold_apart(now, last)
     }
 
-    /// Divides the sides into groups, from this number on. Returns whether a node is in another group than before.
+    /// Divides each side into groups, by which of its nodes knet still holds apart. A node that is
+    /// not held has its side's number as its group, and further groups are numbered from `first`.
+    /// Returns whether any running node has changed its group.
     fn hold_apart(&mut self, now: Duration, first: usize) -> bool {
         let all = self
             .nodes
@@ -481,6 +534,7 @@ impl Network {
     }
 }
 
+/// Returns whether a link between two nodes works in both directions.
 fn is_link_up([one, other]: [(NodeId, &Endpoint); 2], link: usize) -> bool {
     one.1.reaches(other, link) && other.1.reaches(one, link)
 }

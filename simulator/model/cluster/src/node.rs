@@ -1,14 +1,18 @@
-//! How the parts of a cluster name a node, and store something for each.
+//! Defines the handle by which the parts of a cluster refer to a node, and a table that stores a
+//! value for each node.
 
 use std::ops::{Index, IndexMut};
 
 use quorate_engine::NodeId;
 
-/// A node that the cluster has. Ordered as in totem, by unsigned id; [`NodeId`] has votequorum's
-/// signed order.
+/// A handle to a node that exists in the cluster, which can index any [`PerNode`] table.
+///
+/// Handles are ordered by unsigned id, as totem orders a ring's members. [`NodeId`] has
+/// votequorum's signed order instead.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct Node {
     id: u32,
+    /// The node's position in every [`PerNode`] table.
     index: usize,
 }
 
@@ -18,11 +22,13 @@ impl Node {
     }
 }
 
-/// A value for each node. All tables of a cluster get their nodes in the same order.
+/// A table with one value for each node. All tables of a cluster must add their nodes in the same
+/// order, so that one [`Node`] handle is valid for all tables.
 #[derive(Clone, Debug)]
 pub(crate) struct PerNode<T>(Vec<T>);
 
 impl<T> PerNode<T> {
+    /// Appends the value of a new node, and returns the node's handle.
     pub(crate) fn add(&mut self, id: NodeId, value: T) -> Node {
         let index = self.0.len();
         self.0.push(value);
@@ -54,6 +60,7 @@ impl<T> IndexMut<Node> for PerNode<T> {
     }
 }
 
+/// Converts plain node numbers into [`NodeId`]s.
 pub(crate) fn ids<'a>(nodes: impl IntoIterator<Item = &'a u32>) -> Vec<NodeId> {
     nodes.into_iter().copied().map(NodeId).collect()
 }

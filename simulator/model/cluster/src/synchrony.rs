@@ -1,37 +1,45 @@
-//! A checker of extended virtual synchrony, as corosync provides it with agreed order.
+//! Checks that nodes keep *extended virtual synchrony*, corosync's promise about the rings and
+//! messages that they deliver with agreed order.
 //!
-//! Its only input is what each node receives: rings, and messages that their senders have numbered
-//! one by one. It therefore judges real daemons as well as simulated ones. The reports of different
-//! nodes may be interleaved in any way. Each [`enum@Error`] is one rule.
+//! The only input of the [`Checker`] is what each node receives: rings, and messages that their
+//! senders have numbered consecutively. It can therefore judge real daemons as well as simulated
+//! nodes. The reports of different nodes may be interleaved in any way. Each variant of
+//! [`enum@Error`] states one rule.
 //!
-//! The sides of a ring that breaks may receive different messages, and after a lost one a side
-//! still receives those of its own members (`messages_deliver_to_app` in `totemsrp.c`).
+//! The rules allow the sides of a ring that breaks to receive different messages. After a message
+//! is lost, a side may even go on to receive the messages of its own members
+//! (`messages_deliver_to_app` in `totemsrp.c`).
 
 use std::collections::BTreeMap;
 
 use quorate_engine::{NodeId, RingId};
 use thiserror::Error;
 
-/// The number of messages from which those that all members have received are forgotten.
+/// Whenever a ring's list of messages has grown to a multiple of this length, the checker discards
+/// the messages that all members have received.
 const PRUNE_INTERVAL: usize = 4096;
 
-/// A violated rule.
+/// A violation of extended virtual synchrony. The comment on each variant states the broken rule.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum Error {
-    /// A ring contains its receiver, has the same members for all, and follows a lower one.
+    /// A ring must contain the node that reports it, have the same members on all nodes, and have a
+    /// higher sequence number than that node's previous ring.
     #[error("node {node} received ring {ring} out of order, or with the wrong members")]
     Ring { node: u32, ring: RingId },
-    /// Nodes that say that they enter a ring together agree on that, and come from the same one.
+    /// Nodes that enter a ring together must agree on which nodes those are, and must come from the
+    /// same ring.
     #[error("node {node} disagrees on which nodes have entered ring {ring} together")]
     Transition { node: u32, ring: RingId },
-    /// Nodes that enter a ring together have received the same messages in their last one.
+    /// Nodes that enter a ring together must have received the same messages in their previous
+    /// ring.
     #[error("nodes {node} and {other} entered ring {ring} together with different messages")]
     Atomicity { node: u32, other: u32, ring: RingId },
-    /// All nodes receive a message in the same ring, and its sender is a member of it.
+    /// All nodes must receive a message in the same ring, and its sender must be a member of that
+    /// ring.
     #[error("node {node} received message {number} of node {sender} in the wrong ring")]
     WrongRing { node: u32, sender: u32, number: u64 },
-    /// A sender's messages arrive once and in order, and all of them while it stays with the
-    /// receiver.
+    /// A sender's messages must arrive once and in order. No message may be missing while the
+    /// sender stays in the receiver's rings.
     #[error("node {node} received message {number} of node {sender} after its message {last}")]
     SenderOrder {
         node: u32,
@@ -39,47 +47,55 @@ pub enum Error {
         number: u64,
         last: u64,
     },
-    /// Two nodes that receive two messages receive them in the same order.
+    /// Any two nodes that both receive two messages must receive them in the same order.
     #[error("nodes {node} and {other} received messages of ring {ring} in different orders")]
     TotalOrder { node: u32, other: u32, ring: RingId },
 }
 
-/// A sender and its number.
+/// Identifies a message by its sender's node id and the number that the sender has given it.
 type MessageId = (u32, u64);
 type RingKey = (u32, u64);
 
-/// Examines the rings and messages of all nodes. After an error its state is undefined.
+/// Checks the rings and messages that nodes report against the rules of extended virtual synchrony.
+/// After the checker has returned an error, its further results mean nothing.
 #[derive(Clone, Debug, Default)]
 pub struct Checker {
     nodes: BTreeMap<u32, NodeHistory>,
-    /// Until all members have entered and left it.
+    /// The history of each ring, which is kept until all members have entered and left that ring.
     rings: BTreeMap<RingKey, RingHistory>,
 }
 
+/// What the checker remembers of one running node as a receiver.
 #[derive(Clone, Debug, Default)]
 struct NodeHistory {
     ring: Option<RingKey>,
-    /// The last number of each sender, and whether it has stayed with this node since.
+    /// For each sender, the number of its last message that this node has received, and whether the
+    /// sender has stayed in this node's rings since.
     last: BTreeMap<u32, (u64, bool)>,
 }
 
+/// What the members of one ring have reported about that ring.
 #[derive(Clone, Debug, Default)]
 struct RingHistory {
     members: Vec<u32>,
     transitions: Vec<Transition>,
-    /// For each node that a transition names, its index.
+    /// For each node that a transition names, the index of that transition.
     transition_of: BTreeMap<u32, usize>,
-    /// The messages in the order of their first reports.
+    /// The ring's messages, in the order in which they were first reported.
     order: Vec<MessageId>,
-    /// How many of them each member has received, unless it is in `diverged`.
+    /// For each member that has entered the ring, the length of the prefix of `order` that it has
+    /// received. The count is not updated once the member is in `diverged`.
     counts: BTreeMap<u32, usize>,
+    /// The messages of each member that has received something other than a prefix of `order`.
     diverged: BTreeMap<u32, Vec<MessageId>>,
-    /// The lowest and the highest number of each sender.
+    /// The lowest and the highest message number of each sender in this ring.
     numbers: BTreeMap<u32, (u64, u64)>,
+    /// The number of members that have left the ring or have stopped.
     left: usize,
 }
 
-/// Nodes that enter a ring together, as the first of them has reported.
+/// A set of nodes that enter a ring together from the same ring, as the first of these nodes has
+/// reported it.
 #[derive(Clone, Debug)]
 struct Transition {
     reporter: u32,
@@ -88,12 +104,15 @@ struct Transition {
 }
 
 impl Checker {
-    /// A node has entered a ring. `stayed` is its transitional ring: the members that have not left
-    /// since the last ring that it reported; none after its start. Both lists are ascending.
+    /// Checks and records that `node` has entered a ring.
+    ///
+    /// `stayed` is corosync's transitional ring: the members that have been with `node` since the
+    /// last ring that it reported. It is empty after the node's start. Both `members` and `stayed`
+    /// must be ascending.
     ///
     /// # Errors
     ///
-    /// If that violates a rule.
+    /// If the report violates a rule of extended virtual synchrony.
     pub fn ring(
         &mut self,
         node: u32,
@@ -116,6 +135,8 @@ impl Checker {
         if is_repeated || is_lower || new.members != members || !has(members, node) {
             return Err(Error::Ring { node, ring });
         }
+        // Compare the node with the first node that made the same transition. Both must have
+        // received the same messages in the old ring.
         let old = from.and_then(|from| self.rings.get(&from));
         let alone = [node];
         let nodes = if from.is_none() && stayed.is_empty() {
@@ -133,11 +154,11 @@ impl Checker {
         Ok(())
     }
 
-    /// A node has received a message.
+    /// Checks and records that `node` has received the message with this `number` from `sender`.
     ///
     /// # Errors
     ///
-    /// If that violates a rule.
+    /// If the delivery violates a rule of extended virtual synchrony.
     pub fn message(&mut self, node: u32, sender: u32, number: u64) -> Result<(), Error> {
         let receiver = self.nodes.entry(node).or_default();
         if let Some((last, has_stayed)) = receiver.last.insert(sender, (number, true)) {
@@ -180,12 +201,14 @@ impl Checker {
             })
     }
 
-    /// A node's corosync has ended.
+    /// Records that a node's corosync has ended, so that its next ring counts as the first after a
+    /// start.
     pub fn stopped(&mut self, node: u32) {
         let ring = self.nodes.remove(&node).and_then(|receiver| receiver.ring);
         self.leave(ring);
     }
 
+    /// Counts that a member has left a ring, and forgets the ring once all members have left.
     fn leave(&mut self, key: Option<RingKey>) {
         let Some((key, ring)) = key.and_then(|key| Some((key, self.rings.get_mut(&key)?))) else {
             return;
@@ -198,7 +221,9 @@ impl Checker {
 }
 
 impl RingHistory {
-    /// Returns the first node that has reported the same transition, or `None` if it is impossible.
+    /// Records that `node` has entered this ring from the ring `from`, together with `nodes`.
+    /// Returns the first node that reported this transition, or `None` if the transition
+    /// contradicts another report or the members of the two rings.
     fn transition(
         &mut self,
         node: u32,
@@ -224,6 +249,8 @@ impl RingHistory {
         (has(nodes, node) && nodes.iter().all(is_possible)).then_some(node)
     }
 
+    /// Returns the messages that a member has received in this ring, without the discarded prefix
+    /// that all members have in common.
     fn received(&self, node: u32) -> &[MessageId] {
         match self.diverged.get(&node) {
             Some(messages) => messages,
@@ -231,7 +258,8 @@ impl RingHistory {
         }
     }
 
-    /// Fails with a member that has received messages in another order.
+    /// Records that a member has received a message. If another member has received the messages in
+    /// a conflicting order, returns that member as the error.
     fn receive(&mut self, node: u32, message: MessageId) -> Result<(), u32> {
         let (sender, number) = message;
         let range = self.numbers.entry(sender).or_insert((number, number));
@@ -252,6 +280,8 @@ impl RingHistory {
         if self.diverged.is_empty() {
             return Ok(());
         }
+        // Skipping messages is allowed. It is an error only if this node already has a message that
+        // another member received after the present message.
         let own = self.received(node);
         let contradicts = |other: &u32| {
             let mut later = self
@@ -268,6 +298,8 @@ impl RingHistory {
             .map_or(Ok(()), Err)
     }
 
+    /// Discards, from time to time, the messages that all members have received, so that the memory
+    /// of a long-lived ring stays bounded.
     fn forget_common(&mut self) {
         if self.order.len() % PRUNE_INTERVAL == 0
             && self.diverged.is_empty()

@@ -1,4 +1,36 @@
-//! The last messages of a ring that breaks, which only one of its sides may receive.
+//! Decides which nodes receive the last messages of a ring that breaks.
+//!
+//! A real ring does not stop everywhere at once. Messages may be under way when the network splits,
+//! and the token keeps moving until its next hop fails. The *sides* of the ring, the sets of
+//! members that still reach each other, can therefore receive different messages. Programs must
+//! cope with that, so with ring races the model lets the seed choose among these outcomes.
+//!
+//! The ring keeps one sequence of messages in [`Transit`](super::Transit), and each member has
+//! received a prefix of that sequence. Three steps can lengthen the prefixes after a break.
+//!
+//! # Example
+//!
+//! In the last round of the ring {1, 2, 3, 4}, node 1 sends `a`, node 2 sends `b` and node 4 sends
+//! `c`. Each sender at once receives the sequence up to its own message. Then the network splits
+//! into the sides {1, 2} and {3, 4}.
+//!
+//! ```text
+//!                      node 1    node 2   |  node 3    node 4
+//! at the split         a         a b      |            a b c
+//! 1. arrival           a b       a b      |  a b c     a b c
+//! 2. last token        a b       a b      |  a b c d   a b c d
+//! 3. recovery, if all  a b c d   a b c d     a b c d   a b c d
+//!    four meet again
+//! ```
+//!
+//! 1. When the round's messages are due to arrive, each side receives a random prefix that is at
+//!    least as long as the longest prefix of any of its members. The side {1, 2} may get `a b` or
+//!    `a b c`, and here gets `a b`. The side {3, 4} must get `a b c`.
+//! 2. The [`LastToken`] is at node 3. It passes nodes 3 and 4, and is lost on its way to node 1.
+//!    Node 3 sends its queued message `d`, which only its own side receives.
+//! 3. Nodes that enter their next ring together first [receive](Delivery::recover) all that any of
+//!    them has. If each side forms a ring of its own instead, nodes 1 and 2 never receive `c` and
+//!    `d`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,16 +42,21 @@ use super::{DeliveryContext, Delivery, slow_round};
 use crate::membership::{Ring, RingKey};
 use crate::node::Node;
 
-/// The token of a ring that has just broken. It still moves from member to member, until the next
-/// one is on another side.
+/// The token of a ring that has just broken. The token still moves from member to member, until the
+/// next member is on another side of the break.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LastToken {
+    /// The member that had the token when the ring broke.
     holder: Node,
+    /// The time after which the token counts as lost, and carries no more messages.
     until: Duration,
 }
 
 impl LastToken {
-    /// The representative holds the token of an idle ring until a member asks for it.
+    /// Draws where the token of a ring is when the ring breaks, and how long it survives.
+    ///
+    /// In half of the cases the ring was idle, and its representative (the lowest member) holds the
+    /// token until a member asks for it. Otherwise the token is at a random member.
     pub(super) fn new(ring: &Ring, rng: &mut Rng, cx: &DeliveryContext<'_>) -> Self {
         let timing = cx.services.timing(ring.members[0]);
         let (holder, limit) = match rng.one_in(2) {
@@ -30,12 +67,14 @@ impl LastToken {
         LastToken { holder, until }
     }
 
+    /// Returns whether the token can still carry messages at `now`.
     pub(super) fn exists(self, now: Duration) -> bool {
         now < self.until
     }
 }
 
-/// The members of a side that a token reaches, from the first that is not before `holder`.
+/// Returns the members that a token visits before it would have to leave `side`, in ring order. The
+/// token starts at `holder`, or at the next member if `holder` is not in the ring.
 fn path(ring: &Ring, side: &[Node], holder: Node) -> Vec<Node> {
     let (before, after) = ring
         .members
@@ -47,8 +86,10 @@ fn path(ring: &Ring, side: &[Node], holder: Node) -> Vec<Node> {
 }
 
 impl Delivery {
-    /// Each side receives all, some or none of the messages that were arriving. Then the side with
-    /// the last token sends once more.
+    /// Handles an [`Event::Rotate`](super::Event::Rotate) of a ring that is broken.
+    ///
+    /// If the last round's messages are due (`is_arriving`), each side receives all, some or none
+    /// of those that it lacks. Then the side that has the last token sends once more.
     pub(super) fn rotate_broken(&mut self, ring: &Ring, is_arriving: bool, cx: &mut DeliveryContext<'_>) {
         for side in ring.sides().filter(|_| is_arriving) {
             let transit = &self.rings[&ring.key].transit;
@@ -66,6 +107,7 @@ impl Delivery {
             .find(|side| side.contains(&token.holder))
             .unwrap_or_default();
         let path = path(ring, &side, token.holder);
+        // The token is used only once, so keep it until some member has a message to send.
         if path.iter().any(|&member| !self.queues[member].is_empty()) {
             if let Some(traffic) = self.rings.get_mut(&ring.key) {
                 traffic.last_token = None;
@@ -74,9 +116,12 @@ impl Delivery {
         }
     }
 
-    /// corosync passes the token on before it applies a reload that it has sent. If the reload
-    /// removes a member, the others therefore still send on the old ring, one after another, until
-    /// the token reaches the removed one.
+    /// Lets the members of a ring send once more, after the node `from` has requested a reload that
+    /// removes a member.
+    ///
+    /// corosync passes the token on before it applies a reload that it has sent. The following
+    /// members therefore still send on the old ring, one after another, until the token reaches the
+    /// removed member.
     pub(crate) fn send_after_reload(&mut self, from: Node, cx: &mut DeliveryContext<'_>) {
         let ring = cx.membership.ring_of(from);
         let Some(ring) = ring.filter(|ring| !ring.is_stalled() && self.is_synchronized(ring))
@@ -93,7 +138,8 @@ impl Delivery {
         self.send_within(ring, &path(ring, &side, next), &side, cx);
     }
 
-    /// The token passes some members, whose messages only their side receives.
+    /// Passes the token along `path`. Each member on the path sends its queued messages, and only
+    /// the members of `side` receive them.
     fn send_within(&mut self, ring: &Ring, path: &[Node], side: &[Node], cx: &mut DeliveryContext<'_>) {
         for &sender in path {
             if let Some(traffic) = self.rings.get_mut(&ring.key) {
@@ -106,8 +152,8 @@ impl Delivery {
         }
     }
 
-    /// totem's recovery: nodes that are about to enter a ring receive all messages of their old
-    /// ring that one of them has.
+    /// Runs totem's recovery for the `members` of a ring that is about to form. Members that come
+    /// from the same old ring receive every message of that ring which any of them has received.
     pub(crate) fn recover(&mut self, members: &[Node], cx: &mut DeliveryContext<'_>) {
         let mut by_ring: BTreeMap<RingKey, (&Ring, Vec<Node>)> = BTreeMap::new();
         for &member in members {
@@ -129,7 +175,8 @@ impl Delivery {
         }
     }
 
-    /// Delivers to the members of a recorded ring what a node still sent on the previous one.
+    /// Delivers the queued messages of `sender` to the members of a recorded ring that is about to
+    /// form. On the real cluster, `sender` still sent these messages on the previous ring.
     pub(crate) fn send_before(&mut self, sender: Node, members: &[Node], cx: &mut DeliveryContext<'_>) {
         let entries = self.sent_before.entry(sender).or_insert_with(|| {
             let messages = self.queues[sender].take().into_iter();
@@ -141,7 +188,7 @@ impl Delivery {
         self.deliver(&entries, members, cx);
     }
 
-    /// Another recording begins.
+    /// Forgets the messages that [`Self::send_before`] has kept, because another recording begins.
     pub(crate) fn forget_sent_before(&mut self) {
         self.sent_before.clear();
     }

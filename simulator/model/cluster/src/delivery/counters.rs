@@ -1,16 +1,21 @@
 //! The counters of totem, which a node shows in cmap's map `stats`.
 
-/// What totem counts since a node's start.
+/// The statistics that totem keeps on one node, counted since the node's corosync started.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Counters {
+    /// The number of messages that this node has sent.
     pub sent: u64,
-    /// Messages of all members, as in corosync.
+    /// The number of messages received from all members, including this node itself, as in
+    /// corosync.
     pub received: u64,
-    /// Tokens received on rings that were not idle.
+    /// The number of tokens that this node has received while its ring was not idle.
     pub tokens: u64,
+    /// How often the token was lost before this node entered a new ring.
     pub tokens_lost: u64,
+    /// How often this node has waited for a lost member until the consensus timeout.
     pub consensus_timeouts: u64,
+    /// The number of rings that this node has entered.
     pub rings: u64,
-    /// Rings whose first token this node sent.
+    /// The number of rings in which this node was the representative, which sends the first token.
     pub rings_as_representative: u64,
 }

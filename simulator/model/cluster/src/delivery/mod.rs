@@ -1,11 +1,12 @@
-//! Totally ordered delivery of the messages of cpg, votequorum and cfg to the members of a ring.
+//! Delivers the messages of cpg, votequorum and cfg to all members of a ring, in one total order.
 //!
-//! A message waits in its node's [`SendQueue`] until the token arrives, gets its place in the
-//! ring's [`TotalOrder`], and is delivered to the [`Services`] of all members before the token returns.
-//! Replies to it are sent in the next round.
+//! A message waits in its node's [`SendQueue`] until the token arrives. It then gets its place in
+//! the ring's [`TotalOrder`], and is delivered to the [`Services`] of all members before the token
+//! returns. Any reply to the message is sent in the next round. A round is an [`Event::Rotate`],
+//! which is scheduled only while there is something to send, so an idle ring costs nothing.
 //!
-//! With ring races it reaches its sender first, and is in [`Transit`] to the others for a
-//! while; [`broken_ring`] decides who gets it if the ring breaks meanwhile.
+//! With ring races, a message reaches its sender first, and is in [`Transit`] to the other members
+//! for a while. If the ring breaks meanwhile, [`broken_ring`] decides who receives the message.
 
 mod broken_ring;
 mod counters;
@@ -31,18 +32,20 @@ use order::{OrderEntry, TotalOrder};
 use send_queue::SendQueue;
 use transit::Transit;
 
-/// The minimum duration of a token round; a random part of up to the same length is added.
+/// The minimum duration of a token round. Each round takes a random time of up to twice as long.
 const TOKEN_ROTATION: Duration = Duration::from_micros(100);
 
-/// With ring races, one round in this many is slow, as after a retransmission. It takes up to
-/// [`slow_round`] to reach all members.
+/// With ring races, one token round in this many is slow, as after a retransmission. The messages
+/// of such a round take up to [`slow_round`] to reach all members.
 const SLOW_ROUND_ODDS: u64 = 8;
 
+/// Returns the longest delay of a slow token round: 10 ms, or a hundredth of the token timeout if
+/// that is less.
 fn slow_round(ring: &Ring, cx: &DeliveryContext<'_>) -> Duration {
     Duration::from_millis(10).min(cx.services.timing(ring.members[0]).token / 100)
 }
 
-/// The other parts of the cluster.
+/// The parts of the cluster that [`Delivery`] borrows while it sends and delivers messages.
 pub(crate) struct DeliveryContext<'a> {
     pub(crate) network: &'a Network,
     pub(crate) membership: &'a Membership,
@@ -50,27 +53,33 @@ pub(crate) struct DeliveryContext<'a> {
     pub(crate) events: &'a mut EventQueue,
 }
 
-/// The messages of one ring.
+/// The state of message delivery on one ring.
 #[derive(Clone, Debug)]
 struct Traffic {
     order: TotalOrder,
     transit: Transit,
-    /// An [`Event::Rotate`] is scheduled.
+    /// Whether an [`Event::Rotate`] is scheduled for this ring.
     is_rotating: bool,
-    /// That event is the arrival of the last round's messages.
+    /// Whether the scheduled event is the arrival of the last round's messages, and not a new
+    /// round.
     is_arriving: bool,
+    /// Whether the ring was stalled at the last call of [`Delivery::rings_changed`].
     is_stalled: bool,
+    /// The token that may still carry messages after the ring has broken.
     last_token: Option<LastToken>,
 }
 
+/// totem's multicast for a whole cluster: each node's send queue, and each ring's messages.
 #[derive(Clone, Debug)]
 pub(crate) struct Delivery {
     queues: PerNode<SendQueue>,
     counters: PerNode<Counters>,
     rings: BTreeMap<RingKey, Traffic>,
-    /// A generator of its own, so that the order of messages does not affect their times.
+    /// The generator for the order of messages. It is separate from the event queue's generator, so
+    /// that choosing an order does not shift the random times of other events.
     rng: Rng,
-    /// What [`RecordedRing::senders_before`] have sent. Members of several rings can receive it.
+    /// The messages that each node in [`RecordedRing::senders_before`] has sent. They are kept
+    /// because the members of several recorded rings may receive them.
     sent_before: BTreeMap<Node, Vec<OrderEntry>>,
 }
 
@@ -90,6 +99,7 @@ impl Delivery {
         self.counters.add(id, Counters::default());
     }
 
+    /// Discards the queued messages and the counters of a node whose corosync has ended.
     pub(crate) fn stopped(&mut self, node: Node) {
         self.queues[node] = SendQueue::default();
         self.counters[node] = Counters::default();
@@ -99,7 +109,7 @@ impl Delivery {
         self.counters[node]
     }
 
-    /// The number of votequorum's messages that wait for the token.
+    /// Returns the number of votequorum's messages that wait for the token on a node.
     pub(crate) fn backlog(&self, node: Node) -> usize {
         self.queues[node].backlog
     }
@@ -112,33 +122,36 @@ impl Delivery {
         self.queues[node].is_full(now)
     }
 
-    /// Lets a node's queue count as full until this time, or until the node stops.
+    /// Makes a node's send queue count as full up to the time `until`, or until the node stops.
     pub(crate) fn fill_queue(&mut self, node: Node, until: Duration) {
         let full_until = &mut self.queues[node].full_until;
         *full_until = until.max(*full_until);
     }
 
+    /// Returns whether [`Self::fill_queue`] still makes any node's send queue count as full.
     pub(crate) fn has_filled_queue(&self, now: Duration) -> bool {
         self.queues.values().any(|queue| now < queue.full_until)
     }
 
-    /// Whether all members have completed the synchronization.
+    /// Returns whether all members of a ring have completed the ring's synchronization.
     pub(crate) fn is_synchronized(&self, ring: &Ring) -> bool {
         let traffic = &self.rings[&ring.key];
         traffic.order.is_synchronized() && !traffic.transit.ends_phase()
     }
 
-    /// Whether a ring's synchronization is running and was completed in the recording.
+    /// Returns whether a working ring is still synchronizing, and the recording says that the real
+    /// ring completed its synchronization.
     pub(crate) fn will_synchronize(&self, ring: &Ring) -> bool {
         !ring.is_stalled() && self.rings[&ring.key].order.will_synchronize()
     }
 
-    /// Whether a ring that works has synchronized, and delivered all messages.
+    /// Returns whether a working ring has synchronized and has delivered all its messages.
     pub(crate) fn is_idle(&self, ring: &Ring) -> bool {
         self.is_synchronized(ring) && !self.rings[&ring.key].is_rotating
     }
 
-    /// Starts the synchronization of a new ring.
+    /// Sets up delivery for a ring that has just formed, and starts the synchronization on each
+    /// member. `recorded` is the real ring whose order of senders is to be repeated, if any.
     pub(crate) fn install(
         &mut self,
         new: &NewRing,
@@ -160,6 +173,8 @@ impl Delivery {
             let counters = &mut self.counters[member];
             counters.rings += 1;
             counters.rings_as_representative += u64::from(member.id() == ring.id.node);
+            // `stayed` is corosync's transitional ring: the members that come from the same ring as
+            // this member. It is empty for a node that has just started.
             let mut stayed = Vec::new();
             if before.ring.is_some() {
                 self.queues[member].on_ring_broken();
@@ -177,7 +192,8 @@ impl Delivery {
         self.collect(cx);
     }
 
-    /// Follows the rings that have ended, have broken, or are whole again.
+    /// Catches up with the membership: forgets the rings that have ended, and adjusts the token of
+    /// each ring that has broken or has become whole again.
     pub(crate) fn rings_changed(&mut self, cx: &mut DeliveryContext<'_>) {
         let mut changed = Vec::new();
         self.rings.retain(|key, traffic| {
@@ -197,7 +213,8 @@ impl Delivery {
             .for_each(|ring| self.wake(ring, cx.events));
     }
 
-    /// Queues what the services have sent for the next token round.
+    /// Moves the messages that services have sent into their nodes' send queues, and schedules the
+    /// token rounds that will carry them.
     pub(crate) fn collect(&mut self, cx: &mut DeliveryContext<'_>) {
         for (node, message) in cx.services.outbox.to_totem.drain(..) {
             self.queues[node].push(message);
@@ -207,7 +224,8 @@ impl Delivery {
         }
     }
 
-    /// Schedules a token round if there is a token, and something to send or to receive.
+    /// Schedules a token round for a ring, unless one is scheduled already, the ring has no token,
+    /// or there is nothing to send or to receive.
     fn wake(&mut self, ring: &Ring, events: &mut EventQueue) {
         let Some(traffic) = self
             .rings
@@ -229,7 +247,8 @@ impl Delivery {
         }
     }
 
-    /// The token has completed a round, or the messages of the last one arrive.
+    /// Handles an [`Event::Rotate`]: delivers the ring's messages that are in transit, or else runs
+    /// the next token round.
     pub(crate) fn rotate(&mut self, key: RingKey, cx: &mut DeliveryContext<'_>) {
         let (Some(ring), Some(traffic)) = (cx.membership.ring(key), self.rings.get_mut(&key))
         else {
@@ -247,11 +266,14 @@ impl Delivery {
         self.wake(ring, cx.events);
     }
 
+    /// Passes the token once around a working ring. The messages that the members send are
+    /// delivered at once, or with ring races are put in transit.
     fn round(&mut self, ring: &Ring, cx: &mut DeliveryContext<'_>) {
         let Some(traffic) = self.rings.get_mut(&ring.key) else {
             return;
         };
-        // A reload or a kill changes the network, and so reaches all members at once.
+        // A command such as a reload or a kill changes the network, so it must reach all members at
+        // once.
         let (mut sent, mut has_command) = (0, false);
         let entries = traffic
             .order
@@ -282,12 +304,14 @@ impl Delivery {
         };
         let delay = TOKEN_ROTATION / 2 + self.rng.below(limit);
         cx.events.schedule_in(delay, Event::Rotate(ring.key));
+        // A sender does not wait for the others: it receives everything up to its own last message.
         for (sender, count) in traffic.transit.senders() {
             self.catch_up(ring, &[sender], count, cx);
         }
     }
 
-    /// Delivers to these members what they lack of the first `count` entries in transit.
+    /// Delivers the first `count` of a ring's entries in transit to some members. Each member gets
+    /// only the entries that it has not received yet.
     fn catch_up(&mut self, ring: &Ring, members: &[Node], count: usize, cx: &mut DeliveryContext<'_>) {
         let Some(Traffic { transit, .. }) = self.rings.get_mut(&ring.key) else {
             return;
@@ -303,8 +327,11 @@ impl Delivery {
         }
     }
 
-    /// Delivers messages member by member: a reaction can't reach another member within the same
-    /// round, and this order is much faster in a large cluster.
+    /// Passes entries of a ring's total order to the services of `members`.
+    ///
+    /// A run of consecutive messages goes to one member after another, and not message by message.
+    /// That is much faster in a large cluster, and the result is the same, because a member's
+    /// reaction cannot reach another member within the same round.
     fn deliver(&mut self, entries: &[OrderEntry], members: &[Node], cx: &mut DeliveryContext<'_>) {
         let are_messages =
             |a: &OrderEntry, b: &OrderEntry| matches!((a, b), (OrderEntry::Message(..), OrderEntry::Message(..)));

@@ -1,8 +1,12 @@
-//! The total order of a ring: its members' messages, and the phases of its synchronization.
+//! Builds the total order of a ring from its members' messages and its synchronization phases.
 //!
-//! After a membership change all nodes exchange their lists of services (`sync.c`). Then, service
-//! by service, every node sends its state and a barrier; after the last barrier the service is
-//! activated on all nodes.
+//! A new ring *synchronizes* before it carries the messages of clients (`sync.c`). First all nodes
+//! exchange their lists of services. Then each service has a [`Phase`], in which every node sends
+//! that service's state, followed by a *barrier* message. The last barrier activates the service on
+//! all nodes, and starts the next phase.
+//!
+//! [`TotalOrder`] counts the barriers. It replaces them by entries that tell the members when to
+//! start and to end each phase.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -14,28 +18,30 @@ use crate::membership::{RecordedRing, Ring};
 use crate::node::Node;
 use crate::services::{TotemMessage, Phase};
 
-/// An element of the total order.
+/// One element of the sequence that all members of a ring process in the same order.
 #[derive(Clone, Debug)]
 pub(super) enum OrderEntry {
-    /// Every member receives this message of a node.
+    /// Every member receives this message from this sender.
     Message(Node, TotemMessage),
-    /// This member runs a phase.
+    /// This one member starts the phase, and sends its state for the phase's service.
     Start(Phase, Node),
-    /// Every member activates the service of a phase, whose last barrier this node has sent.
+    /// The phase ends, and every member activates its service. The node has sent the last barrier.
     End(Phase, Node),
 }
 
+/// Decides in which order the members of one ring send, and tracks the ring's synchronization.
 #[derive(Clone, Debug)]
 pub(super) struct TotalOrder {
     token: Token,
-    /// `None` when the synchronization is complete.
+    /// The current phase of the synchronization, or `None` once the synchronization is complete.
     phase: Option<Phase>,
-    /// Service lists or barriers that have not been sent.
+    /// The number of members that have not yet sent their barrier for the current phase.
     awaited: usize,
-    /// Nodes that start the phase when the token reaches them in the next round, the one after it,
-    /// and so on.
+    /// The members that have yet to start the current phase, by round. The first list starts when
+    /// the token reaches its members in the next round, the second list a round later, and so on.
     late: VecDeque<Vec<Node>>,
-    /// The order of votequorum's phase on a real cluster, and how many of its senders have sent.
+    /// The real ring whose order in votequorum's phase is being repeated, and the number of its
+    /// senders that have sent so far.
     recorded: Option<(RecordedRing, usize)>,
 }
 
@@ -54,25 +60,29 @@ impl TotalOrder {
         self.phase.is_none()
     }
 
-    /// Whether the synchronization is running and was completed in the recording.
+    /// Returns whether the ring is still synchronizing, and the recording says that the real ring
+    /// completed its synchronization.
     pub(super) fn will_synchronize(&self) -> bool {
         let mut recorded = self.recorded.iter();
         self.phase.is_some() && recorded.any(|(ring, _)| ring.synchronized)
     }
 
-    /// Whether a node waits for the token although it has nothing to send.
+    /// Returns whether another round is needed even if no message is queued, because a member has
+    /// yet to start the current phase, or a recorded sender has yet to get the token.
     pub(super) fn awaits_token(&self) -> bool {
         !self.late.is_empty() || self.recorded_sender().is_some()
     }
 
-    /// A round is about to be scheduled.
+    /// Prepares for a new round. The token of a synchronized ring has kept circling while the ring
+    /// was idle, so it gets a random position.
     pub(super) fn wake(&mut self, now: Duration, rng: &mut Rng) {
         if self.is_synchronized() {
             self.token.place(now, rng);
         }
     }
 
-    /// Passes the token around once. `take` returns what a member sends.
+    /// Passes the token around once, and returns the new entries of the order. `take` removes and
+    /// returns the messages that a member sends when it gets the token.
     pub(super) fn round(
         &mut self,
         now: Duration,
@@ -80,6 +90,7 @@ impl TotalOrder {
         mut take: impl FnMut(Node) -> Vec<TotemMessage>,
     ) -> Vec<OrderEntry> {
         let late = self.late.pop_front().unwrap_or_default();
+        // While a recorded order is repeated, a round consists of only the next recorded sender.
         let recorded = self.recorded_sender();
         let mut entries = Vec::new();
         for from in recorded.map_or_else(|| self.token.round(), |sender| vec![sender]) {
@@ -93,7 +104,7 @@ impl TotalOrder {
         entries
     }
 
-    /// A member has the token, and sends these messages.
+    /// Returns the entries that result when the member `from` has the token and sends `messages`.
     pub(super) fn send(
         &mut self,
         from: Node,
@@ -114,7 +125,8 @@ impl TotalOrder {
         entries
     }
 
-    /// The last barrier ends the phase and starts the next one.
+    /// Counts a barrier that `from` has sent. The last barrier of a phase appends the end of that
+    /// phase to `entries`, and starts the next phase.
     fn count_barrier(
         &mut self,
         from: Node,
@@ -136,6 +148,8 @@ impl TotalOrder {
         }
         self.token.hold(from, now);
         self.token.skip_phase(rng);
+        // Decide in which round each member starts the new phase. A recording says so, unless it
+        // has no senders for a phase that was completed.
         self.late = match self.recorded_phase() {
             Some((ring, _)) if !(ring.senders.is_empty() && ring.synchronized) => {
                 VecDeque::from([self.recorded_starters()])
@@ -146,17 +160,21 @@ impl TotalOrder {
         entries.extend(self.starts(at_once));
     }
 
+    /// Returns the entries that make `nodes` start the current phase, or none if the ring has
+    /// synchronized.
     fn starts(&self, nodes: impl IntoIterator<Item = Node>) -> impl Iterator<Item = OrderEntry> {
         let nodes = nodes.into_iter();
         nodes.filter_map(|node| Some(OrderEntry::Start(self.phase?, node)))
     }
 
+    /// Returns the recorded ring and the number of its senders that have sent, but only during
+    /// votequorum's phase. The order of other phases is not recorded.
     fn recorded_phase(&self) -> Option<&(RecordedRing, usize)> {
         let recorded = self.recorded.as_ref();
         recorded.filter(|_| self.phase == Some(Phase::VoteQuorum))
     }
 
-    /// The next sender in votequorum's phase, if it is recorded.
+    /// Returns the member that sends next in votequorum's phase, if a recording prescribes one.
     fn recorded_sender(&self) -> Option<Node> {
         let (ring, sent) = self.recorded_phase()?;
         let member = |id| self.token.members().iter().find(|member| member.id() == id);
@@ -167,14 +185,15 @@ impl TotalOrder {
             .copied()
     }
 
-    /// The members that ran votequorum's phase after the messages sent so far.
+    /// Returns the members that, in the recording, started votequorum's phase after exactly the
+    /// senders that have sent so far.
     fn recorded_starters(&self) -> Vec<Node> {
         let Some((ring, sent)) = self.recorded_phase() else {
             return Vec::new();
         };
         let starts = |member: &Node| {
             let received = ring.received.get(&member.id()).copied().unwrap_or(0);
-            // Only senders are known of an interrupted phase.
+            // If the phase was interrupted, only the senders are known to have started it.
             received == *sent && (ring.synchronized || ring.senders.contains(&member.id()))
         };
         self.token

@@ -1,4 +1,4 @@
-//! The messages of a node that wait for the token.
+//! Queues a node's outgoing messages until the token arrives, and decides on flow control.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -8,29 +8,33 @@ use crate::services::TotemMessage;
 /// The size of a cpg message's headers, approximately as in corosync.
 const HEADER_BYTES: usize = 220;
 
-/// The maximum size of cpg's messages per token, as much as Gigabit Ethernet carries in its round; a
-/// larger message is sent alone. totem limits the number of packets (`max_messages`, 17).
+/// The most bytes of cpg messages that a node sends with one token, which is what Gigabit Ethernet
+/// carries in one round. A larger message is sent alone. Real totem limits the number of packets
+/// instead (`max_messages`, 17).
 const MAX_BYTES_PER_TOKEN: usize = 12 << 10;
 
-/// corosync refuses requests once totem's queue of 4 MiB is three quarters full
-/// (`TOTEM_Q_LEVEL_CRITICAL` in `totempg.c`).
+/// The queue size from which a node refuses requests. corosync does so once totem's queue of 4 MiB
+/// is three quarters full (`TOTEM_Q_LEVEL_CRITICAL` in `totempg.c`).
 const CRITICAL_BYTES: usize = 3 << 20;
 
-/// Messages that wait for the token. As in totem, those that are queued when a ring breaks are sent
-/// after the synchronization of the next one.
+/// The messages of one node that wait for the token. As in totem, the messages that are queued when
+/// a ring breaks are sent after the next ring has synchronized.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SendQueue {
+    /// The messages that the next tokens will carry.
     ready: VecDeque<TotemMessage>,
+    /// The messages that are held back until the node's ring has synchronized.
     deferred: VecDeque<TotemMessage>,
-    /// Size of cpg's messages.
+    /// The total size of the queued cpg messages, including their headers.
     bytes: usize,
-    /// Number of votequorum's messages.
+    /// The number of queued votequorum messages.
     pub(super) backlog: usize,
     is_synchronizing: bool,
-    /// Until this time it counts as full.
+    /// The time until which an injected fault makes the queue count as full.
     pub(super) full_until: Duration,
 }
 
+/// Returns how much a message adds to the size of a send queue. Only cpg's messages count.
 fn bytes(message: &TotemMessage) -> usize {
     match message {
         TotemMessage::Cpg(message, _)
@@ -54,12 +58,14 @@ impl SendQueue {
         }
     }
 
-    /// Whether nothing waits for the next token.
+    /// Returns whether the node has nothing to send with the next token. Deferred messages do not
+    /// count.
     pub(super) fn is_empty(&self) -> bool {
         self.ready.is_empty()
     }
 
-    /// Whether the node refuses cpg requests.
+    /// Returns whether the node refuses cpg requests, because its ring is synchronizing or its
+    /// queue is full.
     pub(super) fn is_flow_controlled(&self, now: Duration) -> bool {
         self.is_synchronizing || self.is_full(now)
     }
@@ -68,7 +74,7 @@ impl SendQueue {
         self.bytes >= CRITICAL_BYTES || now < self.full_until
     }
 
-    /// Removes the messages that are sent with the current token.
+    /// Removes and returns the messages that fit into one visit of the token.
     pub(super) fn take(&mut self) -> Vec<TotemMessage> {
         let mut size = 0;
         let fits = |message: &&TotemMessage| {
@@ -86,7 +92,9 @@ impl SendQueue {
         taken
     }
 
-    /// Drops messages that belong to the synchronization of the broken ring, and keeps the others.
+    /// Drops the barriers and cpg's process lists, which belong to the broken ring's
+    /// synchronization. Keeps all other messages, and defers them unless that ring was still
+    /// synchronizing.
     pub(super) fn on_ring_broken(&mut self) {
         for message in std::mem::take(&mut self.ready) {
             match message {
@@ -101,7 +109,7 @@ impl SendQueue {
         self.is_synchronizing = true;
     }
 
-    /// Releases messages that were queued for after the synchronization.
+    /// Ends the node's synchronization, and puts the deferred messages at the front of the queue.
     pub(super) fn on_synchronized(&mut self) {
         self.is_synchronizing = false;
         self.deferred.append(&mut self.ready);

@@ -1,13 +1,23 @@
-//! The order in which members send: the token's path around a ring.
+//! Tracks the token's path around a ring, which decides the order in which the members send.
 //!
-//! As in corosync 3.1.7 (`totemsrp.c`, `sync.c`), the representative passes a new ring's first
-//! token to its neighbour, so that the second node sends first and the representative last. The
-//! last sender of a synchronization phase learns of its end while it holds the token, the others
-//! later. The next phase therefore starts with that node, one node earlier than the one before.
+//! The order matters, because votequorum's result after a merge can depend on whose message comes
+//! first. The model follows corosync 3.1.7 (`totemsrp.c`, `sync.c`). The *representative*, which is
+//! the lowest member, passes a new ring's first token to its neighbour. So the second node sends
+//! first, and the representative last.
 //!
-//! A node may learn of the end too late for its token. It then runs the phase when the token
-//! reaches it again, after it has received the messages of the others. This delay is the only
-//! random part of the order.
+//! The last sender of a synchronization phase learns of the phase's end while it holds the token,
+//! and the other members learn of it later. The next phase therefore starts with that sender, one
+//! node earlier than the previous phase. In the ring {1, 2, 3}:
+//!
+//! ```text
+//! first phase    2 3 1
+//! second phase   1 2 3
+//! third phase    3 1 2
+//! ```
+//!
+//! A node may learn of a phase's end only after the token has passed. It then starts the next phase
+//! when the token reaches it again, after it has received the messages of the others. This delay is
+//! the only random part of a synchronization's order.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -17,21 +27,23 @@ use quorate_random::Rng;
 
 use crate::node::Node;
 
-/// One in this many nodes learns of the end of a phase after the token has passed.
+/// One in this many nodes learns of the end of a synchronization phase only after the token has
+/// passed, and so starts the next phase a round late.
 const LATE_ODDS: u64 = 16;
 
 /// The position of a ring's token.
 #[derive(Clone, Debug)]
 pub(super) struct Token {
     members: Arc<[Node]>,
-    /// The first sender of the next round, an index into the members.
+    /// The index in `members` of the node that sends first in the next round.
     first: usize,
-    /// The time at which this was known; the idle token keeps rotating afterwards.
+    /// The time at which `first` was last known. The token of an idle ring keeps circling
+    /// afterwards.
     at: Duration,
 }
 
 impl Token {
-    /// The token of a new ring.
+    /// Creates the token of a new ring, which first visits the second member.
     pub(super) fn new(members: Arc<[Node]>, at: Duration) -> Self {
         let first = 1 % members.len();
         Token { members, first, at }
@@ -41,18 +53,19 @@ impl Token {
         &self.members
     }
 
-    /// The members in the order in which the token reaches them in this round.
+    /// Returns the members in the order in which the token reaches them in the next round.
     pub(super) fn round(&self) -> Vec<Node> {
         let (before, after) = self.members.split_at(self.first);
         [after, before].concat()
     }
 
-    /// The members that start a phase in the first round, in the second, and so on.
+    /// Draws the round in which each member starts a synchronization phase. Returns the members
+    /// that start in the first round, those that start in the second, and so on.
     pub(super) fn rounds_by_delay(&self, rng: &mut Rng) -> VecDeque<Vec<Node>> {
         let mut rounds = VecDeque::from([Vec::new()]);
         for (place, member) in self.round().into_iter().enumerate() {
             let mut late = 0;
-            // The first member ended the last phase itself.
+            // The first member has ended the previous phase itself, so it cannot be late.
             while place > 0 && rng.one_in(LATE_ODDS) {
                 late += 1;
             }
@@ -62,27 +75,29 @@ impl Token {
         rounds
     }
 
-    /// The member that sent last in a phase starts the next round.
+    /// Leaves the token with `last`, the last sender of a synchronization phase, so that this
+    /// member starts the next round.
     pub(super) fn hold(&mut self, last: Node, now: Duration) {
         self.first = self.members.binary_search(&last).unwrap_or(0);
         self.at = now;
     }
 
-    /// Outside a synchronization, the next round starts behind the last sender.
+    /// Passes the token on from `last`, so that the following member starts the next round. This is
+    /// the rule outside a synchronization.
     pub(super) fn pass(&mut self, last: Node, now: Duration) {
         self.hold(last, now);
         self.first = (self.first + 1) % self.members.len();
     }
 
-    /// Moves through a phase that is not simulated: that of cmap or cfg before cpg's, and that of
-    /// the quorum service before votequorum's.
+    /// Moves the token as a synchronization phase would that the model leaves out. Those are the
+    /// phase of cmap or cfg before cpg's, and the phase of the quorum service before votequorum's.
     pub(super) fn skip_phase(&mut self, rng: &mut Rng) {
         if let Some(&last) = self.rounds_by_delay(rng).iter().flatten().next_back() {
             self.hold(last, self.at);
         }
     }
 
-    /// Places the token of an idle ring at random.
+    /// Puts the token of an idle ring at a random member, unless its position at `now` is known.
     pub(super) fn place(&mut self, now: Duration, rng: &mut Rng) {
         if std::mem::replace(&mut self.at, now) != now {
             self.first = rng.below(self.members.len());

@@ -1,18 +1,20 @@
-//! Messages that some members of a ring have received, and others have not.
+//! Keeps the messages that some members of a ring have received, and others have not.
 //!
 //! corosync's order is *agreed*, not *safe*: a node delivers its own messages when it sends them,
-//! without waiting for any other. If the ring breaks then, each side has received a beginning of
-//! the same sequence. Members that enter the next ring together first exchange what they have.
+//! without waiting for any other node. If the ring breaks at that moment, each side has received a
+//! different prefix of the same sequence. Members that enter the next ring together first exchange
+//! what they have. [`broken_ring`](super::broken_ring) has an example.
 
 use std::collections::BTreeMap;
 
 use super::order::OrderEntry;
 use crate::node::Node;
 
+/// The latest entries of a ring's total order, which are kept until all members have received them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Transit {
     entries: Vec<OrderEntry>,
-    /// How many of them each member has received.
+    /// For each member, the length of the prefix of `entries` that it has received.
     received: BTreeMap<Node, usize>,
 }
 
@@ -25,7 +27,8 @@ impl Transit {
         self.entries.extend(entries);
     }
 
-    /// Each sender, with the number of entries up to its last one.
+    /// Returns each node that has sent an entry, with the number of entries up to and including
+    /// that node's last entry.
     pub(super) fn senders(&self) -> BTreeMap<Node, usize> {
         let sender = |(entry, count): (&OrderEntry, usize)| match entry {
             OrderEntry::Message(from, _) | OrderEntry::End(_, from) => Some((*from, count)),
@@ -34,14 +37,14 @@ impl Transit {
         self.entries.iter().zip(1..).filter_map(sender).collect()
     }
 
-    /// Whether not all members know that a phase has ended.
+    /// Returns whether the end of a synchronization phase is still on its way to some members.
     pub(super) fn ends_phase(&self) -> bool {
         self.entries
             .iter()
             .any(|entry| matches!(entry, OrderEntry::End(..)))
     }
 
-    /// The most that one of these members has received.
+    /// Returns the largest number of entries that any of `members` has received.
     pub(super) fn most_received(&self, members: &[Node]) -> usize {
         let counts = members
             .iter()
@@ -49,7 +52,7 @@ impl Transit {
         counts.copied().max().unwrap_or(0)
     }
 
-    /// Returns what a member lacks of the first `count` entries; it has received them afterwards.
+    /// Marks the first `count` entries as received by `member`, and returns those that it lacked.
     pub(super) fn receive(&mut self, member: Node, count: usize) -> Vec<OrderEntry> {
         let received = self.received.entry(member).or_default();
         let missing = self.entries[*received..count.max(*received)].to_vec();
@@ -57,7 +60,7 @@ impl Transit {
         missing
     }
 
-    /// Forgets the entries if all members have received them.
+    /// Discards the entries if each of the ring's `members` has received all of them.
     pub(super) fn forget_if_complete(&mut self, members: &[Node]) {
         if members
             .iter()

@@ -1,38 +1,55 @@
-//! When the nodes that reach each other form their next ring, and which of them are in it.
+//! Computes when a group of connected nodes forms its next ring, and which nodes take part.
 //!
-//! As in `totemsrp.c`, a node begins to gather when its token timeout expires or when it hears from
-//! another ring, and drops a member that has not answered one consensus timeout later. Only a
-//! member that has announced its stop is dropped sooner.
+//! The model does not exchange totem's membership packets. It computes their outcome from the
+//! timeouts of `totemsrp.c`. A node begins to *gather* a new membership when its token timeout
+//! expires, or when it hears from another ring. One consensus timeout later it drops each member
+//! that has not answered. Only a member that has announced its stop is dropped sooner.
+//!
+//! For example, with a token timeout of 3 s and a consensus timeout of 3.6 s:
+//!
+//! ```text
+//! 0.0 s  node 3 of the ring {1, 2, 3} crashes
+//! 3.0 s  the token timeout expires, and nodes 1 and 2 begin to gather
+//! 6.6 s  they drop node 3, and form the ring {1, 2}
+//! ```
+//!
+//! If nodes 1 and 2 hear from another ring at 1.0 s, they gather from then on, and the merged ring
+//! forms at 4.6 s.
 
 use std::time::Duration;
 
 use super::ring::{Outlook, Ring, RingKey};
 use crate::event_queue::EventQueue;
 
-/// The members of a ring that are in one group.
+/// Those members of an existing ring that are in one group of the network, given as the ring and
+/// what these members would do on their own.
 pub(super) type RingPart<'a> = (&'a Ring, Outlook);
 
-/// A ring that is going to form.
+/// A ring that is going to form, unless the network changes first.
 #[derive(Clone, Debug)]
 pub(super) struct PlannedRing {
     pub(super) at: Duration,
-    /// The rings that its members come from, ascending.
+    /// The keys of the existing rings that the new ring's members come from, in ascending order.
     pub(super) from: Vec<RingKey>,
 }
 
-/// Rings that reach each other.
+/// The random choices for a merge of several rings whose members reach each other.
 #[derive(Clone, Debug)]
 pub(super) struct RingMerge {
-    /// When they hear from each other.
+    /// The time at which the rings first hear from each other.
     at: Duration,
-    /// Those that form an intermediate ring, because links to the others come up late. Ascending.
+    /// The keys, in ascending order, of the rings that first form an intermediate ring, because
+    /// their links to the other rings come up late. Empty if all rings merge at once.
     first: Vec<RingKey>,
 }
 
 impl RingMerge {
-    /// `interval` is `totem.merge`.
+    /// Draws the time and the course of a merge of `parts`. `interval` is `totem.merge`, the
+    /// interval at which a ring announces itself to other rings.
     pub(super) fn new(parts: &[RingPart<'_>], interval: Duration, events: &mut EventQueue) -> Self {
         let at = events.now() + events.rng.below(interval);
+        // With ring races, three courses are equally likely: a random subset merges first, the part
+        // that is ready soonest first continues alone, or all parts merge at once.
         let first = match events.has_ring_races.then(|| events.rng.below(3)) {
             Some(0) => {
                 let some = parts.iter().filter(|_| events.rng.one_in(2));
@@ -50,26 +67,33 @@ impl RingMerge {
     }
 }
 
-/// The next ring of a group; `None` if it needs none.
+/// Plans the next ring of a group of connected nodes, which consists of `parts`. `merge` is given
+/// if there are several parts. Returns `None` if the group needs no new ring.
 pub(super) fn plan(parts: &[RingPart<'_>], merge: Option<&RingMerge>) -> Option<PlannedRing> {
     let Some(merge) = merge else {
         return plan_for(parts, None);
     };
     let is_first = |(ring, _): &RingPart<'_>| merge.first.binary_search(&ring.key).is_ok();
     let first: Vec<RingPart<'_>> = parts.iter().copied().filter(is_first).collect();
-    // These would drop a member without having waited for it.
+    // Such a part cannot be in an intermediate ring, because it would drop a member without having
+    // waited for that member.
     let needs_all =
         |(_, outlook): &RingPart<'_>| matches!(outlook, Outlook::AwaitsMerge | Outlook::Reforms(_));
     let intermediate = plan_for(&first, Some(merge.at)).filter(|_| !first.iter().any(needs_all));
     intermediate.or_else(|| plan_for(parts, Some(merge.at)))
 }
 
+/// Plans one ring of all `parts`, which hear from other rings at `heard_at`. Returns `None` if the
+/// parts have no reason to form a ring.
 fn plan_for(parts: &[RingPart<'_>], heard_at: Option<Duration>) -> Option<PlannedRing> {
+    // If any part has lost a member, the ring forms after the last consensus timeout (`with_loss`).
+    // Otherwise it forms at the earliest occasion (`without_loss`).
     let (mut without_loss, mut with_loss) = (heard_at.filter(|_| parts.len() > 1), None);
     for &(ring, outlook) in parts {
         match outlook {
             Outlook::Works | Outlook::AwaitsMerge => {}
-            // A resumed node reads the join messages in which the others have failed it, and fails them.
+            // A resumed node reads the join messages in which the others have declared it failed,
+            // and declares the others failed in turn.
             Outlook::IsDropped => without_loss = without_loss.or(heard_at),
             Outlook::Reforms(at) => without_loss = without_loss.into_iter().chain([at]).min(),
             Outlook::Drops {
@@ -77,7 +101,8 @@ fn plan_for(parts: &[RingPart<'_>], heard_at: Option<Duration>) -> Option<Planne
                 lost_at,
                 consensus,
             } => {
-                // A ring that has long lost its token is that of a resumed node, whose links are
+                // Hearing from another ring starts the gathering early, unless that ring's token
+                // timeout has expired too. Such a ring is that of a resumed node, whose links are
                 // still down.
                 let is_heard = |at: &Duration| {
                     let mut others = parts.iter().filter(|(other, _)| other.key != ring.key);

@@ -1,4 +1,11 @@
-//! totem's membership: which rings exist, when they break, and when the next ones form.
+//! Models totem's membership protocol: which rings exist, when they break, and when the next rings
+//! form.
+//!
+//! A *ring* is a set of nodes that pass a token around and deliver messages in one order. After
+//! each change of the network, the cluster calls [`Membership::update_rings`], which marks the
+//! rings that have lost a member, and then [`Membership::schedule_next_rings`], which schedules an
+//! [`Event::Form`] for each group of connected nodes that needs a new ring. When that event is due,
+//! [`Membership::take_due`] returns the members, and [`Membership::form`] creates the ring.
 
 mod detection;
 mod recording;
@@ -20,31 +27,35 @@ use crate::event_queue::{Event, EventQueue};
 use detection::{RingMerge, RingPart, PlannedRing};
 use ring::{Outlook, Presence};
 
-/// A ring that has just formed.
+/// A ring that has just formed, with what its members knew before.
 #[derive(Debug)]
 pub(crate) struct NewRing {
     pub(crate) ring: Ring,
-    /// Each member's state before, in the order of the members.
+    /// The state of each member just before the ring formed, in the order of the ring's members.
     pub(crate) before: Vec<Member>,
 }
 
-/// What a node knows of its membership.
+/// The state of the membership protocol on one node.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Member {
+    /// The node's ring, or `None` if the node is down or has not entered a ring yet.
     pub(crate) ring: Option<RingKey>,
-    /// The ring sequence number on its disk.
+    /// The ring sequence number that the node has stored on its disk, which survives a restart.
     pub(crate) stored_seq: u64,
-    /// Both since its start.
+    /// How often the node has lost the token since its corosync started.
     pub(crate) tokens_lost: u64,
+    /// How often the node's consensus timeout has expired since its corosync started.
     pub(crate) consensus_timeouts: u64,
 }
 
+/// The rings of a cluster, and the rings that are going to form.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Membership {
     members: PerNode<Member>,
     rings: BTreeMap<RingKey, Ring>,
-    /// Both by the group of the network.
+    /// The merges that are under way, by the number of the network's group in which they happen.
     merges: BTreeMap<usize, RingMerge>,
+    /// The next ring of each group that needs a new ring, by the group's number.
     plans: BTreeMap<usize, PlannedRing>,
 }
 
@@ -61,26 +72,30 @@ impl Membership {
         self.ring(self.members[node].ring?)
     }
 
-    /// The rings that deliver messages.
+    /// Returns the rings whose token circulates, and which therefore deliver messages.
     pub(crate) fn working_rings(&self) -> impl Iterator<Item = &Ring> {
         self.rings.values().filter(|ring| !ring.is_stalled())
     }
 
-    /// Whether no ring is going to form.
+    /// Returns whether no new ring is planned.
     pub(crate) fn is_stable(&self) -> bool {
         self.plans.is_empty()
     }
 
+    /// Raises the ring sequence number on a node's disk to at least `number`.
     pub(crate) fn raise_seq(&mut self, node: Node, number: u64) {
         let stored = &mut self.members[node].stored_seq;
         *stored = number.max(*stored);
     }
 
-    /// As in `totemsrp.c`. Gives a node that restarts unnoticed a new ring id.
+    /// Increments the stored sequence number of a starting node, as `totemsrp.c` does. A node that
+    /// restarts unnoticed thereby gets a new ring id.
     pub(crate) fn started(&mut self, node: Node) {
         self.members[node].stored_seq += 1;
     }
 
+    /// Takes a stopped node out of its ring, and forgets all its state except the stored sequence
+    /// number. `cleanly` says that the node has announced its stop to the others.
     pub(crate) fn stopped(&mut self, node: Node, cleanly: bool) {
         self.remove(
             node,
@@ -106,7 +121,7 @@ impl Membership {
         }
     }
 
-    /// A node behaves as if its token timeout had expired.
+    /// Makes a node's ring form again, as if the node's token timeout had expired.
     pub(crate) fn force_gather(&mut self, node: Node) {
         if let Some(ring) = self.ring_of_mut(node) {
             ring.lose_token();
@@ -117,13 +132,15 @@ impl Membership {
         self.members[node]
     }
 
-    /// Forgets the rings that were going to form, because the groups have new numbers.
+    /// Discards all planned rings and merges. They are stored by group number, so this is necessary
+    /// whenever the network has renumbered its groups.
     pub(crate) fn cancel_next_rings(&mut self) {
         self.merges.clear();
         self.plans.clear();
     }
 
-    /// Breaks the rings that have lost a member, and mends those that are whole again.
+    /// Marks the rings that have lost a member as broken, and the rings whose members all reach
+    /// each other again as whole. Removes the rings that no member is left in.
     pub(crate) fn update_rings(
         &mut self,
         network: &Network,
@@ -136,7 +153,8 @@ impl Membership {
         }
     }
 
-    /// Schedules the next ring of every group that needs one.
+    /// Plans the next ring of each group of connected nodes that needs one, and schedules an
+    /// [`Event::Form`] for its time.
     pub(crate) fn schedule_next_rings(
         &mut self,
         network: &Network,
@@ -156,6 +174,7 @@ impl Membership {
             let parts: Vec<RingPart<'_>> = rings
                 .map(|ring| (ring, ring.outlook(group, network, timing, now)))
                 .collect();
+            // The random choices of a merge are drawn once, and kept while the merge lasts.
             if parts.len() > 1 {
                 self.merges.entry(group).or_insert_with(|| {
                     RingMerge::new(&parts, timing(parts[0].0.members[0]).merge, events)
@@ -163,6 +182,7 @@ impl Membership {
             }
             if let Some(mut plan) = detection::plan(&parts, self.merges.get(&group)) {
                 plan.at = plan.at.max(now);
+                // A plan whose time is unchanged already has its event.
                 if before.get(&group).is_none_or(|old| old.at != plan.at) {
                     events.schedule_at(plan.at, Event::Form { group });
                 }
@@ -171,7 +191,8 @@ impl Membership {
         }
     }
 
-    /// The members of a group's next ring, if it forms now.
+    /// Removes the plan for a group's next ring if that ring is due `now`, counts the timeouts that
+    /// led to it, and returns its members. Returns `None` if the plan was cancelled or moved.
     pub(crate) fn take_due(
         &mut self,
         group: usize,
@@ -205,8 +226,8 @@ impl Membership {
         Some(members)
     }
 
-    /// Gathers a starting node and all nodes that it reaches, for a ring that forms now. The node
-    /// stays alone if any of the others must first wait for a lost member.
+    /// Returns the members for a ring that a starting node forms at once: all nodes that it
+    /// reaches. The node stays alone if any of those nodes must first wait for a lost member.
     pub(crate) fn gather_at_once(
         &mut self,
         node: Node,
@@ -228,8 +249,10 @@ impl Membership {
         members
     }
 
-    /// Forms a ring of one node or more. Unless it has a recorded id, its sequence number is the
-    /// highest stored one plus 4 (`totemsrp.c`).
+    /// Creates and logs a ring of `members`, which must be ascending and not empty.
+    ///
+    /// `id` is the ring's id in a recording. Without it, the id consists of the lowest member and
+    /// the highest stored sequence number plus 4, as in `totemsrp.c`.
     pub(crate) fn form(
         &mut self,
         members: &[Node],

@@ -1,4 +1,7 @@
-//! The rings that formed on a real cluster, which replace detection in a replay.
+//! Makes a simulated cluster form the rings that a real cluster has formed.
+//!
+//! To compare the model with real daemons, both must go through the same rings. While a
+//! [`Recording`] is set, its rings therefore replace the model's own detection of failures.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,35 +10,44 @@ use quorate_engine::{NodeId, RingId};
 
 use crate::event_queue::{Event, EventQueue};
 
-/// A ring that formed on a real cluster. Detection times, intermediate rings and the order of
-/// senders are random on a real cluster; a recording fixes them.
+/// A ring that has formed on a real cluster, for [`replay_rings`](crate::Cluster::replay_rings).
+///
+/// On a real cluster, the detection times, the intermediate rings and the order of senders are
+/// random. A recorded ring makes the simulation repeat those choices.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RecordedRing {
-    /// The time of its forming since the call of [`replay_rings`](crate::Cluster::replay_rings).
+    /// When the ring forms, counted from the call of
+    /// [`replay_rings`](crate::Cluster::replay_rings).
     pub after: Duration,
-    /// Its id.
+    /// The id that the real ring had.
     pub id: RingId,
-    /// Its members, ascending.
+    /// The ring's members, in ascending order.
     pub members: Vec<NodeId>,
-    /// Its members in the order in which they sent in votequorum's phase; empty for a random order.
+    /// The members in the order in which they sent their messages while votequorum synchronized. If
+    /// the list is empty, the order is random.
     pub senders: Vec<NodeId>,
-    /// How many of these messages each member had received when it ran the phase, if not 0.
+    /// For each member, the number of `senders` whose messages it had received when it began
+    /// votequorum's synchronization. A member that is not listed had received none.
     pub received: BTreeMap<NodeId, usize>,
-    /// Whether the synchronization was completed before the next ring formed.
+    /// Whether this ring completed its synchronization before the next ring formed.
     pub synchronized: bool,
-    /// Members of the previous ring that still sent there after a reload had removed a node.
+    /// The nodes that still sent messages on the previous ring after a reload had removed a node.
     pub senders_before: Vec<NodeId>,
 }
 
-/// The maximum time for which a ring waits for the previous one, and the interval of its attempts.
+/// The longest time for which a recorded ring is postponed because a member is still busy in its
+/// previous ring.
 const MAX_WAIT: Duration = Duration::from_secs(600);
+/// The interval at which a postponed ring tries to form.
 const RETRY: Duration = Duration::from_micros(100);
 
-/// The recorded rings that have not formed, each with the latest time of its forming.
+/// The recorded rings that have not formed yet, by the number of their [`Event::Recorded`]. Each is
+/// stored with the time beyond which it is not postponed.
 #[derive(Clone, Debug)]
 pub(crate) struct Recording(BTreeMap<u64, (RecordedRing, Duration)>);
 
 impl Recording {
+    /// Schedules an event for each of the recorded rings, whose times count from now.
     pub(crate) fn schedule(rings: Vec<RecordedRing>, events: &mut EventQueue) -> Self {
         let schedule = |ring: RecordedRing| {
             let (number, at) = (events.new_number(), events.now() + ring.after);
@@ -45,11 +57,13 @@ impl Recording {
         Recording(rings.into_iter().map(schedule).collect())
     }
 
+    /// Returns whether all recorded rings have formed.
     pub(crate) fn is_over(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Removes a ring that is due, or postpones it while one of its members is busy.
+    /// Removes and returns the recorded ring whose event has this `number`. If one of its members
+    /// `is_busy`, schedules another attempt and returns `None`, for at most [`MAX_WAIT`].
     pub(crate) fn take(
         &mut self,
         number: u64,

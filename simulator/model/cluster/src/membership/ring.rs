@@ -1,4 +1,8 @@
-//! A ring, and what its members have lost since it formed.
+//! Tracks which members of a ring have lost contact with each other, and since when.
+//!
+//! A ring does not end when it breaks. Its members stay in it until their timeouts have expired,
+//! and a short outage may end before that. [`Ring::update`] records each loss of contact, and
+//! [`Ring::outlook`] derives from that record what a set of members is going to do.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,43 +15,50 @@ use crate::network::Network;
 use crate::node::Node;
 use crate::event_queue::EventQueue;
 
-/// The time in which the others form a new ring after a clean stop.
+/// The time after a member's clean stop at which the other members form a new ring.
 const LEAVE_DETECTION: Duration = Duration::from_millis(5);
 
-/// Identifies a ring within the simulation; recorded ring ids are not always unique.
+/// Identifies a ring within the simulation. The ring's id cannot serve for that, because the ids in
+/// a recording are not always unique.
 pub(crate) type RingKey = u64;
 
-/// A ring; it exists until its last member has left.
+/// A totem ring: its members, and their contact with each other. A ring exists until its last
+/// member has stopped or has entered another ring.
 #[derive(Clone, Debug)]
 pub(crate) struct Ring {
     pub(crate) key: RingKey,
     pub(crate) id: RingId,
-    /// Ascending.
+    /// The nodes that formed the ring, in ascending order. Nodes that have left remain listed.
     pub(crate) members: Arc<[Node]>,
-    /// In the order of the members.
+    /// The state of each member, in the order of `members`.
     contacts: Vec<Contact>,
-    /// Since when a member is unreachable or in another ring, and when the first token timeout
-    /// expires then.
+    /// Set while some member is unreachable, has stopped or is in another ring.
     broken: Option<(Duration, Duration)>,
-    /// The token timeout has expired; a new ring forms even if all members are reachable again.
+    /// Whether the token timeout has expired. A new ring then forms even if all members become
+    /// reachable again.
     token_lost: bool,
-    /// Members that have stopped cleanly, with those that received their leave message.
+    /// Each member that has stopped cleanly, with the members that received its leave message.
     left_cleanly: BTreeMap<Node, Vec<Node>>,
 }
 
+/// The contact of one member with the rest of its ring.
 #[derive(Clone, Copy, Debug)]
 struct Contact {
-    /// Members reach each other if this is the same; `None` if it is down or paused.
+    /// A number that is equal for the members that reach each other, or `None` if this member is
+    /// down or paused.
     side: Option<usize>,
     presence: Presence,
-    /// When it last lost a member, or was resumed. Its consensus timeout starts no sooner.
+    /// When this member last lost another member, or was resumed. Its consensus timeout starts no
+    /// sooner.
     lost_at: Duration,
-    /// How long before the ring broke it has last seen the token.
+    /// How long before the ring broke this member last saw the token. Its token timeout expires
+    /// that much sooner.
     lead: Duration,
-    /// How much longer than the timeouts it takes to notice a loss.
+    /// The extra time, beyond the configured timeouts, that this member takes to notice a loss.
     lag: Duration,
 }
 
+/// Whether a member is still in a ring, or else how it has left the ring.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Presence {
     InRing,
@@ -62,21 +73,28 @@ impl Contact {
     }
 }
 
-/// The timeouts of each node. Those of a ring's members may differ; the shortest one expires first.
+/// A function that returns a node's totem timeouts. The members of a ring may have different
+/// timeouts, and then the shortest expires first.
 pub(crate) type Timings<'a> = &'a dyn Fn(Node) -> Timing;
 
-/// What the members of a ring that are in one group do on their own.
+/// What those members of a ring that are in one group of the network are going to do, if no other
+/// ring interferes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Outlook {
+    /// The ring is intact, and its members stay in it.
     Works,
-    /// All members are reachable, but some have restarted.
+    /// All members are reachable, but some have restarted and so have left the ring. The remaining
+    /// members wait for the merge with those nodes.
     AwaitsMerge,
-    /// All members are reachable, and the others have formed a ring without these.
+    /// All members are reachable, but the other members have formed a ring without this part.
     IsDropped,
-    /// They form a new ring at this time, and wait for no member.
+    /// The members form a new ring at this time, without waiting for any lost member.
     Reforms(Duration),
-    /// They drop a member `consensus` after they have begun to gather, and after `lost_at`.
+    /// The members drop a lost member. They form a new ring `consensus` after they have begun to
+    /// gather, or after `lost_at` if that is later.
     Drops {
+        /// The time at which the token timeout expires, when the members begin to gather at the
+        /// latest.
         token_timeout: Duration,
         lost_at: Duration,
         consensus: Duration,
@@ -103,7 +121,8 @@ impl Ring {
         }
     }
 
-    /// Whether its token no longer goes around.
+    /// Returns whether the token has stopped circulating, because the ring is broken or has lost
+    /// its token.
     pub(crate) fn is_stalled(&self) -> bool {
         self.broken.is_some() || self.token_lost
     }
@@ -112,7 +131,8 @@ impl Ring {
         self.members.iter().map(|member| member.id()).collect()
     }
 
-    /// The members that are still in this ring and not paused, by which of them reach each other.
+    /// Returns the members that are still in this ring and not paused, divided into the sets that
+    /// reach each other.
     pub(crate) fn sides(&self) -> impl Iterator<Item = Vec<Node>> + use<> {
         let mut sides: BTreeMap<usize, Vec<Node>> = BTreeMap::new();
         for (member, contact) in self.remaining() {
@@ -127,17 +147,18 @@ impl Ring {
         self.members.iter().copied().zip(&self.contacts)
     }
 
-    /// The members that have neither stopped nor entered a later ring.
+    /// Returns the members that have neither stopped nor entered a later ring.
     fn remaining(&self) -> impl Iterator<Item = (Node, &Contact)> {
         self.with_contacts().filter(|(_, it)| it.is_in_ring())
     }
 
-    /// When the token timeout expires, if the ring is broken.
+    /// Returns when the first member's token timeout expires, or `None` if the ring is not broken.
     pub(super) fn token_timeout(&self) -> Option<Duration> {
         self.broken.map(|(_, timeout)| timeout)
     }
 
-    /// Whether the token was lost, and not only found missing in a merge.
+    /// Returns whether the token timeout has expired by `now`, or a gather was forced. A broken
+    /// ring that merges with another ring sooner does not count a lost token.
     pub(super) fn has_lost_token(&self, now: Duration) -> bool {
         self.token_lost || self.token_timeout().is_some_and(|timeout| timeout <= now)
     }
@@ -150,7 +171,7 @@ impl Ring {
         self.remaining().next().is_none()
     }
 
-    /// A member has stopped or is in another ring.
+    /// Records that a member has left this ring, in the way that `presence` describes.
     pub(super) fn remove(&mut self, member: Node, presence: Presence) {
         let Ok(place) = self.members.binary_search(&member) else {
             return;
@@ -164,7 +185,8 @@ impl Ring {
         }
     }
 
-    /// Follows a change of the network.
+    /// Compares the ring with the network after a change: marks the ring as broken or whole, and
+    /// records which members have just lost contact with others.
     pub(super) fn update(
         &mut self,
         network: &Network,
@@ -178,6 +200,7 @@ impl Ring {
             .all(|(member, contact)| contact.is_in_ring() && network.reaches(group, member));
         let was_stalled = self.is_stalled();
         match (is_whole, self.broken) {
+            // A ring that becomes whole again continues, unless its token timeout has expired.
             (true, None) => return,
             (true, Some(_)) => (self.token_lost, self.broken) = (self.has_lost_token(now), None),
             (false, None) => {
@@ -194,6 +217,8 @@ impl Ring {
                 .is_reachable()
                 .then(|| network.group(member))
         };
+        // Map each former side to the sides that its members are on now. A former side with several
+        // successors has split.
         let mut parts: BTreeMap<Option<usize>, BTreeSet<Option<usize>>> = BTreeMap::new();
         for (member, contact) in self.with_contacts() {
             parts
@@ -201,6 +226,7 @@ impl Ring {
                 .or_default()
                 .insert(side_of(member));
         }
+        // The members of a side notice a loss together, so they share one random delay.
         let mut drawn = BTreeMap::new();
         for (&member, contact) in self.members.iter().zip(&mut self.contacts) {
             let before = std::mem::replace(&mut contact.side, side_of(member));
@@ -218,6 +244,7 @@ impl Ring {
         }
     }
 
+    /// Returns what those members of this ring that are in the network's `group` are going to do.
     pub(super) fn outlook(
         &self,
         group: usize,
@@ -254,6 +281,8 @@ impl Ring {
         if absent.all(is_announced) {
             return Outlook::Reforms(since + LEAVE_DETECTION);
         }
+        // Some member has vanished without notice, so the members here must wait for their
+        // timeouts, counted from the latest loss.
         let here = || self.remaining().filter(|(member, _)| is_here(member));
         let shortest = |of: fn(Timing) -> Duration| {
             here()
@@ -273,6 +302,7 @@ impl Ring {
     }
 }
 
+/// Draws how long before a failure a node last saw the token, or returns zero without ring races.
 /// The token timeout runs from the last token, which an idle ring may have held for some time.
 fn lead(timing: Timing, events: &mut EventQueue) -> Duration {
     if !events.has_ring_races {
@@ -281,8 +311,9 @@ fn lead(timing: Timing, events: &mut EventQueue) -> Duration {
     events.rng.below(timing.hold.min(timing.token))
 }
 
-/// In a ring that is broken already, a side notices a further loss up to one consensus timeout
-/// later if a join message from the other side has restarted that timer.
+/// Draws the extra time that the nodes of an already broken ring take to notice a further loss, or
+/// returns zero without ring races. The delay is up to one consensus timeout, if a join message
+/// from the other side has restarted that timer.
 fn lag(timing: Timing, events: &mut EventQueue) -> Duration {
     if !events.has_ring_races {
         return Duration::ZERO;
