@@ -1,4 +1,7 @@
-//! corosync.conf on the disks, and the configuration that each node runs with.
+//! Holds corosync.conf as it is on the disks, and the configuration that each node runs with.
+//!
+//! The two differ because a running corosync reads the file only at a reload, ignores some changes
+//! even then, and lets clients change its keys through cmap.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -6,10 +9,12 @@ use std::sync::Arc;
 use quorate_conf::{ClusterConfig, Keys, NodeConfig, quorum_config};
 use quorate_engine::{NodeId, QuorumConfig};
 
-/// The corosync.conf on every node's disk.
+/// A parsed corosync.conf on the nodes' disks. Its parts are computed once, and shared by all nodes
+/// that read the file.
 #[derive(Clone, Debug)]
 pub(crate) struct ConfigFile {
     pub(crate) config: Arc<ClusterConfig>,
+    /// The ids in the file's node list.
     pub(crate) ids: Arc<BTreeSet<NodeId>>,
     pub(crate) keys: Arc<Keys>,
     pub(crate) quorum: QuorumConfig,
@@ -26,16 +31,17 @@ impl ConfigFile {
     }
 }
 
-/// The configuration that a node runs with; that of the file while it is down.
+/// The configuration that one node runs with. While the node is down, this follows the file on the
+/// node's disk.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RunningConfig {
     id: NodeId,
     pub(crate) config: Arc<ClusterConfig>,
-    /// The cmap keys of the configuration.
+    /// The cmap keys of the configuration, including the changes that clients have made.
     pub(crate) keys: Arc<Keys>,
-    /// The nodes to which it has links.
+    /// The nodes to which this node has configured links.
     pub(crate) known: Arc<BTreeSet<NodeId>>,
-    /// Its last entry in the node list, with its addresses.
+    /// The node's own entry in the last node list that contained the node, with its addresses.
     own: NodeConfig,
 }
 
@@ -49,7 +55,7 @@ impl RunningConfig {
         new
     }
 
-    /// Reads the file at a start.
+    /// Takes over the whole file, as corosync does when it starts.
     pub(super) fn read(&mut self, file: &ConfigFile) {
         self.config = Arc::clone(&file.config);
         self.keys = Arc::clone(&file.keys);
@@ -59,7 +65,8 @@ impl RunningConfig {
         }
     }
 
-    /// Reads the file at a reload, which results in these keys.
+    /// Takes over the file as corosync does at a reload. `keys` are the node's cmap keys after the
+    /// reload.
     pub(super) fn reload(&mut self, file: &ConfigFile, keys: Keys) {
         let (before, known) = (Arc::clone(&self.config), Arc::clone(&self.known));
         self.read(file);
@@ -67,8 +74,9 @@ impl RunningConfig {
         if let Some(reloaded) = file.config.with_ping_timers_after(&before) {
             self.config = Arc::new(reloaded);
         }
-        // Without its own entry corosync 3.1.7 does not know the addresses of its links. It keeps
-        // those to other nodes, but those to new nodes do not work, also when its entry is back.
+        // Without its own entry, corosync 3.1.7 does not know the addresses of its links. It keeps
+        // its existing links, but links to nodes that are added meanwhile never work, not even when
+        // its own entry is back.
         let is_listed = file.ids.contains(&self.id);
         let is_new = |node: NodeId| before.node(node).is_none();
         let works = |node: &NodeId| known.contains(node) || (is_listed && is_new(*node));
@@ -78,8 +86,8 @@ impl RunningConfig {
         }
     }
 
-    /// Its entry in the node list. corosync finds it by the address: after a reload it may have
-    /// another id, which the node takes when it starts again.
+    /// Returns the node's own entry in the node list. corosync finds that entry by its address, so
+    /// after a reload the entry may have another id, which the node adopts when it starts again.
     pub(crate) fn entry(&self) -> Option<&NodeConfig> {
         let first = |entry: &NodeConfig| entry.links().next().map(|(_, address)| address);
         let address = first(&self.own);
@@ -88,16 +96,16 @@ impl RunningConfig {
         own.or_else(|| self.config.node(self.id))
     }
 
-    /// A bit for each of its links.
+    /// Returns a mask in which bit N is set if the node has link N.
     pub(crate) fn links(&self) -> u8 {
         self.own.links().fold(0, |bits, (link, _)| bits | 1 << link)
     }
 
-    /// votequorum's configuration.
+    /// Returns the part of the configuration that the node's votequorum reads.
     pub(super) fn quorum(&self) -> QuorumConfig {
         let mut config = quorum_config(&self.keys);
         let mut positions = self.config.nodes().iter().map(|entry| entry.position);
-        // The id in the file may have changed.
+        // A reload may have changed the id in the node's own entry, but the node keeps its id.
         let own = self
             .entry()
             .and_then(|own| positions.position(|position| position == own.position));

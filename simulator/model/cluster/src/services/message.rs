@@ -1,4 +1,5 @@
-//! What the services of a ring's nodes exchange.
+//! Defines the messages that the services of a ring's nodes exchange, and the phases in which they
+//! synchronize.
 
 use std::sync::Arc;
 
@@ -7,27 +8,30 @@ use quorate_engine::NodeId;
 
 use super::cpg::CpgMessage;
 
-/// A message on a ring.
+/// A message that a service multicasts through totem to all members of its node's ring.
 #[derive(Clone, Debug)]
 pub(crate) enum TotemMessage {
     VoteQuorum(quorate_engine::Message),
-    /// A message for a client of cpg, with its number among those of its node.
+    /// A multicast, join or leave of a cpg client, with its number among the sending node's cpg
+    /// messages.
     Cpg(CpgMessage, u64),
-    /// The leave of a closed connection, with `Compat::dead_members`. It has no number, because it
-    /// does not wait for the end of a synchronization and so overtakes its node's other messages.
+    /// The leave of a closed cpg connection, with `Compat::dead_members`. This message has no
+    /// number, because it does not wait for the end of a synchronization, and so overtakes its
+    /// node's other messages.
     CpgOvertakingLeave(CpgMessage),
-    /// A message of cpg's synchronization.
+    /// One entry of the list of cpg processes that a node sends while a new ring synchronizes.
     CpgSync(CpgMessage),
     /// The sender's `totem.config_version`.
     ConfigVersion(u64),
-    /// The sender has finished its part of a phase.
+    /// The sender has sent all its state for the current phase of a synchronization.
     Barrier,
     /// `corosync-cfgtool -R`: every node of the ring reloads corosync.conf, or refuses it.
     Reload {
+        /// Identifies the reload, so that the requesting client can get its reply.
         number: u64,
         refusal: Option<Refusal>,
     },
-    /// `corosync-cfgtool -k`: a node exits at once.
+    /// `corosync-cfgtool -k`: the named node exits at once.
     Kill {
         node: NodeId,
         reason: String,
@@ -37,7 +41,7 @@ pub(crate) enum TotemMessage {
 }
 
 impl TotemMessage {
-    /// Whether it is one of cfg's.
+    /// Returns whether the message is an administrator's command through the cfg service.
     pub(crate) fn is_command(&self) -> bool {
         matches!(
             self,
@@ -46,16 +50,20 @@ impl TotemMessage {
     }
 }
 
-/// Why corosync refuses a file, and its keys if it can be read.
+/// The reason why corosync refuses to reload a corosync.conf.
 #[derive(Clone, Debug)]
 pub(crate) struct Refusal {
     pub(crate) error: String,
+    /// The keys of the refused file, or `None` if the file cannot be read at all.
     pub(crate) keys: Option<Arc<Keys>>,
 }
 
-/// The phases of a synchronization that are simulated. corosync has one for every service.
+/// A phase of a new ring's synchronization, in which the members exchange the state of one service.
+/// corosync has a phase for every service, but only these phases are simulated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Phase {
+    /// The members exchange their lists of services. The model also compares `totem.config_version`
+    /// in this phase.
     ServiceLists,
     Cpg,
     VoteQuorum,

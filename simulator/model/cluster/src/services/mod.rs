@@ -1,7 +1,8 @@
-//! corosync's services.
+//! Simulates those services of corosync that exchange messages between nodes.
 //!
-//! votequorum and cpg exchange messages over the ring; their state on all nodes is [`Services`],
-//! a part of the cluster. cfg, cmap and quorum answer a node's clients, and are in `quorate-daemon`.
+//! These are votequorum and cpg. [`Services`] holds their state on all nodes, and [`Corosync`]
+//! calls them on one node. The services cfg, cmap and quorum mainly answer a node's own clients, so
+//! they are in `quorate-daemon`, which follows the nodes through their [`Output`]s.
 
 mod configuration;
 mod corosync;
@@ -22,7 +23,8 @@ pub(crate) use state::{Exit, Services};
 
 use quorate_engine::RingId;
 
-/// A ring id as in the protocols.
+/// Converts a ring id from the type of votequorum's engine to the type that the client protocols
+/// send.
 pub fn ring_id(ring: RingId) -> quorate_proto::votequorum::RingId {
     quorate_proto::votequorum::RingId {
         nodeid: ring.node.0,

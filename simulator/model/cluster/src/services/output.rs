@@ -1,4 +1,5 @@
-//! What a node sends to its clients, and to the services that only answer clients.
+//! Defines what the simulated nodes report to the cluster's owner: replies and events for clients,
+//! and the changes that the services cfg, cmap and quorum in `quorate-daemon` must follow.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,42 +7,38 @@ use std::time::Duration;
 use quorate_conf::{Keys, Value};
 use quorate_engine::{ClientId, NodeId, Notification, Reply, RingId};
 
-/// An output of a node.
+/// A reply, an event or a change of state that a simulated node reports through
+/// [`Cluster::take_outputs`](crate::Cluster::take_outputs).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Output {
-    /// The virtual time.
+    /// The virtual time at which the node produced the output.
     pub at: Duration,
-    /// The node.
     pub node: NodeId,
-    /// The content.
     pub kind: OutputKind,
 }
 
-/// What a node sends to its clients and services. The first three concern clients, the others are
-/// sent for [subscribed](crate::Cluster::subscribe) nodes.
+/// The content of a node's [`Output`].
+///
+/// `Reply`, `Notify` and `Event` are addressed to one client. The other variants describe the node
+/// itself. Only a [subscribed](crate::Cluster::subscribe) node reports those variants and `Event`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum OutputKind {
-    /// The reply to a request.
+    /// The reply of votequorum to a client's request.
     Reply {
-        /// The client.
         client: ClientId,
-        /// The reply.
         reply: Reply,
     },
-    /// A notification of votequorum.
+    /// A notification of votequorum for a client that tracks changes.
     Notify {
-        /// The client.
         client: ClientId,
-        /// The context of its `trackstart`.
+        /// The value that the client has passed to `votequorum_trackstart`.
         context: u64,
-        /// The notification.
         notification: Notification,
     },
-    /// An event of a service other than votequorum.
+    /// An event for a client of a service other than votequorum, such as a cpg message.
     Event {
-        /// The client.
         client: ClientId,
-        /// The encoded message.
+        /// The event, encoded as the client's library expects it.
         message: Vec<u8>,
     },
     /// totem has installed a ring. The ring may break before any service reports it.
@@ -51,41 +48,42 @@ pub enum OutputKind {
         /// The members that come from the same ring as this node: corosync's transitional ring.
         stayed: Vec<u32>,
     },
-    /// The quorum service has synchronized, which it does before votequorum.
+    /// The quorum service has synchronized for a new ring, which it does before votequorum.
+    /// libquorum's nodelist callback reports this moment.
     NodeList {
-        /// The ring.
         ring: RingId,
-        /// Its members.
+        /// The ring's members.
         members: Vec<NodeId>,
-        /// Those that come from the same ring as this node: corosync's transitional ring.
+        /// The members that come from the same ring as this node: corosync's transitional ring.
         stayed: Vec<u32>,
     },
-    /// votequorum's decision, for clients of the quorum service.
+    /// votequorum has decided whether the node is quorate. The quorum service passes the decision
+    /// on to its clients.
     Quorum {
-        /// The ring.
         ring: RingId,
-        /// Its members.
+        /// The ring's members.
         members: Vec<NodeId>,
-        /// Whether they are quorate.
+        /// Whether the node is quorate in this ring.
         quorate: bool,
     },
-    /// A configuration key or a key of `runtime.votequorum` was set or removed.
+    /// A cmap key of the configuration, or a key that the node maintains under `runtime`, was set
+    /// or removed.
     Key {
-        /// Its name.
         key: String,
-        /// Its value; `None` if it was removed.
+        /// The key's new value, or `None` if the key was removed.
         value: Option<Value>,
     },
-    /// The node has reloaded its configuration.
+    /// The node has handled a request to reload its configuration.
     Reloaded {
         /// The number that [`reload`](crate::Cluster::reload) returned.
         number: u64,
-        /// The node's keys, or `None` if it can't read the file.
+        /// The node's cmap keys after the reload, or `None` if the node can't read the file.
         keys: Option<Arc<Keys>>,
-        /// Whether it accepts the file.
+        /// Whether the node has accepted the file, and runs with it.
         accepted: bool,
     },
-    /// A timer of a service has expired; see [`start_timer`](crate::Cluster::start_timer).
+    /// The timer has expired for which [`start_timer`](crate::Cluster::start_timer) returned this
+    /// number.
     TimerExpired(u64),
     /// The node's corosync has started.
     Started,

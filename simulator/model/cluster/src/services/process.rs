@@ -1,4 +1,4 @@
-//! The state of a running corosync, which is lost with its process.
+//! Holds the state of a node's running corosync, which is lost when the process ends.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -8,47 +8,56 @@ use quorate_engine::{ClientId, Engine, Input, Timer};
 use super::cpg::CpgService;
 use super::output::OutputKind;
 
+/// The memory of one corosync process. A node that is down has the default value.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CorosyncProcess {
-    /// Both are `None` while the node is down.
+    /// The node's votequorum, or `None` while the node is down.
     pub(super) engine: Option<Engine>,
+    /// The node's cpg service, or `None` while the node is down.
     pub(super) cpg: Option<CpgService>,
-    /// Whether its ring follows another one.
+    /// Whether the process has been in another ring before its current ring.
     pub(super) has_had_ring: bool,
-    /// What libquorum's nodelist callback is going to report of the new ring.
+    /// The output for libquorum's nodelist callback, which is held back until the new ring's
+    /// synchronization has got that far.
     pub(super) node_list: Option<OutputKind>,
-    /// votequorum's phase has begun, and this node has not finished it.
+    /// Whether votequorum's synchronization phase has begun, and this node has not yet sent its
+    /// barrier for that phase.
     pub(super) owes_barrier: bool,
-    /// The `totem.config_version` that it has sent last, and the highest one of its ring.
+    /// The `totem.config_version` that this node has last multicast.
     pub(super) sent_config_version: u64,
+    /// The highest `totem.config_version` that any member has multicast in the current ring.
     pub(super) highest_config_version: u64,
     pub(super) has_compared_config_versions: bool,
-    /// Clients of votequorum.
+    /// The connected clients of votequorum.
     pub(super) clients: BTreeSet<ClientId>,
-    /// The one that sent the last `votequorum_qdevice_poll`.
+    /// The client that has sent the last `votequorum_qdevice_poll`.
     pub(super) polling_client: Option<ClientId>,
-    /// The one that is the simulated quorum device.
+    /// The client that is the simulated quorum device.
     pub(super) device_client: Option<ClientId>,
-    /// The number of each running timer of votequorum.
+    /// For each of votequorum's timers that is running, the number of its scheduled event.
+    /// [`timer_slot`] returns a timer's index.
     pub(super) timers: [Option<u64>; 2],
-    /// Running timers of other services.
+    /// The numbers of the running timers of services other than votequorum.
     pub(super) service_timers: BTreeSet<u64>,
+    /// Set while the process is paused.
     pub(super) paused: Option<Deferred>,
-    /// The end and the length of its long pauses.
+    /// The end and the length of each pause that was long enough for corosync to report it.
     pub(super) scheduling_misses: Vec<(Duration, Duration)>,
-    /// The number of its clean stop.
+    /// Set during a clean stop, to the number of the event at which the process exits.
     pub(super) stopping: Option<u64>,
 }
 
-/// What a paused node handles when it is resumed.
+/// The inputs and expired timers that accumulate while a node is paused, and that the node handles
+/// when it is resumed.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Deferred {
+    /// The time at which the pause began.
     pub(super) since: Duration,
     pub(super) inputs: Vec<Input>,
     pub(super) service_timers: Vec<u64>,
 }
 
-/// The index into [`CorosyncProcess::timers`].
+/// Returns the index of one of votequorum's timers in [`CorosyncProcess::timers`].
 pub(super) fn timer_slot(timer: Timer) -> usize {
     match timer {
         Timer::LastManStanding => 0,
@@ -57,8 +66,9 @@ pub(super) fn timer_slot(timer: Timer) -> usize {
 }
 
 impl CorosyncProcess {
-    /// Whether it is stopping, or a timeout is running that nothing will restart: that of a quorum
-    /// device whose process has disconnected, or that of a service.
+    /// Returns whether the process will change without further input: it is stopping, or a timer is
+    /// running that nothing will restart. That is the timer of a quorum device whose process has
+    /// disconnected, or a timer of a service other than votequorum.
     pub(super) fn awaits_timeout(&self) -> bool {
         let polls = self
             .polling_client
@@ -68,6 +78,7 @@ impl CorosyncProcess {
             || (self.paused.is_none() && !self.service_timers.is_empty())
     }
 
+    /// Returns whether one of votequorum's timers is running and the process is not paused.
     pub(super) fn awaits(&self, timer: Timer) -> bool {
         self.paused.is_none() && self.timers[timer_slot(timer)].is_some()
     }

@@ -1,4 +1,4 @@
-//! The state of the services that exchange messages, on all nodes.
+//! Holds the state of votequorum, cpg and the configuration for all nodes of a cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,51 +14,65 @@ use super::process::CorosyncProcess;
 use crate::node::{Node, PerNode};
 use crate::synchrony::{self, Checker};
 
-/// votequorum, cpg and the configuration of all nodes. [`on`](Self::on) calls those of one node.
-/// They know neither rings nor each other: what they send waits here until it is taken.
+/// The services and configurations of all nodes. [`on`](Self::on) gives access to the services of
+/// one node.
+///
+/// The services never call totem or another node. What they send waits in the [`Outbox`] until the
+/// cluster takes it.
 #[derive(Clone, Debug)]
 pub(crate) struct Services {
     pub(crate) compat: Compat,
+    /// The corosync.conf of all nodes that have no file of their own.
     pub(super) file: ConfigFile,
-    /// The nodes that have another file than that.
+    /// The corosync.conf of each node whose file differs from the common `file`.
     pub(crate) own_files: BTreeMap<Node, ConfigFile>,
     pub(super) nodes: PerNode<NodeServices>,
+    /// The node of each open connection to votequorum or cpg.
     pub(super) clients: BTreeMap<ClientId, Node>,
-    /// Examines what the nodes receive.
+    /// The checker of virtual synchrony. It is `None` after a violation, and while recorded rings
+    /// are replayed.
     pub(crate) checker: Option<Checker>,
     pub(crate) outbox: Outbox,
 }
 
+/// The state of one node's services. Apart from `process` and `config`, it survives a restart.
 #[derive(Clone, Debug)]
 pub(super) struct NodeServices {
     pub(super) config: RunningConfig,
     pub(super) process: CorosyncProcess,
+    /// Whether the node reports its changes of state as outputs.
     pub(super) is_subscribed: bool,
-    /// On disk: the barrier of `expected_votes_tracking`.
+    /// The lower limit for expected votes that `expected_votes_tracking` has stored on the node's
+    /// disk. votequorum calls this limit the barrier.
     pub(super) stored_barrier: u32,
-    /// The number of its last [`TotemMessage::Cpg`]. It continues after a restart.
+    /// The number of the node's last [`TotemMessage::Cpg`]. The numbering continues after a
+    /// restart.
     pub(super) cpg_sent: u64,
     pub(super) progress: Progress,
 }
 
-/// What has happened on a node. The numbers only rise, also over restarts.
+/// Counts the events on one node that a scenario's step can wait for with `on_event`. The counts
+/// never fall, not even when the node restarts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Progress {
-    /// Messages of cpg's clients on any node: multicasts, joins and leaves.
+    /// The number of multicasts, joins and leaves that cpg has delivered on this node, from the
+    /// clients of any node.
     pub deliveries: u64,
-    /// Rings that it has entered.
+    /// The number of rings that the node has entered.
     pub membership_changes: u64,
-    /// Completed phases of synchronizations. A ring has three: the lists of services, cpg, and
-    /// votequorum. The last two send their clients the new membership.
+    /// The number of synchronization phases that the node has completed. Each ring has three
+    /// phases: the lists of services, cpg, and votequorum. The last two phases send the new
+    /// membership to their service's clients.
     pub sync_phases: u64,
-    /// Syncs of files that its programs have begun.
+    /// The number of file syncs that the node's programs have begun.
     pub fsyncs: u64,
-    /// Long stalls that the threads of its programs have begun.
+    /// The number of long stalls, which are delays by the scheduler, that threads of the node's
+    /// programs have begun.
     pub stalls: u64,
 }
 
 impl Progress {
-    /// How often an event has happened.
+    /// Returns how often `event` has happened on the node.
     #[must_use]
     pub fn count(self, event: ClusterEvent) -> u64 {
         match event {
@@ -71,25 +85,32 @@ impl Progress {
     }
 }
 
-/// The results of calls, by their receivers.
+/// Collects what the nodes' services have sent or requested, until the responsible part of the
+/// cluster takes it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Outbox {
+    /// The messages to multicast, each with its sender.
     pub(crate) to_totem: Vec<(Node, TotemMessage)>,
     pub(crate) to_clients: Vec<Output>,
+    /// The replies and notifications for the simulated quorum device of each node.
     pub(crate) to_devices: Vec<(Node, OutputKind)>,
-    /// Nodes that a delivered message tells to exit.
+    /// The nodes that must exit because of a delivered message.
     pub(crate) exits: Vec<(Node, Exit)>,
     /// The nodes whose quorum devices have yet to see a reloaded configuration.
     pub(crate) reconfigured: Vec<Node>,
-    /// The node that asked for the last reload.
+    /// The node that has requested the last accepted reload, until the network has followed that
+    /// reload.
     pub(crate) reloaded_by: Option<Node>,
+    /// Whether some node has decided on quorum, so that the invariants must be checked.
     pub(crate) has_quorum_changed: bool,
+    /// Whether a client has asked for a new ring by setting `runtime.force_gather`.
     pub(crate) is_gather_forced: bool,
-    /// The names of all groups that have ever been too large for a real corosync.
+    /// The names of all cpg groups that have ever been too large for a real corosync.
     pub(crate) oversized_groups: BTreeSet<Vec<u8>>,
     pub(crate) violation: Option<synchrony::Error>,
 }
 
+/// How a corosync process ends: at once, or by a clean stop that it announces to its ring.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Exit {
     Killed,
@@ -109,7 +130,7 @@ impl Services {
         }
     }
 
-    /// A new node is subscribed if the first one is.
+    /// Adds a node that is down. The new node is subscribed if the cluster's first node is.
     pub(crate) fn add(&mut self, id: NodeId) {
         let state = NodeServices {
             config: RunningConfig::new(id, &self.file),
@@ -130,13 +151,14 @@ impl Services {
         &self.file
     }
 
-    /// Replaces corosync.conf, which these nodes will read when they start.
+    /// Replaces the common corosync.conf. The nodes in `down` take it over at once, because they
+    /// will read it when they start.
     pub(crate) fn replace_file(&mut self, file: ConfigFile, down: impl Iterator<Item = Node>) {
         self.file = file;
         down.for_each(|node| self.read_file(node));
     }
 
-    /// Lets the configuration of a node that is down follow its file.
+    /// Updates the configuration of a node that is down from the file on its disk.
     pub(crate) fn read_file(&mut self, node: Node) {
         self.nodes[node]
             .config
@@ -159,6 +181,7 @@ impl Services {
         &self.nodes[node].process.scheduling_misses
     }
 
+    /// Counts a sync or a stall of a program on `node`. Panics for any other kind of event.
     pub(crate) fn count_program_event(&mut self, node: Node, event: ClusterEvent) {
         let progress = &mut self.nodes[node].progress;
         match event {
@@ -172,19 +195,20 @@ impl Services {
         self.nodes[node].progress
     }
 
-    /// The node of a client whose connection is open.
+    /// Returns the node that a client is connected to, or `None` if the connection is closed.
     pub(crate) fn node_of(&self, client: ClientId) -> Option<Node> {
         self.clients.get(&client).copied()
     }
 
-    /// Whether a node is stopping, or waits for a lost quorum device or for a shutdown vote.
+    /// Returns whether any node is stopping, or waits for the timeout of a lost quorum device or of
+    /// its clients' vote on a shutdown.
     pub(crate) fn awaits_timeout(&self) -> bool {
         self.nodes
             .values()
             .any(|node| node.process.awaits_timeout())
     }
 
-    /// Whether a `last_man_standing_window` is running.
+    /// Returns whether a `last_man_standing_window` is running on any node that is not paused.
     pub(crate) fn awaits_last_man_standing(&self) -> bool {
         self.nodes
             .values()

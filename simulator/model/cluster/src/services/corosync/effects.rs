@@ -1,4 +1,8 @@
-//! Calls cpg and votequorum, which are state machines, and applies their effects.
+//! Calls a node's cpg and votequorum, and carries out what they ask for.
+//!
+//! Both services are state machines that know nothing of rings, clocks or clients' sockets. They
+//! return their *effects*: messages to multicast, replies and events for clients, timers and log
+//! lines. This module passes each effect on to the outbox, the event queue or the log.
 
 use std::time::Duration;
 
@@ -17,7 +21,8 @@ use crate::services::{cpg::CpgOutbox, cpg::CpgService, notifications};
 use crate::event_queue::Event;
 
 impl Corosync<'_> {
-    /// Calls a function with cpg, and sends its events and messages.
+    /// Calls `call` with the node's cpg service, and then sends the events and messages that the
+    /// service has produced. Returns `None` if the node is down.
     pub(crate) fn with_cpg<R>(
         &mut self,
         call: impl FnOnce(&mut CpgService, &mut CpgOutbox) -> R,
@@ -43,6 +48,8 @@ impl Corosync<'_> {
             self.record(LogEvent::DeadMember { group, until });
         }
         for message in outbox.messages {
+            // To reproduce corosync's dead members, the leave of a closed connection must not wait
+            // for the end of a synchronization.
             if self.compat.dead_members && message.is_of_closed_connection() {
                 self.multicast(TotemMessage::CpgOvertakingLeave(message));
                 continue;
@@ -58,7 +65,8 @@ impl Corosync<'_> {
         Some(result)
     }
 
-    /// Passes an input to votequorum, and applies its effects.
+    /// Passes an input to the node's votequorum, and applies the effects. Does nothing if the node
+    /// is down.
     pub(crate) fn handle(&mut self, input: Input) {
         let process = &mut self.state.process;
         let Some(engine) = &mut process.engine else {
@@ -76,7 +84,8 @@ impl Corosync<'_> {
         }
     }
 
-    /// As [`handle`](Self::handle), after the node is resumed if it is paused.
+    /// Passes an input to the node's votequorum at once, or, if the node is paused, when it is
+    /// resumed.
     pub(crate) fn handle_when_resumed(&mut self, input: Input) {
         match &mut self.state.process.paused {
             Some(deferred) => deferred.inputs.push(input),
@@ -84,6 +93,7 @@ impl Corosync<'_> {
         }
     }
 
+    /// Carries out one effect that votequorum has returned.
     pub(super) fn apply(&mut self, effect: Effect) {
         match effect {
             Effect::Multicast(message) => {
@@ -134,6 +144,7 @@ impl Corosync<'_> {
                 self.multicast(TotemMessage::Barrier);
             }
             Effect::SyncWait => self.record(LogEvent::SyncWaitsForQdevice),
+            // The quorum device has polled or timed out, so votequorum can finish its phase.
             Effect::SyncReleased if self.state.process.owes_barrier => {
                 self.handle(Input::SyncProcess)
             }
@@ -154,6 +165,8 @@ impl Corosync<'_> {
         }
     }
 
+    /// Sends an output to one client of votequorum: the simulated quorum device, or a program whose
+    /// connection is still open.
     fn send_to(&mut self, client: ClientId, kind: OutputKind) {
         if self.state.process.device_client == Some(client) {
             self.outbox.to_devices.push((self.node, kind));
@@ -162,12 +175,15 @@ impl Corosync<'_> {
         }
     }
 
+    /// Reports a change of the node to the cluster's owner, if the owner has subscribed to the
+    /// node.
     pub(super) fn publish(&mut self, kind: OutputKind) {
         if self.state.is_subscribed {
             self.output(kind);
         }
     }
 
+    /// Reports to a subscriber that a cmap key has been set, or removed if `value` is `None`.
     pub(super) fn publish_key(&mut self, key: String, value: Option<Value>) {
         self.publish(OutputKind::Key { key, value });
     }
@@ -203,7 +219,7 @@ impl Corosync<'_> {
         }
     }
 
-    /// Logs a line of corosync's own log.
+    /// Adds a line to the simulation's log that a real corosync would write to its own log.
     pub(super) fn log(&mut self, level: &'static str, text: String) {
         let level = level.into();
         self.record(LogEvent::Log { level, text });

@@ -1,4 +1,5 @@
-//! The cmap keys on which corosync acts when they are set, and `totem.config_version`.
+//! Reacts to the cmap keys that change corosync's behaviour when a client sets them, and compares
+//! `totem.config_version` between the members of a ring.
 
 use std::sync::Arc;
 
@@ -10,17 +11,24 @@ use super::Corosync;
 use crate::node::Node;
 use crate::services::{Exit, TotemMessage};
 
+/// The cmap key that a client sets to 1 so that votequorum stops waiting for all nodes.
 const CANCEL_WAIT_FOR_ALL: &str = "quorum.cancel_wait_for_all";
+/// The cmap key by which a client makes a node form a new ring, as if the node had lost the token.
+///
+/// The key is a command: any value other than `no` triggers the new ring, and the node then resets
+/// the key to `no`.
 pub const FORCE_GATHER: &str = "runtime.force_gather";
 
 impl Corosync<'_> {
-    /// Sets or removes a key of the configuration. Fails if its name is invalid.
+    /// Sets a cmap key of the node's configuration, or removes the key if `value` is `None`, and
+    /// lets the affected service react. Fails if the key's name is invalid.
     pub(crate) fn set_key(
         &mut self,
         key: &str,
         value: Option<Value>,
     ) -> Result<(), quorate_conf::KeyError> {
-        // A command resets its key.
+        // Two keys are commands, and return to their resting value at once. Clients that track such
+        // a key see both changes.
         let reset = match key {
             CANCEL_WAIT_FOR_ALL if value == Some(Value::U8(1)) => Some(Value::U8(0)),
             FORCE_GATHER if value != Some(Value::from("no")) => Some(Value::from("no")),
@@ -56,7 +64,8 @@ impl Corosync<'_> {
         Ok(())
     }
 
-    /// Sends `totem.config_version` if it has changed. A node that has sent none has version 0.
+    /// Multicasts the node's `totem.config_version` if it differs from the version that the node
+    /// has last sent. A node that has sent nothing counts as having sent 0.
     pub(super) fn send_config_version(&mut self) {
         let version = match self.state.config.keys.get("totem.config_version") {
             Some(Value::U64(version)) => *version,
@@ -67,6 +76,7 @@ impl Corosync<'_> {
         }
     }
 
+    /// Handles the `totem.config_version` that the member `from` has multicast.
     pub(super) fn on_config_version(&mut self, from: Node, version: u64) {
         let highest = &mut self.state.process.highest_config_version;
         *highest = version.max(*highest);
@@ -76,7 +86,9 @@ impl Corosync<'_> {
         );
     }
 
-    /// As in `cmap.c`, a node stops if its second ring has a member with a higher version.
+    /// Stops the node if a member of its second ring has a higher `totem.config_version`, as
+    /// `cmap.c` does. The second ring is normally the first that a starting node shares with
+    /// others.
     pub(super) fn compare_config_versions(&mut self) {
         let process = &mut self.state.process;
         if !process.has_had_ring
@@ -94,6 +106,8 @@ impl Corosync<'_> {
         }
     }
 
+    /// Applies the `totem.*` keys after a client has changed one, and reports the keys that change
+    /// as a result.
     fn read_totem_keys(&mut self) {
         self.send_config_version();
         let running = &mut self.state.config;

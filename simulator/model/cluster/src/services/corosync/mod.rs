@@ -1,4 +1,9 @@
-//! The entry points of one node's services: start and stop, timers, and clients.
+//! Simulates the corosync process of one node, above totem.
+//!
+//! [`Corosync`] is the interface through which the rest of the model calls a node's services. This
+//! file handles the process's start, stop and pauses, its timers, and the connections of clients.
+//! [`totem_callbacks`] handles rings and messages, [`keys`] handles changes in cmap, and
+//! [`effects`] carries out what the services ask for.
 
 mod effects;
 mod keys;
@@ -23,16 +28,19 @@ use crate::node::Node;
 use crate::synchrony::Checker;
 use crate::event_queue::{Event, EventQueue};
 
-/// The time from a clean stop to the end of the process: enough token rounds for its last messages,
-/// which take longer with ring races.
+/// The time from the beginning of a clean stop until corosync exits, which allows enough token
+/// rounds for the node's last messages.
 const STOP_TIME: Duration = Duration::from_millis(2);
+/// Replaces [`STOP_TIME`] with ring races, when token rounds can be slow.
 const SEEDED_STOP_TIME: Duration = Duration::from_millis(30);
 
-/// The services of one node. Calls do nothing while it is down.
+/// A short-lived view of one node's corosync, which borrows the node's state and all that the
+/// node's services can affect. While the node is down, calls of its services do nothing.
 pub(crate) struct Corosync<'a> {
     node: Node,
     state: &'a mut NodeServices,
     compat: Compat,
+    /// The corosync.conf on this node's disk.
     file: &'a ConfigFile,
     clients: &'a mut BTreeMap<ClientId, Node>,
     checker: &'a mut Option<Checker>,
@@ -41,6 +49,7 @@ pub(crate) struct Corosync<'a> {
 }
 
 impl Services {
+    /// Returns the view through which the services of `node` are called.
     pub(crate) fn on<'a>(&'a mut self, node: Node, events: &'a mut EventQueue) -> Corosync<'a> {
         Corosync {
             node,
@@ -56,6 +65,7 @@ impl Services {
 }
 
 impl Corosync<'_> {
+    /// Starts votequorum and cpg. Fails, and logs why, if votequorum refuses the configuration.
     pub(crate) fn start(&mut self) -> Result<(), ConfigError> {
         let (id, config) = (self.node.id(), self.file.quorum.clone());
         let started = Engine::start(id, config, self.compat, self.state.stored_barrier);
@@ -75,7 +85,8 @@ impl Corosync<'_> {
         Ok(())
     }
 
-    /// Begins a clean stop, which ends with [`Event::Stop`].
+    /// Begins a clean stop: tells votequorum, closes cpg's connections, and schedules the
+    /// [`Event::Stop`] at which the process exits.
     pub(crate) fn leave(&mut self) {
         self.record(LogEvent::Leaving);
         self.handle(Input::Leave);
@@ -91,10 +102,14 @@ impl Corosync<'_> {
         self.events.schedule_in(time, Event::Stop(self.node, number));
     }
 
+    /// Returns whether the clean stop with this number is still under way. It is not if the node
+    /// has been killed meanwhile.
     pub(crate) fn is_stopping(&self, number: u64) -> bool {
         self.state.process.stopping == Some(number)
     }
 
+    /// Ends the corosync process: closes its connections, and discards all state that is not on the
+    /// node's disk.
     pub(crate) fn exit(&mut self, exit: Exit) {
         self.record(match exit {
             Exit::Killed => LogEvent::Killed,
@@ -122,11 +137,14 @@ impl Corosync<'_> {
         self.state.process.paused.is_some()
     }
 
+    /// Continues a paused corosync, which first handles the inputs and timers that have
+    /// accumulated.
     pub(crate) fn resume(&mut self) {
         self.record(LogEvent::Resumed);
         self.publish(OutputKind::Paused(false));
         let deferred = self.state.process.paused.take().unwrap_or_default();
         let (now, token) = (self.events.now(), self.state.config.config.timing().token);
+        // corosync reports a pause that lasts longer than 80% of the token timeout.
         if now - deferred.since > token * 4 / 5 {
             self.state
                 .process
@@ -142,6 +160,7 @@ impl Corosync<'_> {
         }
     }
 
+    /// Starts a timer for a service other than votequorum, and returns the timer's number.
     pub(crate) fn start_timer(&mut self, after: Duration) -> u64 {
         let number = self.events.new_number();
         self.state.process.service_timers.insert(number);
@@ -150,11 +169,14 @@ impl Corosync<'_> {
         number
     }
 
-    /// Returns whether the timer was running.
+    /// Cancels a timer that [`Self::start_timer`] has started. Returns whether the timer was
+    /// running.
     pub(crate) fn cancel_timer(&mut self, number: u64) -> bool {
         self.state.process.service_timers.remove(&number)
     }
 
+    /// Handles an [`Event::ServiceTimer`], unless that timer has been cancelled. A paused node
+    /// reports the expiry when it is resumed.
     pub(crate) fn service_timer_expired(&mut self, number: u64) {
         if self.cancel_timer(number) {
             match &mut self.state.process.paused {
@@ -164,6 +186,8 @@ impl Corosync<'_> {
         }
     }
 
+    /// Handles an [`Event::Timer`] of votequorum, unless that timer has been cancelled or
+    /// restarted.
     pub(crate) fn timer_expired(&mut self, timer: Timer, number: u64) {
         let armed = &mut self.state.process.timers[timer_slot(timer)];
         if armed.take_if(|armed| *armed == number).is_some() {
@@ -175,7 +199,8 @@ impl Corosync<'_> {
         }
     }
 
-    /// Connects a client to cpg or votequorum. A stopping node has unloaded cpg, so that service never answers the client.
+    /// Connects a new client to cpg or votequorum, and returns the client's id. A node that is
+    /// stopping has unloaded cpg, so that service never answers such a client.
     pub(crate) fn connect(&mut self, service: Service) -> ClientId {
         let client = ClientId(self.events.new_number());
         self.clients.insert(client, self.node);
@@ -187,12 +212,14 @@ impl Corosync<'_> {
         client
     }
 
-    /// Connects the simulated quorum device, whose outputs go to [`Outbox::to_devices`].
+    /// Connects the simulated quorum device to votequorum. The replies and notifications for this
+    /// client go to [`Outbox::to_devices`].
     pub(crate) fn connect_device(&mut self) -> ClientId {
         let client = self.connect(Service::VoteQuorum);
         *self.state.process.device_client.insert(client)
     }
 
+    /// Closes the connection of a client of votequorum or cpg, and tells that service.
     pub(crate) fn disconnect(&mut self, client: ClientId) {
         self.clients.remove(&client);
         self.state

@@ -1,4 +1,9 @@
-//! What totem calls on a node: the synchronization of a new ring, and the receipt of messages.
+//! Implements the calls that totem makes into a node's services: the steps of a new ring's
+//! synchronization, and the delivery of messages.
+//!
+//! The steps are named as in corosync's `sync.c`. A new ring begins with `sync_init`. Then each
+//! [`Phase`] has a `sync_process`, in which the node sends its state, and a `sync_activate` once
+//! all members have sent theirs.
 
 use std::sync::Arc;
 
@@ -14,11 +19,13 @@ use crate::services::{cpg::CpgService, ring_id};
 use crate::synchrony::{self, Checker};
 
 impl Corosync<'_> {
+    /// Hands a message to totem, which will send it to all members of the node's ring.
     pub(crate) fn multicast(&mut self, message: TotemMessage) {
         self.outbox.to_totem.push((self.node, message));
     }
 
-    /// A ring has formed. `stayed` are the members that come from the same ring as this node.
+    /// Tells the services that the node has entered a new ring, and begins the synchronization.
+    /// `stayed` lists the members that come from the same ring as this node.
     pub(crate) fn sync_init(&mut self, ring: RingId, members: &[NodeId], stayed: Vec<u32>) {
         self.publish(OutputKind::RingInstalled {
             members: members.to_vec(),
@@ -49,7 +56,7 @@ impl Corosync<'_> {
         self.sync_process(Phase::ServiceLists);
     }
 
-    /// Sends the node's part of a phase.
+    /// Sends the node's state for a phase of the synchronization, followed by the node's barrier.
     pub(crate) fn sync_process(&mut self, phase: Phase) {
         match phase {
             Phase::ServiceLists => {
@@ -63,19 +70,21 @@ impl Corosync<'_> {
                     self.multicast(TotemMessage::CpgSync(message));
                 }
             }
-            // votequorum may wait for its quorum device before it is done.
+            // votequorum sends its barrier later, because it may first wait for its quorum device.
             Phase::VoteQuorum => return self.handle(Input::SyncProcess),
         }
         self.multicast(TotemMessage::Barrier);
     }
 
-    /// All members have finished a phase.
+    /// Completes a phase of the synchronization, after all members have sent their barriers.
     pub(crate) fn sync_activate(&mut self, phase: Phase) {
         self.state.progress.sync_phases += 1;
         match phase {
             Phase::ServiceLists => self.compare_config_versions(),
             Phase::Cpg => {
                 self.with_cpg(CpgService::sync_activated);
+                // The quorum service synchronizes between cpg and votequorum, but has no simulated
+                // phase, so its node list is reported here.
                 if let Some(node_list) = self.state.process.node_list.take() {
                     self.publish(node_list);
                 }
@@ -85,13 +94,14 @@ impl Corosync<'_> {
         }
     }
 
-    /// Passes messages, with their senders, to the services.
+    /// Passes each delivered message, given with its sender, to the service that it is meant for.
     pub(crate) fn deliver<'m>(&mut self, messages: impl Iterator<Item = (Node, &'m TotemMessage)>) {
         let mut messages = messages.peekable();
         while let Some((from, message)) = messages.next() {
             match message {
                 TotemMessage::VoteQuorum(first) => {
-                    // Most have no effect, and are much faster in a batch.
+                    // Most of votequorum's messages have no effect, and a batch of consecutive
+                    // messages is much faster than single calls.
                     let more = std::iter::from_fn(|| match *messages.peek()? {
                         (from, TotemMessage::VoteQuorum(next)) => {
                             messages.next().and(Some((from.id(), next)))
@@ -141,7 +151,8 @@ impl Corosync<'_> {
         }
     }
 
-    /// After the first violation, all others would be its consequences.
+    /// Reports a ring or a message to the checker of virtual synchrony. The first violation turns
+    /// the checker off, because all further violations would be its consequences.
     fn check(&mut self, check: impl FnOnce(&mut Checker, u32) -> Result<(), synchrony::Error>) {
         let node = self.node.id().0;
         if let Some(Err(error)) = self.checker.as_mut().map(|checker| check(checker, node)) {
@@ -150,6 +161,8 @@ impl Corosync<'_> {
         }
     }
 
+    /// Reloads corosync.conf on this node, as the node `from` has requested. `refusal` is given if
+    /// the file is invalid. A node also refuses a file in which the address of a node has changed.
     fn reload(&mut self, from: Node, number: u64, refusal: Option<&Refusal>) {
         self.log(
             "notice",
@@ -170,6 +183,7 @@ impl Corosync<'_> {
         let (refusal, mut is_readable) = (refusal.or(moved.as_ref()), true);
         if let Some(Refusal { error, keys }) = refusal {
             self.log("error", format!("Unable to reload config file: {error}"));
+            // As in corosync 3.1.7, even a refused reload removes the keys that the file lacks.
             match keys {
                 Some(file) => self.state.config.keys = Arc::new(self.state.config.keys.kept(file)),
                 None => is_readable = false,

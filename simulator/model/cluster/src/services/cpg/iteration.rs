@@ -1,4 +1,5 @@
-//! `cpg_iteration_*`: each iterator has a snapshot of the groups.
+//! Implements `cpg_iteration_*`, by which a client lists groups and their members. Each iterator
+//! works on a snapshot that is taken when the iterator is created.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,21 +8,24 @@ use quorate_proto::cpg::iter_kind;
 
 use super::service::{GroupName, GroupMember};
 
-/// Maximum number of iterators of one connection.
+/// The maximum number of iterators that one connection may have open.
 pub(crate) const ITERATORS_MAX: usize = 16;
 
-/// A group, and a process (node and process id) unless only names are listed.
+/// One result of an iteration: a group's name, and the node id and process id of a member. Both ids
+/// are 0 if the iteration lists only the names of groups.
 pub(super) type IterationEntry = (GroupName, u32, u32);
 
+/// The open iterators of one connection to cpg.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Iterators {
-    /// The entries of each iterator, and the position of the next one.
+    /// Each iterator's snapshot and the position of its next entry, by the iterator's handle.
     open: BTreeMap<u64, (Arc<[IterationEntry]>, usize)>,
     last_handle: u64,
 }
 
 impl Iterators {
-    /// Returns the handle of a new iterator; `None` if there are too many.
+    /// Opens an iterator of this `kind` over a snapshot of the groups' members, and returns its
+    /// handle. Returns `None` if the connection has too many iterators.
     pub(super) fn create(&mut self, processes: &[GroupMember], kind: u32, group: &[u8]) -> Option<u64> {
         if self.open.len() >= ITERATORS_MAX {
             return None;
@@ -32,8 +36,8 @@ impl Iterators {
         Some(self.last_handle)
     }
 
-    /// Returns the next entry, `None` at the end, after which it restarts; an error if the handle
-    /// is unknown.
+    /// Returns an iterator's next entry, or `None` at the end, after which the iterator starts
+    /// again. Fails if the handle is unknown.
     pub(super) fn next(&mut self, handle: u64) -> Result<Option<IterationEntry>, ()> {
         let (entries, next) = self.open.get_mut(&handle).ok_or(())?;
         let entry = entries.get(*next).cloned();
@@ -41,14 +45,15 @@ impl Iterators {
         Ok(entry)
     }
 
-    /// Removes an iterator; false if the handle is unknown.
+    /// Closes an iterator. Returns false if the handle is unknown.
     pub(super) fn remove(&mut self, handle: u64) -> bool {
         self.open.remove(&handle).is_some()
     }
 }
 
-/// The entries in corosync's order: the group of the highest node first; within a group the lowest
-/// process first, then the others in descending order.
+/// Returns the entries of an iteration in corosync's order. The groups come in descending order of
+/// their lowest member. Within a group the lowest member comes first, and then the other members in
+/// descending order.
 fn entries(processes: &[GroupMember], kind: u32, group: &[u8]) -> Vec<IterationEntry> {
     let mut groups: Vec<Vec<IterationEntry>> = Vec::new();
     for process in processes {

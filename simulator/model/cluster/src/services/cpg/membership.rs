@@ -1,4 +1,8 @@
-//! Group membership: processes join and leave, by themselves or with their nodes.
+//! Changes the members of cpg's groups, and tells the local clients of each change.
+//!
+//! A process joins or leaves by a message of its own, or together with its node when a new ring has
+//! synchronized. The order of the events follows corosync's `cpg.c`, because clients can observe
+//! it.
 
 use std::collections::BTreeMap;
 
@@ -17,10 +21,12 @@ pub(super) mod reason {
     pub(in crate::services::cpg) const PROCESS_DOWN: u32 = 5;
 }
 
-/// Processes that joined or left, by group.
+/// The processes that have joined or left in one membership change, by the name of their group.
 type Changes = BTreeMap<GroupName, Vec<Address>>;
 
 impl CpgService {
+    /// Handles a delivered join: adds the process to the group and notifies the group, unless the
+    /// process is a member already.
     pub(super) fn add_process(&mut self, node: u32, pid: u32, group: &[u8], outbox: &mut CpgOutbox) {
         if self.add(node, pid, group) {
             let joined = [Address::new(node, pid, reason::JOIN)];
@@ -28,7 +34,8 @@ impl CpgService {
         }
     }
 
-    /// Notifies the group even if the process is not a member, as corosync does.
+    /// Handles a delivered leave: notifies the group and removes the process. As in corosync, the
+    /// group is notified even if the process is not a member.
     pub(super) fn remove_process(
         &mut self,
         node: u32,
@@ -42,6 +49,7 @@ impl CpgService {
         let is_it = |process: &GroupMember| {
             process.node == node && process.pid == pid && *process.group == *group
         };
+        // If the end of a process arrives before its join, the join will add a dead member.
         let has_overtaken_join =
             reason == reason::PROCESS_DOWN && !self.processes.iter().any(is_it);
         if node == self.id && has_overtaken_join {
@@ -50,7 +58,8 @@ impl CpgService {
         self.processes.retain(|process| !is_it(process));
     }
 
-    /// The messages that list the node's own processes for the synchronization.
+    /// Returns the messages by which this node lists its own group members for the other nodes,
+    /// while a new ring synchronizes.
     pub(crate) fn own_processes(&self) -> impl Iterator<Item = CpgMessage> {
         let own = self.processes.iter().filter(|other| other.node == self.id);
         own.map(|process| CpgMessage {
@@ -62,13 +71,15 @@ impl CpgService {
         })
     }
 
-    /// All nodes of the ring have multicast their processes.
+    /// Applies a new ring to the groups, once all nodes have multicast their lists of processes,
+    /// and notifies the clients.
     pub(crate) fn sync_activated(&mut self, outbox: &mut CpgOutbox) {
         self.synced_members = self.members.clone();
         self.remove_lost_nodes(outbox);
         let (own, listed): (Vec<_>, Vec<_>) = std::mem::take(&mut self.listed)
             .into_iter()
             .partition(|process| process.node == self.id);
+        // A local process that has ended since it was listed stays a member on the other nodes.
         for process in own {
             if self.members.len() > 1 && !self.processes.contains(&process) {
                 outbox
@@ -81,7 +92,8 @@ impl CpgService {
         self.send_rings(outbox);
     }
 
-    /// Removes the processes of lost nodes; one event for each group, ordered by name.
+    /// Removes the processes of the nodes that have left the ring. Each affected group gets one
+    /// event, in the order of the groups' names.
     fn remove_lost_nodes(&mut self, outbox: &mut CpgOutbox) {
         let mut changes = Changes::new();
         let lost = std::mem::take(&mut self.lost);
@@ -99,7 +111,8 @@ impl CpgService {
         }
     }
 
-    /// Adds the processes of new nodes, in reverse order of their lists, as corosync does.
+    /// Adds those `listed` processes that are not members yet, which run on nodes that have joined
+    /// the ring. As in corosync, the lists are read in reverse order.
     fn add_new_nodes(&mut self, listed: &[GroupMember], outbox: &mut CpgOutbox) {
         let mut changes = Changes::new();
         for process in listed.iter().rev() {
@@ -114,7 +127,8 @@ impl CpgService {
         }
     }
 
-    /// Removes processes of other nodes that are missing from the lists: they ended meanwhile.
+    /// Removes the processes of other nodes that are not `listed`, because they have ended
+    /// meanwhile.
     fn remove_missing_processes(&mut self, listed: &[GroupMember], outbox: &mut CpgOutbox) {
         let missing = |process: &&GroupMember| process.node != self.id && !listed.contains(process);
         let missing: Vec<_> = self.processes.iter().filter(missing).cloned().collect();
@@ -123,7 +137,8 @@ impl CpgService {
         }
     }
 
-    /// False if the process is a member already.
+    /// Inserts a process into the sorted list of members. Returns false if the process is already a
+    /// member of the group.
     fn add(&mut self, node: u32, pid: u32, group: &[u8]) -> bool {
         let same = |process: &GroupMember| (process.node, process.pid) == (node, pid);
         let mut processes = self.processes.iter();
@@ -137,13 +152,13 @@ impl CpgService {
         true
     }
 
-    /// The group's name, shared among its processes.
+    /// Returns a group's name in the allocation that its other members use, if there are any.
     fn shared_name(&self, group: &[u8]) -> GroupName {
         let known = self.processes.iter().find(|known| *known.group == *group);
         known.map_or_else(|| group.into(), |known| GroupName::clone(&known.group))
     }
 
-    /// Notifies the group's local members of a change.
+    /// Sends a membership change of a group to the local clients in that group.
     fn notify_change(
         &mut self,
         group: &[u8],
@@ -151,12 +166,13 @@ impl CpgService {
         left: &[Address],
         outbox: &mut CpgOutbox,
     ) {
+        // A local client that has joined becomes a member first, so that it receives its own join.
         for joined in joined.iter().filter(|who| who.nodeid.get() == self.id) {
             let mut clients = self.clients.values_mut();
             let is_it = |client: &&mut CpgClient| {
                 client.pid == joined.pid.get() && *client.group == *group && !client.finalized
             };
-            // At most one: a process joins a group through one connection.
+            // At most one client matches, because a process joins a group through one connection.
             if let Some(client) = clients.find(is_it) {
                 client.state = JoinState::Joined;
             }
@@ -182,6 +198,7 @@ impl CpgService {
         self.send_initial_rings(outbox);
     }
 
+    /// Returns the members of a group, without the processes in `left`.
     pub(super) fn members_of(&self, group: &[u8], left: &[Address]) -> Vec<Address> {
         let processes = self.processes.iter();
         let group = processes.filter(|process| *process.group == *group);
@@ -193,8 +210,8 @@ impl CpgService {
         members.filter(|member| !has_left(member)).collect()
     }
 
-    /// Sends the initial ring to new members that requested it; corosync does so with the next
-    /// change of any group.
+    /// Sends the current ring to each client that has asked for it in its join and has not received
+    /// it yet. corosync does so with the next change of any group.
     fn send_initial_rings(&mut self, outbox: &mut CpgOutbox) {
         let event = Event::TotemConfchg {
             ring: self.ring,
@@ -208,6 +225,7 @@ impl CpgService {
         }
     }
 
+    /// Sends the newly synchronized ring to all clients of cpg, the newest connection first.
     fn send_rings(&self, outbox: &mut CpgOutbox) {
         let clients = self.clients.iter().rev();
         let open = clients.filter(|(_, client)| !client.finalized);

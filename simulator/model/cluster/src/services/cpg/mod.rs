@@ -1,28 +1,32 @@
-//! The cpg service: closed process groups, as in corosync 3.1's `cpg.c`.
+//! Simulates the cpg service, which provides closed process groups as corosync 3.1's `cpg.c` does.
 //!
-//! Every node has a list of all processes in all groups. The list changes only by messages in the
-//! ring's total order and when cpg's synchronization ends: processes of lost nodes are removed
-//! first, then those of new nodes are added, from the lists that all nodes have multicast.
+//! Every node has a list of all processes in all groups, and the nodes of a ring must agree on that
+//! list. So the list changes in only two ways. Joins and leaves are messages in the ring's total
+//! order. And when a new ring synchronizes, every node multicasts its own processes; at the end,
+//! each node removes the processes of lost nodes, and then adds those of new nodes.
 //!
-//! Differences from corosync, which protect the daemon and other clients:
+//! # Differences from corosync
 //!
-//! - A node has at most [`PROCESSES_MAX`] processes in groups, a connection at most
+//! These differences protect the daemon and its other clients:
+//!
+//! - A node has at most [`PROCESSES_MAX`] processes in groups, and a connection has at most
 //!   [`ITERATORS_MAX`](iteration::ITERATORS_MAX) iterators. corosync has no limits.
 //! - A group with more than 128 members works, and the run warns of it. corosync corrupts its heap
 //!   when a node joins such a group's cluster.
 //! - Fragments that exceed the announced size of their message are rejected. With corosync they
 //!   overflow the buffer of the receiver's C library.
-//! - Zero-copy requests are rejected, as by newer versions. Older ones open and remove any file
-//!   that the client names.
+//! - Zero-copy requests are rejected, as in newer versions of corosync. Older versions open and
+//!   remove any file that the client names.
 //! - If a process ends while its node synchronizes, its leave message is sent afterwards, behind
 //!   the process's own messages, unless `Compat::dead_members` is set.
 //!
 //! # Dead members
 //!
-//! In corosync, and with `Compat::dead_members`, that leave message is sent at once. If it
-//! overtakes the process's join, all nodes keep the process until its node stops. If it comes
-//! between the node's list of processes and the end of cpg's synchronization, the other nodes add
-//! the process again from that list, and keep it until the next ring.
+//! corosync sends the leave message of such a process at once, and so does the model with
+//! `Compat::dead_members`. If the leave overtakes the process's join, all nodes keep the process
+//! until its node stops. If the leave comes between the node's list of processes and the end of
+//! cpg's synchronization, the other nodes add the process again from that list, and keep it until
+//! the next ring.
 
 mod iteration;
 mod membership;
@@ -37,10 +41,11 @@ use service::GroupName;
 pub(crate) use service::CpgService;
 pub use requests::CpgReply;
 
-/// Maximum number of processes of one node in groups.
+/// The maximum number of processes that one node may have in all groups together.
 pub(crate) const PROCESSES_MAX: usize = 4096;
 
-/// A message between the cpg services of a ring's nodes.
+/// A message between the cpg services of a ring's nodes, which concerns one process of the sending
+/// node and one group.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct CpgMessage {
     group: GroupName,
@@ -48,17 +53,23 @@ pub(crate) struct CpgMessage {
     content: Content,
 }
 
+/// What a cpg message says about its process and its group.
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum Content {
     Join,
     Leave {
+        /// Why the process leaves, as one of the constants in [`reason`].
         reason: u32,
     },
-    /// A process of the sender, multicast while the ring with this sequence number synchronizes.
+    /// The process is a member of the group. A node lists its members in this way while the ring
+    /// with this sequence number synchronizes.
     Process {
         ring: u64,
     },
+    /// The process has multicast these bytes to the group.
     Data(Vec<u8>),
+    /// A part of a large message of `total` bytes. `kind` marks the first, a middle or the last
+    /// part.
     Fragment {
         total: u32,
         kind: u32,
@@ -67,18 +78,19 @@ enum Content {
 }
 
 impl CpgMessage {
-    /// Whether a program has sent the message, and not the service itself.
+    /// Returns whether the message carries a program's data, and not a change of membership.
     pub(crate) fn is_data(&self) -> bool {
         matches!(self.content, Content::Data(_) | Content::Fragment { .. })
     }
 
-    /// Whether the message is the leave that follows the end of a connection.
+    /// Returns whether the message is the leave that cpg sends when a member's connection has
+    /// ended.
     pub(crate) fn is_of_closed_connection(&self) -> bool {
         let reason = membership::reason::PROCESS_DOWN;
         self.content == Content::Leave { reason }
     }
 
-    /// Size of the group's name and the data.
+    /// Returns the number of bytes in the group's name and in the program's data.
     pub(crate) fn size(&self) -> usize {
         let data = match &self.content {
             Content::Data(data) | Content::Fragment { data, .. } => data.len(),
@@ -88,17 +100,18 @@ impl CpgMessage {
     }
 }
 
-/// Messages that a node multicasts, and events for its clients.
+/// Collects the results of one call into cpg: messages to multicast, and events for local clients.
 #[derive(Debug, Default)]
 pub(crate) struct CpgOutbox {
     pub(crate) messages: Vec<CpgMessage>,
-    /// The client and the encoded event.
+    /// Each encoded event, with the client that is to receive it.
     pub(crate) events: Vec<(ClientId, Vec<u8>)>,
-    /// The sender and the number of the program's message that the events deliver.
+    /// If the events deliver a program's message: the sending node, and that node's number for the
+    /// message. The log uses them to match deliveries with multicasts.
     pub(crate) delivers: Option<(u32, u64)>,
     /// The groups that have grown beyond [`MEMBERS_MAX`](quorate_proto::cpg::MEMBERS_MAX).
     pub(crate) oversized_groups: Vec<Vec<u8>>,
-    /// The groups that keep a dead process of this node.
+    /// The groups that will keep a dead process of this node as a member, and for how long.
     pub(crate) dead_members: Vec<(GroupName, KeptUntil)>,
 }
 
@@ -112,6 +125,7 @@ impl CpgOutbox {
         });
     }
 
+    /// Queues an event for each of `clients`.
     fn notify(&mut self, clients: &[ClientId], event: &Event<'_>) {
         if !clients.is_empty() {
             let message = event.encode();

@@ -1,4 +1,4 @@
-//! Requests of cpg clients.
+//! Answers the requests that libcpg sends to a node, with the error codes that corosync returns.
 
 use quorate_engine::ClientId;
 use quorate_proto::CsError::{self, *};
@@ -10,22 +10,24 @@ use super::membership::reason;
 use super::service::{CpgClient, CpgService, JoinState};
 use super::{Content, CpgOutbox, PROCESSES_MAX};
 
-/// The result of a request.
+/// The answer of a node's cpg service to one request of a client.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CpgReply {
-    /// A `cs_error_t`.
+    /// The request's result, as a `cs_error_t`. It is `CS_OK` on success.
     pub error: CsError,
-    /// The reply message; `None` for a multicast, which has no reply.
+    /// The encoded reply for the client, or `None` for a multicast, which gets no reply.
     pub message: Option<Vec<u8>>,
 }
 
 impl CpgReply {
-    /// Whether the client is expected to retry.
+    /// Returns whether the request has failed only for the moment, so that the client is expected
+    /// to repeat it.
     #[must_use]
     pub fn is_retry(&self) -> bool {
         matches!(self.error, CS_ERR_TRY_AGAIN | CS_ERR_BUSY)
     }
 
+    /// Builds a reply that contains only a result. `reply` is the reply's id in cpg's protocol.
     fn status(reply: i32, error: CsError) -> Self {
         Self::with(error, status(reply, error))
     }
@@ -39,7 +41,8 @@ impl CpgReply {
 }
 
 impl CpgService {
-    /// Handles a request; `None` if the client is unknown.
+    /// Handles a request of a client, and returns the reply. Returns `None` if cpg does not know
+    /// the client.
     pub(crate) fn handle_request(
         &mut self,
         client: ClientId,
@@ -111,6 +114,8 @@ impl CpgService {
         })
     }
 
+    /// Handles `cpg_join`: checks the request, and multicasts the join. The client becomes a member
+    /// only when that message is delivered.
     fn join(
         &mut self,
         client: ClientId,
@@ -128,7 +133,8 @@ impl CpgService {
                 .iter()
                 .filter(|process| process.node == self.id)
         };
-        // Its leave message has not been delivered.
+        // The process has left through an earlier connection, but that leave has not been
+        // delivered.
         if own().any(|process| process.pid == pid && *process.group == *group) {
             return CS_ERR_TRY_AGAIN;
         }
@@ -154,8 +160,8 @@ impl CpgService {
 }
 
 impl CpgClient {
-    /// Leaves the group that the request names, even if the client joined another one, as corosync
-    /// does.
+    /// Handles `cpg_leave`. As in corosync, the leave is for the group that the request names, even
+    /// if the client has joined another group.
     fn leave(&mut self, group: &[u8], pid: u32, outbox: &mut CpgOutbox) -> CsError {
         match self.state {
             JoinState::Unjoined | JoinState::Leaving => return CS_ERR_NOT_EXIST,
@@ -176,6 +182,9 @@ impl CpgClient {
         CS_OK
     }
 
+    /// Multicasts one fragment of a large message. Returns `CS_ERR_INTERRUPT` if the group's
+    /// members have changed since the first fragment, because a new member would lack the
+    /// beginning.
     fn multicast_fragment(
         &mut self,
         total: u32,

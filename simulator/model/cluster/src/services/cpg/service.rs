@@ -1,4 +1,4 @@
-//! The cpg service of one node: its clients, and the delivery of messages.
+//! Holds the state of cpg on one node, and handles connections, new rings and delivered messages.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,10 +10,10 @@ use super::iteration::Iterators;
 use super::membership::reason;
 use super::{Content, CpgMessage, CpgOutbox};
 
-/// A group's name.
+/// The name of a cpg group, which may contain any bytes.
 pub(super) type GroupName = Arc<[u8]>;
 
-/// A member of a group.
+/// A process on some node that is a member of a cpg group.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct GroupMember {
     pub(super) node: u32,
@@ -21,38 +21,44 @@ pub(super) struct GroupMember {
     pub(super) group: GroupName,
 }
 
-/// A connection can join one group, once.
+/// How far a connection to cpg has got in joining and leaving its group. A connection can join only
+/// one group, and only once.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) enum JoinState {
-    /// It has not called `cpg_join`.
+    /// The client has not called `cpg_join`.
     #[default]
     Unjoined,
-    /// Its join message has not been delivered.
+    /// The client has called `cpg_join`, but its join message has not been delivered yet.
     Joining,
     Joined,
-    /// It has called `cpg_leave`. Final: corosync never returns to the first state, and continues
-    /// to send it the group's events.
+    /// The client has called `cpg_leave`. This state is final: corosync never returns to
+    /// `Unjoined`, and continues to send the group's events to the client.
     Leaving,
 }
 
-/// Progress of a fragmented message, in bytes.
+/// The announced size of a message that a client sends in fragments, and how many of these bytes
+/// the client has sent.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) struct Fragments {
     total: u32,
     sent: u32,
 }
 
+/// The state of one connection to a node's cpg service.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CpgClient {
     pub(super) state: JoinState,
     pub(super) group: GroupName,
     pub(super) pid: u32,
-    /// `CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF` was set, and the event was sent.
+    /// Whether the client has joined with `CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF`, which asks for
+    /// an event with the current ring.
     pub(super) initial_ring_requested: bool,
+    /// Whether the client has been sent the event that `initial_ring_requested` asks for.
     pub(super) initial_ring_sent: bool,
-    /// It has called `cpg_finalize` and receives no more events.
+    /// Whether the client has called `cpg_finalize`, after which it receives no more events.
     pub(super) finalized: bool,
-    /// Number of membership changes: a fragmented message must not span one.
+    /// The number of membership changes that the client has been sent. If it changes between the
+    /// fragments of a message, that message is interrupted.
     pub(super) changes: u64,
     pub(super) changes_at_first_fragment: u64,
     fragments: Fragments,
@@ -60,14 +66,15 @@ pub(super) struct CpgClient {
 }
 
 impl CpgClient {
-    /// Whether it receives the events of this group.
+    /// Returns whether this client receives the messages and membership changes of `group`.
     pub(super) fn receives(&self, group: &[u8]) -> bool {
         !self.finalized
             && matches!(self.state, JoinState::Joined | JoinState::Leaving)
             && *self.group == *group
     }
 
-    /// Accepts a fragment if it continues the message and stays within its size.
+    /// Counts a fragment of `len` bytes towards the client's message of `total` bytes. Returns
+    /// false if the fragment neither begins nor continues that message, or exceeds its size.
     pub(super) fn accept_fragment(&mut self, fragment_kind: u32, total: u32, len: usize) -> bool {
         let before = match fragment_kind {
             kind::FIRST => Fragments { total, sent: 0 },
@@ -88,20 +95,23 @@ impl CpgClient {
     }
 }
 
+/// The cpg service of one node: its clients, and its copy of the members of all groups.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CpgService {
+    /// The id of the node on which this service runs.
     pub(super) id: u32,
     pub(super) clients: BTreeMap<ClientId, CpgClient>,
-    /// Members of all groups, ascending by node and process id.
+    /// The members of all groups on all nodes, in ascending order of node id and process id.
     pub(super) processes: Vec<GroupMember>,
-    /// The latest ring, synchronized or not, and its members.
+    /// The node's latest ring, which may still be synchronizing.
     pub(super) ring: RingId,
+    /// The node ids of the members of `ring`.
     pub(super) members: Vec<u32>,
-    /// Members of the latest synchronized ring.
+    /// The node ids of the members of the last ring for which cpg has synchronized.
     pub(super) synced_members: Vec<u32>,
-    /// Those of them that left.
+    /// Those `synced_members` that have not come into the latest ring together with this node.
     pub(super) lost: Vec<u32>,
-    /// Processes that the nodes have multicast during this synchronization.
+    /// The processes that the nodes have listed so far during the current synchronization.
     pub(super) listed: Vec<GroupMember>,
 }
 
@@ -118,9 +128,10 @@ impl CpgService {
         self.clients.insert(client, CpgClient::default());
     }
 
-    /// A connection has ended, which counts as the end of the process. As in corosync, the
-    /// process stays a member until its node leaves if the group's name is empty, or if it called
-    /// `cpg_leave` with another group's name.
+    /// Removes a client whose connection has ended, and multicasts that its process is down.
+    ///
+    /// As in corosync, the process stays a member until its node leaves if the group's name is
+    /// empty, or if the client has called `cpg_leave` with another group's name.
     pub(crate) fn disconnect(&mut self, client: ClientId, outbox: &mut CpgOutbox) {
         let Some(client) = self.clients.remove(&client) else {
             return;
@@ -132,14 +143,16 @@ impl CpgService {
         }
     }
 
-    /// A stopping corosync closes its connections first: the processes leave before their node.
+    /// Closes all connections, the newest first. A stopping corosync does this first, so its
+    /// processes leave their groups before the node leaves the ring.
     pub(crate) fn disconnect_all(&mut self, outbox: &mut CpgOutbox) {
         for client in self.clients.keys().rev().copied().collect::<Vec<_>>() {
             self.disconnect(client, outbox);
         }
     }
 
-    /// A ring has formed. `stayed` are the members that come from the same ring as this node.
+    /// Records that the node has entered a new ring. `stayed` lists the members that come from the
+    /// same ring as this node. The groups change only when the ring has synchronized.
     pub(crate) fn ring_changed(&mut self, ring: RingId, members: &[u32], stayed: &[u32]) {
         self.ring = ring;
         self.members = members.to_vec();
@@ -148,7 +161,7 @@ impl CpgService {
         self.lost = lost.filter(|node| !stayed.contains(node)).collect();
     }
 
-    /// Handles a message that has been delivered.
+    /// Handles a cpg message that totem has delivered from the node `from`.
     pub(crate) fn deliver(&mut self, from: u32, message: &CpgMessage, outbox: &mut CpgOutbox) {
         let CpgMessage {
             group,
@@ -160,6 +173,7 @@ impl CpgService {
             Content::Join => self.add_process(from, pid, group, outbox),
             Content::Leave { reason } => self.remove_process(from, pid, group, *reason, outbox),
             Content::Process { ring } => {
+                // Ignore a list that is left over from an earlier ring.
                 if *ring == self.ring.seq {
                     let (node, group) = (from, GroupName::clone(group));
                     self.listed.push(GroupMember { node, pid, group });
@@ -188,7 +202,8 @@ impl CpgService {
         }
     }
 
-    /// Sends a message to the group's local members, unless the sending node has no member in it.
+    /// Sends an event with a program's data to the group's local members. Drops the event if the
+    /// sending node has no member in the group.
     fn deliver_to_group(&self, from: u32, group: &[u8], event: &Event<'_>, outbox: &mut CpgOutbox) {
         if self.has_member(from, group) {
             outbox.notify(&self.receivers(group), event);
@@ -200,7 +215,8 @@ impl CpgService {
         processes.any(|process| process.node == node && *process.group == *group)
     }
 
-    /// Local clients that receive the group's events, the newest connection first, as in corosync.
+    /// Returns the local clients that receive a group's events. As in corosync, the newest
+    /// connection comes first.
     pub(super) fn receivers(&self, group: &[u8]) -> Vec<ClientId> {
         let clients = self.clients.iter().rev();
         let receivers = clients.filter(|(_, client)| client.receives(group));
