@@ -1,4 +1,4 @@
-//! Applies an [`Operation`] to a cluster.
+//! Translates each [`Operation`] of a scenario into the calls of [`Cluster`] that carry it out.
 
 use quorate_engine::NodeId;
 use quorate_proto::CsError;
@@ -7,10 +7,11 @@ use quorate_scenario::{DaemonState, Operation, ProgramAction, Situation};
 use crate::cluster::{Cluster, OperationError};
 
 impl Cluster {
-    /// What decides which operations are possible now.
+    /// Returns the facts that decide which operations are possible now: the states of the nodes,
+    /// the configuration, and the injected faults.
     #[must_use]
     pub fn situation(&self) -> Situation {
-        // A node that is leaving cannot be relied on.
+        // A node that is stopping is about to be down, so no operation may rely on it.
         let state = |node| match self.daemon_state(node)? {
             DaemonState::Leaving => Some((node, DaemonState::Down)),
             state => Some((node, state)),
@@ -22,11 +23,12 @@ impl Cluster {
         }
     }
 
-    /// Runs an operation. Returns the answer of votequorum, if the operation is a request to it.
+    /// Runs an operation of a scenario. Returns votequorum's answer if the operation is a request
+    /// to votequorum, and otherwise `CS_OK`.
     ///
     /// # Errors
     ///
-    /// If it is not possible in the cluster's state.
+    /// If the operation is not possible in the cluster's state, or is not simulated.
     pub fn operate(&mut self, operation: &Operation) -> Result<CsError, OperationError> {
         self.permits(operation)?;
         match operation {
@@ -95,7 +97,8 @@ impl Cluster {
         Ok(CsError::CS_OK)
     }
 
-    /// Examines all nodes of an operation first, so that it is not half done.
+    /// Fails unless all nodes of an operation are in a state that permits it. Checking them first
+    /// keeps an operation on several nodes from being half done.
     fn permits(&self, operation: &Operation) -> Result<(), OperationError> {
         let transition = operation.transition();
         for node in transition.nodes {
@@ -113,6 +116,7 @@ impl Cluster {
     }
 }
 
+/// Returns the error for an operation whose corosync.conf has not been loaded from `file`.
 fn unread(file: &str) -> OperationError {
     OperationError::Invalid(format!("{file} has not been read"))
 }

@@ -1,6 +1,8 @@
-//! The state of a cluster's faults, which `quorate-daemon` applies to calls.
+//! Decides which calls of programs an injected fault applies to.
 //!
-//! Random choices have a sequence of their own, from the cluster's seed, so that faults do not change anything else.
+//! A scenario's faults make chosen calls fail, wait or vanish. The cluster only keeps their state:
+//! whether each fault is on, and how many calls it has counted. `quorate-daemon` asks [`Faults`]
+//! about each call, and carries the fault's action out.
 
 use std::collections::BTreeSet;
 
@@ -9,15 +11,18 @@ use quorate_ipc::Service;
 use quorate_random::Rng;
 use quorate_scenario::fault::{Action, Call, CallFilter, Fault};
 
-/// The faults of a cluster with their state.
+/// The injected faults of a cluster, with the state that decides which calls they apply to.
 #[derive(Clone, Debug)]
 pub struct Faults {
-    /// The faults, with the number of counted calls.
+    /// Each fault, with the number of matching calls since it was last switched on.
     list: Vec<(Fault, u64)>,
     /// The indices of the faults that have applied to a call.
     pub(crate) used: BTreeSet<usize>,
+    /// The generator for faults that apply with a probability. It is separate from the cluster's
+    /// generators, so that a fault does not change the cluster's other random choices.
     rng: Rng,
-    /// Increases whenever a fault is switched on or off.
+    /// A version number that increases whenever a fault is switched on or off. A caller compares it
+    /// with the last value that it has seen, to learn that it must examine its connections again.
     pub changes: u64,
 }
 
@@ -25,7 +30,6 @@ impl Faults {
     pub(crate) fn new(faults: Vec<Fault>, seed: u64) -> Self {
         Faults {
             list: faults.into_iter().map(|fault| (fault, 0)).collect(),
-            // A sequence of its own: faults do not change the cluster's.
             rng: Rng::new(!seed),
             used: BTreeSet::new(),
             changes: 1,
@@ -42,8 +46,9 @@ impl Faults {
         }
     }
 
-    /// Counts a call and returns the action of the first fault that applies to it, with that
-    /// fault's index.
+    /// Counts a program's call for every active fault that matches it, and decides whether a fault
+    /// applies. Returns the index and the action of the first fault that applies, which the caller
+    /// must carry out.
     pub fn apply(&mut self, call: &Call) -> Option<(usize, Action)> {
         let mut applied = None;
         for (number, (fault, count)) in self.list.iter_mut().enumerate() {
@@ -66,23 +71,25 @@ impl Faults {
         applied
     }
 
-    /// The faults that have applied to no call.
+    /// Returns the faults that have not applied to any call so far.
     pub fn unused(&self) -> impl Iterator<Item = &Fault> {
         let unused = (0..self.list.len()).filter(|number| !self.used.contains(number));
         unused.map(|number| &self.list[number].0)
     }
 
-    /// All faults, with their current state.
+    /// Returns a copy of all faults, which shows whether each is on at present.
     pub(crate) fn list(&self) -> Vec<Fault> {
         self.list.iter().map(|(fault, _)| fault.clone()).collect()
     }
 
-    /// Whether a fault is on.
+    /// Returns whether the fault with the index `number`, as [`apply`](Self::apply) returns it, is
+    /// switched on.
     pub fn is_on(&self, number: usize) -> bool {
         self.list[number].0.on
     }
 
-    /// Whether events of this service are held on this node.
+    /// Returns whether an active fault holds back the events that `service` sends to its clients on
+    /// `node`.
     pub fn holds_events(&self, node: NodeId, service: Service) -> bool {
         self.list.iter().any(|(fault, _)| {
             fault.on && fault.action == Action::HoldEvents && fault.concerns(node, service)

@@ -1,4 +1,7 @@
-//! Summaries of messages, requests and notifications for the log.
+//! Formats votequorum's messages, requests, replies and notifications as short texts for the log.
+//!
+//! Recordings of real nodes contain notifications in the same form, so this module also parses
+//! those texts for a replay.
 
 use quorate_engine::{LogLevel, Message, NodeFlags, NodeId, Reconfigure, Reply, Request, Timer};
 use quorate_proto::votequorum::Event;
@@ -9,6 +12,7 @@ fn lossy(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
+/// Returns the log's text for a message between the votequorum services of a ring.
 pub(crate) fn message(message: &Message) -> String {
     match message {
         Message::NodeInfo {
@@ -42,6 +46,7 @@ pub(crate) fn message(message: &Message) -> String {
     }
 }
 
+/// Returns the log's text for a client's request to votequorum.
 pub(crate) fn request(request: &Request) -> String {
     match request {
         Request::GetInfo { node } => format!("getinfo {node}"),
@@ -67,6 +72,7 @@ pub(crate) fn request(request: &Request) -> String {
     }
 }
 
+/// Returns the log's text for a reply of votequorum.
 pub(crate) fn reply(reply: &Reply) -> String {
     match reply {
         Reply::Status(status) | Reply::Info(Err(status)) | Reply::ExtraInfo(Err(status)) => {
@@ -87,8 +93,10 @@ pub(crate) fn reply(reply: &Reply) -> String {
     }
 }
 
-/// A notification of votequorum: `nodelist 1.10: 1 2 3`, `quorum 1: 2/1 3/2` (each node with its
-/// state), `expected 4` or `extra info of 2, 17 bytes`.
+/// Returns the log's text for a notification of votequorum.
+///
+/// The four forms are `nodelist 1.10: 1 2 3`, `quorum 1: 2/1 3/2` (each node with its state),
+/// `expected 4` and `extra info of 2, 17 bytes`.
 #[must_use]
 pub fn notification(event: &Event<'_>) -> String {
     match event {
@@ -116,28 +124,28 @@ pub fn notification(event: &Event<'_>) -> String {
     }
 }
 
-/// A parsed notification.
+/// A notification of votequorum, as far as it can be recovered from its text in a log.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum ParsedNotification {
-    /// The ring's sequence number and its members.
+    /// The node has entered the ring with this sequence number and these members.
     NodeList { seq: u64, members: Vec<u32> },
-    /// Quorum, and all nodes with their states.
+    /// The node has decided on quorum. `nodes` contains the id and the state of each known node.
     Quorum {
         quorate: bool,
         nodes: Vec<(u32, u32)>,
     },
-    /// Expected votes.
+    /// The expected votes have changed to this number.
     ExpectedVotes(u32),
-    /// Extra information of a quorum device.
+    /// The extra information of some node's quorum device has changed.
     ExtraInfo,
 }
 
-/// The sequence number in the text of a ring's id.
+/// Parses the hexadecimal sequence number from the text of a ring id: 16 for `1.10`.
 pub(crate) fn ring_number(ring: &str) -> Option<u64> {
     u64::from_str_radix(ring.split_once('.')?.1, 16).ok()
 }
 
-/// Parses the text that [`notification`] writes.
+/// Parses the text that [`notification`] writes. Returns `None` for any other text.
 pub(crate) fn parse_notification(text: &str) -> Option<ParsedNotification> {
     if let Some(votes) = text.strip_prefix("expected ") {
         return votes.parse().ok().map(ParsedNotification::ExpectedVotes);

@@ -1,4 +1,5 @@
-//! The simulated cluster as the nodes of a scenario.
+//! Implements [`Nodes`] for the simulated cluster. The scenario player uses that trait, so that it
+//! can drive simulated and real nodes alike.
 
 use std::time::Duration;
 
@@ -99,7 +100,8 @@ impl Nodes for Cluster {
         })
     }
 
-    /// The links may pass through a state that the simulation does not model.
+    /// Applies a change of a link that another change follows at the same instant. The state in
+    /// between is not checked, so it may be one that the simulation does not model.
     fn apply_passing(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
         let (Operation::LinkDown(link) | Operation::LinkUp(link)) = operation else {
             return self.apply(operation);
@@ -116,13 +118,15 @@ impl Nodes for Cluster {
     }
 
     fn reach(&mut self, time: Duration) -> bool {
-        // The wait for links depends on their pings, which no scenario can foresee.
+        // A step is not late if it had to wait for links, because that wait depends on their pings,
+        // which no scenario can foresee.
         let is_on_time = self.now() <= time || self.have_links_just_changed();
         self.run_until(time);
         is_on_time
     }
 }
 
+/// Converts a node's votequorum state into the status that expectations and `quorate ctl` use.
 fn engine_status(engine: &Engine, info: &NodeInfo) -> NodeStatus {
     let has = |flag| info.flags & flag != 0;
     let (node, seq) = (engine.ring().node.0, engine.ring().seq);

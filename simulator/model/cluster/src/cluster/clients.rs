@@ -1,4 +1,8 @@
-//! What the daemons need to serve clients: connections, requests, outputs, timers and faults.
+//! The interface through which `quorate-daemon` serves programs from a simulated cluster.
+//!
+//! The model does no I/O. Its owner opens a connection for each client, passes the client's
+//! requests in, and takes the replies and events out as [`Output`]s. The owner also takes the
+//! actions on programs and machines that operations have caused, since only it can carry them out.
 
 use std::time::Duration;
 
@@ -19,14 +23,16 @@ use crate::services::Progress;
 use crate::services::cpg::CpgReply;
 use crate::event_queue::Event;
 
-/// What the owner of a cluster has asked for, or has not taken yet.
+/// The work that a cluster has left for its owner to take, and the wakeups that the owner has asked
+/// for.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Pending {
     pub(super) new_nodes: Vec<NodeId>,
     pub(super) program_actions: Vec<(Target, ProgramAction)>,
     pub(super) machine_operations: Vec<Operation>,
-    /// The number of scheduled [`Event::Wakeup`].
+    /// The number of [`Event::Wakeup`]s that are scheduled.
     pub(super) wakeups: usize,
+    /// Whether an [`Event::Tick`] is scheduled.
     pub(super) has_tick: bool,
 }
 
@@ -85,7 +91,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Passes a request to cpg and returns its reply. A multicast message is delivered later.
+    /// Passes a client's request to cpg, and returns the reply at once. A message that the request
+    /// multicasts is delivered later, when the token has come.
     ///
     /// # Errors
     ///
@@ -109,8 +116,9 @@ impl Cluster {
         node.ok_or(OperationError::UnknownClient(client.0))
     }
 
-    /// Adds the node's state changes to the [outputs](Self::take_outputs): membership, quorum,
-    /// keys, start and stop.
+    /// Makes a node report its changes of state in the [outputs](Self::take_outputs): its rings,
+    /// its quorum, its cmap keys, and its start and stop. The events for its cpg clients also need
+    /// this.
     ///
     /// # Errors
     ///
@@ -120,21 +128,26 @@ impl Cluster {
         Ok(())
     }
 
-    /// Removes and returns the outputs since the last call.
+    /// Removes and returns the replies, events and changes of state that the nodes have produced
+    /// since the last call.
     pub fn take_outputs(&mut self) -> Vec<Output> {
         std::mem::take(&mut self.services.outbox.to_clients)
     }
 
-    /// Removes and returns the nodes that were added since the last call, at first all.
+    /// Removes and returns the nodes that were added since the last call. The first call returns
+    /// all nodes.
     pub fn take_new_nodes(&mut self) -> Vec<NodeId> {
         std::mem::take(&mut self.pending.new_nodes)
     }
 
-    /// Removes and returns what operations have done to programs, which the caller has to carry out.
+    /// Removes and returns the actions on programs that operations have requested, such as a start
+    /// or a signal. The model has no programs, so the caller must carry these actions out.
     pub fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)> {
         std::mem::take(&mut self.pending.program_actions)
     }
 
+    /// Removes and returns the power cuts and the operations on disks and clocks, which the caller
+    /// must carry out.
     pub(crate) fn take_machine_operations(&mut self) -> Vec<Operation> {
         std::mem::take(&mut self.pending.machine_operations)
     }
@@ -143,6 +156,7 @@ impl Cluster {
         self.pending.machine_operations.push(operation);
     }
 
+    /// Adds a warning about a node to the cluster's log.
     pub fn warn(&mut self, node: NodeId, text: String) {
         let level = "warning".into();
         self.record_on(node, LogEvent::Log { level, text });
@@ -152,28 +166,34 @@ impl Cluster {
         self.pending.program_actions.push((target, action));
     }
 
-    /// The number of votequorum's messages that wait for the token; 0 for an unknown node.
+    /// Returns the number of votequorum's messages that wait for the token on a node, or 0 if the
+    /// node is unknown.
     #[must_use]
     pub fn backlog(&self, node: NodeId) -> usize {
         self.known(node)
             .map_or(0, |node| self.delivery.backlog(node))
     }
 
-    /// Whether the node refuses cpg requests because its ring synchronizes or its send queue is
-    /// full.
+    /// Returns whether a node refuses cpg requests, because its ring is synchronizing or its send
+    /// queue [is full](Self::has_full_queue).
     #[must_use]
     pub fn is_flow_controlled(&self, node: NodeId) -> bool {
         self.known(node)
             .is_ok_and(|node| self.delivery.is_flow_controlled(node, self.now()))
     }
 
+    /// Returns whether a node's totem send queue is full, really or because of
+    /// [`flow_control`](Self::flow_control). Unlike
+    /// [`is_flow_controlled`](Self::is_flow_controlled), this ignores a synchronization, so it is
+    /// the condition under which votequorum refuses requests.
     pub fn has_full_queue(&self, node: NodeId) -> bool {
         self.known(node)
             .is_ok_and(|node| self.delivery.is_full(node, self.now()))
     }
 
-    /// Lets a node behave for this time as if its send queue were full: it [refuses cpg
-    /// requests](Self::is_flow_controlled), and still delivers messages. A stop ends that.
+    /// Makes a node behave as if its send queue were full, for the duration `time` or until the
+    /// node stops. The node [refuses cpg requests](Self::is_flow_controlled), but still delivers
+    /// messages.
     ///
     /// # Errors
     ///
@@ -188,22 +208,30 @@ impl Cluster {
         Ok(())
     }
 
-    /// What a node has received so far; nothing if it is unknown.
+    /// Returns how many deliveries, rings and other events a node has seen so far. All counts are 0
+    /// for an unknown node.
     #[must_use]
     pub fn progress(&self, node: NodeId) -> Progress {
         let progress = self.known(node).map(|node| self.services.progress(node));
         progress.unwrap_or_default()
     }
 
-    /// Takes note that a program begins a sync or a stall, which a step may wait for.
+    /// Counts that a program on `node` begins a file sync or a stall, which a step may wait for.
+    ///
+    /// # Panics
+    ///
+    /// If `event` is of another kind, which the cluster counts itself.
     pub fn count_program_event(&mut self, node: NodeId, event: ClusterEvent) {
         if let Ok(node) = self.known(node) {
             self.services.count_program_event(node, event);
         }
     }
 
-    /// Starts a timer of a service and returns its number for [`TimerExpired`](super::OutputKind::TimerExpired). A
-    /// stopped node loses it; a paused node gets it when it is resumed.
+    /// Starts a timer in virtual time for a service that the caller implements, such as cfg.
+    /// Returns the number that the output [`TimerExpired`](super::OutputKind::TimerExpired) will
+    /// carry.
+    ///
+    /// The timer is lost if the node stops. A paused node reports the expiry when it is resumed.
     ///
     /// # Errors
     ///
@@ -212,27 +240,27 @@ impl Cluster {
         Ok(self.on(self.running(node)?, |corosync| corosync.start_timer(after)))
     }
 
-    /// Cancels a timer, if it is running.
+    /// Cancels the timer for which [`start_timer`](Self::start_timer) returned `number`. Does
+    /// nothing if that timer is not running.
     pub fn cancel_timer(&mut self, node: NodeId, number: u64) {
         if let Ok(node) = self.known(node) {
             self.on(node, |corosync| corosync.cancel_timer(number));
         }
     }
 
-    /// Whether an injected fault has applied to any call.
+    /// Returns whether any injected fault has affected a program's call so far.
     #[must_use]
     pub fn has_fault_applied(&self) -> bool {
         !self.faults.used.is_empty()
     }
 
-    /// Replaces the injected faults, which apply to clients of
-    /// `quorate-daemon`.
+    /// Replaces the faults that `quorate-daemon` injects into the calls of programs.
     pub fn set_faults(&mut self, faults: Vec<Fault>) {
         self.faults = Faults::new(faults, self.seed);
     }
 
-    /// Switches all faults with this name on or off. Calls are counted from the time of switching
-    /// on.
+    /// Switches all injected faults with this name on or off, and logs that. A fault counts calls
+    /// from the moment at which it is switched on.
     pub fn switch_fault(&mut self, name: &str, on: bool) {
         let action = if on { "switched on" } else { "switched off" };
         let text = format!("{name}: {action}");
@@ -241,43 +269,56 @@ impl Cluster {
         self.faults.switch(name, on);
     }
 
-    /// Schedules an event at this time; the cluster is not idle before.
+    /// Schedules an empty event at the time `at`, so that the caller gets control then, for example
+    /// to release a delayed request. The cluster does not count as idle until that event has run.
     pub fn wake_at(&mut self, at: Duration) {
         self.pending.wakeups += 1;
         self.events.schedule_at(at, Event::Wakeup);
     }
 
-    /// Schedules an event at this time, unless there is one before. The cluster may be idle before.
+    /// Schedules an empty event at the time `at`, unless an earlier call's event is still pending.
+    ///
+    /// Unlike [`wake_at`](Self::wake_at), this does not keep the cluster from being idle, so it
+    /// suits periodic work such as updating statistics.
     pub fn tick_at(&mut self, at: Duration) {
         if !std::mem::replace(&mut self.pending.has_tick, true) {
             self.events.schedule_at(at, Event::Tick);
         }
     }
 
-    /// Logs an event of a program's connection to a node.
+    /// Adds an event of a node to the cluster's log, at the present virtual time. The caller logs
+    /// what happens on programs' connections in this way.
     pub fn record_on(&mut self, node: NodeId, event: LogEvent) {
         self.events.record(self.network.node(node), event);
     }
 
+    /// Stops the services from logging the notifications that they send to clients. A caller that
+    /// delays these notifications logs them itself, when it passes them on.
     pub fn stop_logging_notifications(&mut self) {
         self.events.logs_notifications = false;
     }
 
+    /// Returns a number that no client, ring or timer of this cluster has. The caller can use it to
+    /// identify a connection to one of its own services.
     pub fn number(&mut self) -> u64 {
         self.events.new_number()
     }
 
-    /// A node's own entry in the configuration that it runs with.
+    /// Returns a node's own entry in the node list that it runs with. Returns `None` if the node is
+    /// unknown or not in that list.
     pub fn own_entry(&self, node: NodeId) -> Option<&NodeConfig> {
         self.services.config(self.network.node(node)?).entry()
     }
 
-    /// All nodes that the cluster has had or will have.
+    /// Returns every node that was ever added to the cluster, in ascending order. Unlike
+    /// [`nodes`](Self::nodes), this includes stopped nodes that corosync.conf no longer lists, or
+    /// does not list yet.
     pub fn known_nodes(&self) -> impl Iterator<Item = NodeId> {
         self.network.nodes().map(Node::id)
     }
 
-    /// What a node's totem has counted.
+    /// Returns the totem statistics of a node since its corosync started. All counts are 0 for an
+    /// unknown node.
     pub fn counters(&self, node: NodeId) -> Counters {
         let Ok(node) = self.known(node) else {
             return Counters::default();
@@ -290,7 +331,8 @@ impl Cluster {
         }
     }
 
-    /// When a node was resumed after a pause that corosync reports, and how long that was.
+    /// Returns the end and the length of each pause of a node's running corosync that exceeded 80%
+    /// of the token timeout, the oldest first. corosync reports these pauses as `stats.schedmiss`.
     pub fn scheduling_misses(&self, node: NodeId) -> &[(Duration, Duration)] {
         self.known(node)
             .map_or(&[], |node| self.services.scheduling_misses(node))

@@ -1,11 +1,13 @@
-//! Operations on quorum devices and their server.
+//! Implements the cluster's operations on the simulated quorum devices and on their server,
+//! `corosync-qnetd`.
 
 use quorate_engine::NodeId;
 
 use super::{Cluster, DeviceAction, OperationError};
 
 impl Cluster {
-    /// Starts or stops the quorum device of a node, or changes its vote.
+    /// Applies an action to the simulated quorum device of a node: for example, starts or stops the
+    /// device, or changes its vote.
     ///
     /// # Errors
     ///
@@ -19,9 +21,11 @@ impl Cluster {
         Ok(())
     }
 
-    /// Gives every node of a cluster with a quorum device of model `net` a `corosync-qdevice`, which
-    /// starts with the node, and follows a `corosync-qnetd` outside of the cluster. They end when
-    /// a program registers a quorum device. Must be called before any node starts.
+    /// Starts a simulated `corosync-qnetd` outside the cluster, if the configuration has a usable
+    /// quorum device of model `net`. Must be called before any node starts.
+    ///
+    /// Each node then runs a simulated `corosync-qdevice`, which starts with the node and follows
+    /// that server. These devices end when a program registers a quorum device of its own.
     pub fn start_qnetd(&mut self) {
         self.devices.awaits_configuration =
             self.config().keys().get("quorum.device.model").is_none();
@@ -30,20 +34,23 @@ impl Cluster {
         }
     }
 
-    /// Whether the devices follow a simulated `corosync-qnetd`.
+    /// Returns whether the cluster has a simulated `corosync-qnetd`, even one that is killed at the
+    /// moment.
     #[must_use]
     pub fn has_qnetd(&self) -> bool {
         self.devices.has_qnetd()
     }
 
-    /// Whether a reload has added a quorum device that does not run yet.
+    /// Returns whether a reload has added a quorum device to the configuration, whose server and
+    /// devices have not been started yet.
     pub(crate) fn lacks_devices(&self) -> bool {
         self.devices.awaits_configuration
             && self.config().keys().get("quorum.device.model").is_some()
     }
 
-    /// Kills the simulated `corosync-qnetd`, or starts it again. If a reload has added the quorum device, that also starts
-    /// the devices of the running nodes.
+    /// Kills the simulated `corosync-qnetd`, or starts it again if `reachable` is true. If a reload
+    /// has added the quorum device, starting the server also starts the devices of the running
+    /// nodes.
     pub fn set_qnetd_reachable(&mut self, reachable: bool) {
         if reachable && self.lacks_devices() {
             self.start_qnetd();
@@ -54,7 +61,8 @@ impl Cluster {
         self.with_devices(|devices, cx| devices.set_qnetd_running(reachable, cx));
     }
 
-    /// Sets the result of the heuristics of a node's device, which may be down. At first they pass.
+    /// Sets whether the heuristics of a node's quorum device pass, which they do at first. The
+    /// server prefers a partition in which more nodes pass. The node may be down.
     ///
     /// # Errors
     ///

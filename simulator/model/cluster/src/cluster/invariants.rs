@@ -1,4 +1,8 @@
-//! Invariants, checked after every event and every operation.
+//! Checks the properties that a healthy cluster always has, after every event and every operation.
+//!
+//! [`ViolationKind`] lists the invariants. Nodes may disagree for a moment while a ring forms or a
+//! message is under way. So quorum is examined only on rings that have synchronized, and agreement
+//! only on rings that have also delivered all their messages.
 
 use std::collections::BTreeSet;
 
@@ -15,55 +19,56 @@ use crate::qdevice::Devices;
 use crate::services::Services;
 use crate::event_queue::EventQueue;
 
-/// A violated invariant. The same configuration, operations and seed reproduce it at the same time.
+/// A report that a simulated cluster has violated an invariant. The same configuration, operations
+/// and seed reproduce the violation at the same time.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 #[error("at {at:?}, seed {seed}: {kind}")]
 pub struct Violation {
-    /// The virtual time.
+    /// The virtual time at which the violation began.
     pub at: Duration,
     /// The cluster's seed.
     pub seed: u64,
-    /// The invariant.
+    /// The invariant that was violated, with the details.
     pub kind: ViolationKind,
-    /// Whether a second partition was quorate only by an old vote of a quorum device, which expires by itself.
+    /// Whether a second partition was quorate only through an outdated vote of a quorum device.
+    /// Such a vote expires by itself, so the overlap is temporary.
     pub is_device_overlap: bool,
 }
 
-/// The invariants.
+/// The invariants of a cluster. Each variant states one invariant, and describes a violation of it.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum ViolationKind {
     /// At most one partition is quorate once membership changes are complete. Otherwise two parts
-    /// of the cluster would run the same services. Some of corosync's options allow this; it is
-    /// reported in any configuration.
+    /// of the cluster would run the same services. Some of corosync's options allow two quorate
+    /// partitions, but they are reported in any configuration.
     #[error("{} partitions are quorate at once: {}", .0.len(), rings(.0))]
     TwoQuorate(Vec<(RingId, Vec<NodeId>)>),
     /// The ring sequence number of a node increases with every ring.
     #[error("ring sequence number of node {node} went from {before:x} to {after:x}")]
     RingSeqDecreased {
-        /// The node.
         node: NodeId,
-        /// The sequence number of its last ring.
+        /// The sequence number that the node had stored before.
         before: u64,
-        /// The sequence number of its new ring.
+        /// The sequence number of the node's new ring.
         after: u64,
     },
-    /// The members of a ring agree on its id, on quorum and on expected votes. The latter two are
-    /// only checked while no option or operation lets votequorum's rules diverge.
+    /// The members of a ring agree on the ring's id, on quorum and on expected votes. Quorum and
+    /// expected votes are checked only while no option or operation allows the members to differ.
     #[error("nodes {} and {} of ring {ring} do not agree on {what}", .nodes.0, .nodes.1)]
     Disagreement {
-        /// The ring.
         ring: RingId,
         /// Two members that disagree.
         nodes: (NodeId, NodeId),
-        /// `ring`, `quorate` or `expected votes`.
+        /// What the members disagree on: `ring`, `quorate` or `expected votes`.
         what: &'static str,
     },
     /// The nodes receive rings and cpg's messages as extended virtual synchrony requires. No
-    /// configuration allows otherwise: this is a defect of the simulation.
+    /// configuration allows otherwise, so a violation is a defect of the simulation.
     #[error("extended virtual synchrony: {0}")]
     Synchrony(crate::synchrony::Error),
 }
 
+/// Formats rings with their members for a message, as in `1.9 {1 2}, 3.9 {3}`.
 fn rings(rings: &[(RingId, Vec<NodeId>)]) -> String {
     let texts = rings.iter().map(|(ring, members)| {
         let ids: Vec<_> = members.iter().map(|node| node.0).collect();
@@ -72,20 +77,28 @@ fn rings(rings: &[(RingId, Vec<NodeId>)]) -> String {
     Vec::from_iter(texts).join(", ")
 }
 
+/// Checks a cluster's invariants, and collects the violations.
 #[derive(Clone, Debug)]
 pub(super) struct Invariants {
     seed: u64,
     pub(super) violations: Vec<Violation>,
+    /// Whether the cluster has changed since the last check.
     due: bool,
     /// Whether votequorum's rules guarantee agreement on quorum and expected votes.
     guaranteed: bool,
+    /// Whether the configuration sets `wait_for_all`.
     waits_for_all: bool,
+    /// The rings that are quorate at once in the ongoing violation, or none if there is no such
+    /// violation.
     two_quorate: BTreeSet<RingKey>,
+    /// The rings whose disagreement has been reported, so that it is not reported again.
     disagreeing: BTreeSet<RingKey>,
 }
 
 impl Invariants {
     pub(super) fn new(config: &QuorumConfig, seed: u64) -> Self {
+        // With too few expected votes, or with any of these options, the members of a ring may
+        // legitimately differ in quorum or expected votes.
         let sum: u64 = config
             .nodelist
             .iter()
@@ -112,17 +125,19 @@ impl Invariants {
         }
     }
 
-    /// The state changed; check the invariants after the current event.
+    /// Records that the cluster has changed, so that the next call of [`Self::check`] examines it.
     pub(super) fn changed(&mut self) {
         self.due = true;
     }
 
-    /// An operation affects some nodes and not others.
+    /// Stops requiring agreement on quorum and expected votes for the rest of the run, because an
+    /// operation may affect some nodes and not others.
     pub(super) fn suspend(&mut self) {
         self.due = true;
         self.guaranteed = false;
     }
 
+    /// Stops requiring agreement on quorum and expected votes if a client's request changes votes.
     pub(super) fn request(&mut self, request: &Request) {
         match request {
             Request::SetExpected { .. }
@@ -132,6 +147,8 @@ impl Invariants {
         }
     }
 
+    /// Checks that a new ring's sequence number is higher than the number that each member had
+    /// stored.
     pub(super) fn check_sequence(&mut self, new: &NewRing, events: &mut EventQueue) {
         for (member, old) in new.ring.members.iter().zip(&new.before) {
             let (node, before, after) = (member.id(), old.stored_seq, new.ring.id.seq);
@@ -148,6 +165,8 @@ impl Invariants {
         }
     }
 
+    /// Checks, if the cluster has changed, that at most one synchronized ring is quorate, and that
+    /// the members of each idle ring agree.
     pub(super) fn check(
         &mut self,
         membership: &Membership,
@@ -168,7 +187,8 @@ impl Invariants {
         let quorate = complete().filter(|ring| ring.members.iter().any(is_quorate));
         let quorate = Vec::from_iter(quorate);
         self.check_exclusion(&quorate, events);
-        // A vote that has just been taken back counts until its message is delivered.
+        // A ring may be quorate only through a device's vote that has just been taken back, which
+        // counts until the message about it is delivered.
         let is_lasting = |ring: &&&Ring| {
             let is_passing = !delivery.is_idle(ring)
                 || ring
@@ -182,6 +202,7 @@ impl Invariants {
             if let Some(violation) = self.last_exclusion() {
                 violation.is_device_overlap &= is_overlap;
             }
+            // Keep checking during an overlap, because it may turn out to last.
             self.due = is_overlap;
         }
         for ring in complete().filter(|ring| delivery.is_idle(ring)) {
@@ -189,6 +210,8 @@ impl Invariants {
         }
     }
 
+    /// Logs and stores a new violation. Two quorate partitions count as a temporary overlap until
+    /// [`Self::check`] finds that both stay quorate.
     pub(super) fn violated(&mut self, kind: ViolationKind, events: &mut EventQueue) {
         let text = kind.to_string();
         events.record(None, LogEvent::Violation { text });
@@ -201,18 +224,21 @@ impl Invariants {
         });
     }
 
+    /// Returns the latest violation in which several partitions were quorate.
     fn last_exclusion(&mut self) -> Option<&mut Violation> {
         self.violations
             .iter_mut()
             .rfind(|it| matches!(it.kind, ViolationKind::TwoQuorate(_)))
     }
 
+    /// Reports a violation if more than one ring is `quorate`, unless these rings have been
+    /// reported already.
     fn check_exclusion(&mut self, quorate: &[&Ring], events: &mut EventQueue) {
         if quorate.len() < 2 {
             return self.two_quorate.clear();
         }
         let keys: BTreeSet<_> = quorate.iter().map(|ring| ring.key).collect();
-        // A subset is the rest of a reported violation.
+        // These rings are what remains of a violation that has been reported.
         if keys.is_subset(&self.two_quorate) {
             return;
         }
@@ -220,7 +246,8 @@ impl Invariants {
         let kind = ViolationKind::TwoQuorate(rings.collect());
         let continues = !std::mem::replace(&mut self.two_quorate, keys).is_empty();
         match self.last_exclusion() {
-            // Partitions complete their membership changes microseconds apart.
+            // Partitions complete their membership changes microseconds apart, so a further quorate
+            // ring extends the ongoing violation.
             Some(known) if continues => {
                 let text = kind.to_string();
                 known.kind = kind;
@@ -230,6 +257,8 @@ impl Invariants {
         }
     }
 
+    /// Reports a violation, once for each ring, if two members differ in the ring's id, in quorum
+    /// or in expected votes.
     fn check_agreement(&mut self, ring: &Ring, services: &Services, events: &mut EventQueue) {
         if self.disagreeing.contains(&ring.key) {
             return;

@@ -1,11 +1,16 @@
-//! The simulated cluster: connects its parts, and runs their events.
+//! Connects the parts of a simulated cluster, and runs their events.
 //!
 //! ```text
 //! Network ----> Membership ----> Delivery <----> Services <----> Devices
 //!        groups            rings         messages        requests
 //! ```
 //!
-//! Each part has its own state, and is passed those that it uses. All share one [`EventQueue`].
+//! The [`Network`] divides the nodes into groups that reach each other, and the [`Membership`]
+//! forms rings from those groups. [`Delivery`] carries the messages of the [`Services`] around each
+//! ring. The quorum [`Devices`] are clients of the services.
+//!
+//! Each part owns its state, and borrows the parts that it needs for the duration of a call. All
+//! parts share one [`EventQueue`], whose events [`Cluster::run_event`] passes to the right part.
 
 mod clients;
 mod devices;
@@ -46,15 +51,17 @@ pub struct Cluster {
     events: EventQueue,
     network: Network,
     membership: Membership,
-    /// Once set, only recorded rings form.
+    /// The rings of a real cluster that are being replayed. Once this is set, no other rings form.
     recording: Option<Recording>,
     delivery: Delivery,
     services: Services,
     devices: Devices,
     invariants: Invariants,
+    /// The faults that `quorate-daemon` injects into the calls of programs.
     pub faults: Faults,
     pending: Pending,
-    /// How many steps of a scenario have begun. The daemons note in which step an event is read.
+    /// The number of a scenario's steps that have begun. `quorate-daemon` uses it to record during
+    /// which step a program has read an event.
     pub steps_begun: usize,
 }
 
@@ -82,9 +89,12 @@ impl Cluster {
         cluster
     }
 
-    /// Lets the seed decide what corosync leaves open when a ring breaks: which side receives the
-    /// last messages, when each side notices, and whether intermediate rings form. Otherwise all
-    /// members receive a message or none, and all sides notice as soon as the timeouts allow.
+    /// Turns *ring races* on or off, as the seeded schedule does.
+    ///
+    /// With ring races, the seed decides what corosync leaves to chance when a ring breaks: which
+    /// side receives the last messages, when each side notices, and whether intermediate rings
+    /// form. Without them, a message reaches all members or none, and all sides notice as soon as
+    /// the timeouts allow.
     pub fn set_ring_races(&mut self, on: bool) {
         self.events.has_ring_races = on;
         self.network.knet.has_ring_races = on;
@@ -94,12 +104,14 @@ impl Cluster {
         self.network.knet.has_just_changed(self.now())
     }
 
-    /// Lets knet's links follow the network at once, for a replay: the recording has the times of their changes.
+    /// Makes knet's links follow the network at once, without waiting for pings. A replay needs
+    /// this, because its recording already contains the times at which the links changed.
     pub fn set_instant_links(&mut self, on: bool) {
         self.network.knet.is_instant = on;
     }
 
-    /// Adds nodes that a later corosync.conf has, so that programs on them can start earlier.
+    /// Adds nodes that are down, and skips those that exist already. A scenario adds the nodes of
+    /// its later configurations in advance, so that programs can start on them before the reload.
     pub fn add_nodes(&mut self, nodes: impl IntoIterator<Item = NodeId>) {
         for id in nodes {
             if self.network.node(id).is_none() {
@@ -112,7 +124,8 @@ impl Cluster {
         }
     }
 
-    /// The names of the CPG groups that have had more members than a real corosync survives.
+    /// Returns the names of the CPG groups that have had more members than a real corosync
+    /// survives.
     pub fn oversized_groups(&self) -> impl Iterator<Item = &[u8]> {
         self.services
             .outbox
@@ -121,31 +134,31 @@ impl Cluster {
             .map(Vec::as_slice)
     }
 
-    /// Virtual time since the cluster was created.
+    /// Returns the virtual time since the cluster was created.
     #[must_use]
     pub fn now(&self) -> Duration {
         self.events.now()
     }
 
-    /// The seed of all random decisions.
+    /// Returns the seed from which all random decisions of the cluster are derived.
     #[must_use]
     pub fn seed(&self) -> u64 {
         self.seed
     }
 
-    /// Enabled behaviour of the original.
+    /// Returns which of corosync's unsafe or version-dependent behaviours the nodes imitate.
     #[must_use]
     pub fn compat(&self) -> Compat {
         self.services.compat
     }
 
-    /// The configuration on the nodes' disks.
+    /// Returns the corosync.conf on the nodes' disks, which running nodes may not have read yet.
     #[must_use]
     pub fn config(&self) -> &ClusterConfig {
         &self.services.file().config
     }
 
-    /// The configuration on one node's disk.
+    /// Returns the corosync.conf on one node's disk: the node's own file, or else the common file.
     pub(crate) fn file_of(&self, node: NodeId) -> &ClusterConfig {
         let own = self
             .network
@@ -154,14 +167,16 @@ impl Cluster {
         own.map_or(self.config(), |file| &file.config)
     }
 
-    /// The configuration that a node runs with; that on the disks if it is down or unknown.
+    /// Returns the configuration that a node runs with. For a node that is down or unknown, returns
+    /// the configuration on the disks.
     #[must_use]
     pub fn running_config(&self, node: NodeId) -> &ClusterConfig {
         let node = self.network.node(node);
         node.map_or(self.config(), |node| &self.services.config(node).config)
     }
 
-    /// The nodes of the configuration, and running ones that it no longer has, ascending.
+    /// Returns, in ascending order, the nodes that corosync.conf lists, and the nodes that still
+    /// run although the file no longer lists them.
     pub fn nodes(&self) -> impl Iterator<Item = NodeId> {
         self.listed_or_running().map(Node::id)
     }
@@ -172,34 +187,34 @@ impl Cluster {
         nodes.filter(move |&node| self.network.state(node) != DaemonState::Down || is_listed(node))
     }
 
-    /// A node's votequorum, or `None` if the node is down or unknown. As on a real node, its view
-    /// may be outdated.
+    /// Returns a node's votequorum, or `None` if the node is down or unknown. As on a real node,
+    /// votequorum's view of the cluster may be outdated.
     #[must_use]
     pub fn engine(&self, node: NodeId) -> Option<&Engine> {
         self.services.engine(self.network.node(node)?)
     }
 
-    /// The state of a node's corosync, or `None` if the node is unknown.
+    /// Returns the state of a node's corosync, or `None` if the node is unknown.
     #[must_use]
     pub fn daemon_state(&self, node: NodeId) -> Option<DaemonState> {
         Some(self.network.state(self.network.node(node)?))
     }
 
-    /// The cmap keys of a node's configuration, or those of the file while it is down. `None` if
-    /// the node is unknown.
+    /// Returns the cmap keys of a node's configuration, which are the keys of its file while the
+    /// node is down. Returns `None` if the node is unknown.
     #[must_use]
     pub fn keys(&self, node: NodeId) -> Option<&Keys> {
         Some(&self.services.config(self.network.node(node)?).keys)
     }
 
-    /// The violations in the order of detection. An ongoing violation is listed once, with the time
-    /// of its beginning and its current extent.
+    /// Returns the violations of invariants in the order of their detection. An ongoing violation
+    /// is listed once, with the time of its beginning and its current extent.
     #[must_use]
     pub fn violations(&self) -> &[Violation] {
         &self.invariants.violations
     }
 
-    /// The events logged since the last [`take_log`](Self::take_log).
+    /// Returns the events that have been logged since the last [`take_log`](Self::take_log).
     #[must_use]
     pub fn log(&self) -> &[Record] {
         &self.events.log
@@ -210,14 +225,14 @@ impl Cluster {
         std::mem::take(&mut self.events.log)
     }
 
-    /// Forgets the log and the history of the links, so that the cost of a copy does not grow with time. The links'
-    /// statistics are wrong afterwards.
+    /// Discards the log and the history of the links, so that the cost of cloning the cluster does
+    /// not grow with time. The links' statistics are wrong afterwards.
     pub(crate) fn forget_past(&mut self) {
         self.take_log();
         self.network.forget_history();
     }
 
-    /// The virtual time of the next scheduled event.
+    /// Returns the virtual time of the next scheduled event, or `None` if no event is scheduled.
     #[must_use]
     pub fn next_event_at(&self) -> Option<Duration> {
         self.events.next_at()
@@ -273,8 +288,8 @@ impl Cluster {
         true
     }
 
-    /// Runs all events up to and including this time, and advances to it. Does nothing if it has
-    /// passed.
+    /// Runs all events up to and including the time `until`, and advances the clock to that time.
+    /// Does nothing if that time has passed.
     pub fn run_until(&mut self, until: Duration) {
         while self.next_event_at().is_some_and(|at| at <= until) {
             self.run_event();
@@ -292,27 +307,33 @@ impl Cluster {
         while !self.is_quiescent() && self.run_event() {}
     }
 
-    /// Whether the state can't change without a further operation or request: the cluster is
+    /// Returns whether the cluster can't change without a further operation or request: it is
     /// [quiescent](Self::is_quiescent), and no `last_man_standing_window` is running.
     #[must_use]
     pub fn is_idle(&self) -> bool {
         self.is_quiescent() && !self.services.awaits_last_man_standing()
     }
 
-    /// Whether all rings have formed and synchronized, all messages are delivered, no node is
-    /// stopping, and no timeout of a disconnected quorum device or of a shutdown request is
-    /// running. Timeouts of paused nodes do not count.
+    /// Returns whether the cluster is idle, apart from a running `last_man_standing_window`.
+    ///
+    /// All rings have then formed and synchronized, all messages are delivered, and no node is
+    /// stopping. No timeout of a disconnected quorum device or of a shutdown request is running,
+    /// except on paused nodes.
     #[must_use]
     pub fn is_quiescent(&self) -> bool {
         self.pending.wakeups == 0 && self.is_delivered() && self.has_formed()
     }
 
-    /// Whether the cluster [is idle](Self::is_idle), apart from messages in flight and requests that faults delay.
+    /// Returns whether the cluster [is idle](Self::is_idle), apart from messages in flight and
+    /// requests that faults delay.
     #[must_use]
     pub fn is_stable(&self) -> bool {
         self.has_formed() && !self.services.awaits_last_man_standing()
     }
 
+    /// Returns whether the cluster's membership and votes have settled: links and rings are not
+    /// going to change, all working rings have synchronized, and no flow control, stop, timeout or
+    /// quorum device is about to change a node.
     fn has_formed(&self) -> bool {
         let mut rings = self.membership.working_rings();
         self.membership.is_stable()
@@ -328,32 +349,37 @@ impl Cluster {
                 .all(|node| self.network.state(node) != DaemonState::Up)
     }
 
+    /// Returns whether every working ring has synchronized and has delivered all its messages.
+    /// Messages that wait in a broken ring do not count.
     pub fn is_delivered(&self) -> bool {
         self.membership
             .working_rings()
             .all(|ring| self.delivery.is_idle(ring))
     }
 
-    /// Forms these rings from now on and no others, neither at the start of nodes nor by detection.
-    /// Replaces the rings of an earlier call.
+    /// Makes the cluster form the given rings of a real cluster from now on. No other rings form,
+    /// neither when a node starts nor when it fails. Replaces the rings of an earlier call.
     ///
-    /// A ring waits for the synchronization of the previous one if that was completed, and for
-    /// nodes that are stopping. Nodes that are down or unknown are left out.
+    /// A ring waits for nodes that are stopping, and for the synchronization of the previous ring
+    /// if the real cluster completed that synchronization. Nodes that are down or unknown are left
+    /// out.
     pub fn replay_rings(&mut self, rings: Vec<RecordedRing>) {
         self.membership.cancel_next_rings();
         self.set_instant_links(true);
         self.delivery.forget_sent_before();
-        // A recording has neither all rings nor who received the last messages of each.
+        // A recording contains neither all rings nor who received the last messages of each ring,
+        // so races can't be repeated, and virtual synchrony can't be checked.
         (self.events.has_ring_races, self.services.checker) = (false, None);
         self.recording = Some(Recording::schedule(rings, &mut self.events));
     }
 
-    /// Calls a node's services.
+    /// Calls `call` with the corosync of one node, and then passes on what its services have sent.
     fn on<R>(&mut self, node: Node, call: impl FnOnce(&mut Corosync<'_>) -> R) -> R {
         self.with_devices(|_, cx| call(&mut cx.services.on(node, cx.events)))
     }
 
-    /// Calls the devices. Then they receive votequorum's answers, and totem its messages.
+    /// Calls `call` with the quorum devices, and then passes on what the services have sent:
+    /// votequorum's answers to the devices, and messages to totem.
     fn with_devices<R>(
         &mut self,
         call: impl FnOnce(&mut Devices, &mut DeviceContext<'_>) -> R,
@@ -367,6 +393,8 @@ impl Cluster {
         result
     }
 
+    /// Calls `call` with the delivery of messages. Then the quorum devices handle what votequorum
+    /// has sent them, and all new messages are queued for the token.
     fn with_delivery(&mut self, call: impl FnOnce(&mut Delivery, &mut DeliveryContext<'_>)) {
         let mut cx = DeliveryContext {
             network: &self.network,
@@ -381,6 +409,8 @@ impl Cluster {
         self.delivery.collect(&mut cx);
     }
 
+    /// Forms a ring of `members`: completes the delivery on their old rings, and starts the new
+    /// ring's synchronization. `recorded` is the real ring that is being replayed, if any.
     fn form(&mut self, members: &[Node], recorded: Option<RecordedRing>) {
         self.with_delivery(|delivery, cx| delivery.recover(members, cx));
         let id = recorded.as_ref().map(|recorded| recorded.id);
@@ -389,6 +419,8 @@ impl Cluster {
         self.with_delivery(|delivery, cx| delivery.install(&new, recorded, cx));
     }
 
+    /// Handles an [`Event::Recorded`]: forms that recorded ring from its reachable members, or
+    /// postpones it while a member's present ring is still synchronizing or has a stopping node.
     fn form_recorded(&mut self, number: u64) {
         let (network, membership) = (&self.network, &self.membership);
         let reachable = |id| {
@@ -422,7 +454,8 @@ impl Cluster {
         self.update_rings();
     }
 
-    /// Applies the exits and the reload of a round, once all its messages are delivered.
+    /// Carries out the exits and the reload that a round's messages have requested. They change the
+    /// network, so they must wait until all members have received those messages.
     fn run_delivered_commands(&mut self) {
         for (node, exit) in std::mem::take(&mut self.services.outbox.exits) {
             // The node may already be down or leaving.
@@ -439,6 +472,7 @@ impl Cluster {
         }
     }
 
+    /// Ends a node's corosync, and removes the node from every part of the cluster.
     fn exit(&mut self, node: Node, exit: Exit) {
         self.with_devices(|devices, cx| devices.node_stopped(node, cx));
         self.on(node, |corosync| corosync.exit(exit));
@@ -448,13 +482,15 @@ impl Cluster {
         self.network_changed();
     }
 
-    /// Partitions, links, node lists or the state of a node may have changed.
+    /// Updates the groups and the rings after a change of partitions, links, node lists or a node's
+    /// state.
     fn network_changed(&mut self) {
         self.regroup();
         self.update_rings();
     }
 
-    /// Returns whether a node is in another group than before.
+    /// Recomputes which nodes reach each other, and schedules the coming changes of knet's links.
+    /// Returns whether any node has changed its group, which also cancels the planned rings.
     fn regroup(&mut self) -> bool {
         let now = self.events.now();
         let has_changed = self.network.regroup(now, |node| self.services.config(node));
@@ -473,6 +509,7 @@ impl Cluster {
         has_changed
     }
 
+    /// Marks the rings as broken or whole according to the network, and plans the next rings.
     fn update_rings(&mut self) {
         let timing = |node| self.services.timing(node);
         self.membership
@@ -495,7 +532,8 @@ impl Cluster {
         if std::mem::take(&mut self.services.outbox.has_quorum_changed) {
             self.invariants.changed();
         }
-        // Until its timeouts expire, a device keeps a vote that the server may have given to others.
+        // Until its timeouts expire, a quorum device keeps a vote that the server may have given to
+        // other nodes. The check is postponed until then.
         if self.devices.may_be_outdated(&self.services) {
             return;
         }

@@ -1,4 +1,5 @@
-//! Operations on nodes and the network.
+//! Implements the cluster's operations on nodes and on the network: starts, stops, pauses,
+//! partitions, cuts and failures of links.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,8 @@ use super::Cluster;
 use crate::node::Node;
 use crate::services::Exit;
 
-/// An operation failed and changed nothing.
+/// The reason why an operation on a simulated cluster has failed. A failed operation changes
+/// nothing, unless its documentation says otherwise.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum OperationError {
     /// The configuration has no such node.
@@ -22,65 +24,65 @@ pub enum OperationError {
     /// The node's state does not permit the operation.
     #[error("node {0} is {1}")]
     State(NodeId, DaemonState),
-    /// The operation has not been validated, and is not valid.
+    /// The operation's arguments are invalid, which the caller has not checked beforehand.
     #[error("{0}")]
     Invalid(String),
-    /// The node does not have this link.
+    /// The operation names a link that the node does not have.
     #[error("node {node} has no link {link}")]
     NoLink {
-        /// The node.
         node: NodeId,
-        /// The link's number.
         link: u8,
     },
-    /// A node is in two groups of a partition.
+    /// A partition lists this node in two of its groups.
     #[error("node {0} is in two groups")]
     InTwoGroups(NodeId),
-    /// No such connection.
+    /// The client with this id is not connected.
     #[error("connection {0} is closed")]
     UnknownClient(u64),
-    /// corosync does not start with this configuration.
+    /// corosync refuses to start with the node's configuration.
     #[error("node {node} does not start: {error}")]
     Refused {
-        /// The node.
         node: NodeId,
-        /// The cause.
         error: ConfigError,
     },
     /// Clients of cmap may not change this key.
     #[error("{0}: this key is read-only")]
     ReadOnlyKey(String),
-    /// Invalid name of a cmap key.
+    /// The name of a cmap key is invalid.
     #[error("{0}")]
     KeyName(String),
-    /// The quorum device of the node does not run.
+    /// The operation needs a simulated quorum device, and none runs on this node.
     #[error("no quorum device runs on node {0}")]
     NoDevice(NodeId),
-    /// No simulated `corosync-qnetd` runs.
+    /// The operation needs a simulated `corosync-qnetd`, and the cluster has none.
     #[error(
         "no corosync-qnetd is simulated: a qdevice step or a program has replaced it, or corosync-qdevice refuses the configuration"
     )]
     NoQnetd,
-    /// Only real daemons show what happens.
+    /// The model does not cover the described situation, so only real daemons can show what
+    /// happens.
     #[error("the simulation does not model {0}; use --real")]
     NotSimulated(String),
 }
 
 impl Cluster {
+    /// Returns the handle of a node in any state. Fails if the cluster has no such node.
     pub(super) fn known(&self, id: NodeId) -> Result<Node, OperationError> {
         self.network.node(id).ok_or(OperationError::UnknownNode(id))
     }
 
+    /// Returns the handle of a node whose corosync runs, even if it is paused. Fails for other
+    /// nodes.
     pub(super) fn running(&self, id: NodeId) -> Result<Node, OperationError> {
         self.in_state(id, &[Up, Leaving, Paused])
     }
 
-    /// A node that is running and not paused.
+    /// Returns the handle of a node whose corosync runs and is not paused. Fails for other nodes.
     pub(super) fn active(&self, id: NodeId) -> Result<Node, OperationError> {
         self.in_state(id, &[Up, Leaving])
     }
 
-    /// Fails unless the node is in one of these states.
+    /// Returns the handle of a node. Fails if the node is unknown, or in none of these `states`.
     pub(crate) fn in_state(
         &self,
         id: NodeId,
@@ -126,7 +128,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Fails if a node that starts would reach two nodes that do not reach each other.
+    /// Assigns a starting node to its side of the network's cuts. Fails if the node would reach two
+    /// nodes that do not reach each other, which the model does not cover.
     fn connect_to_network(&mut self, node: Node) -> Result<(), OperationError> {
         if !self.network.has_cuts() && !self.network.has_stopped_bridge {
             return Ok(());
@@ -147,7 +150,8 @@ impl Cluster {
     /// Chooses the members of a restarted node's first ring. With udpu, the others may answer the
     /// node's join message before it has formed a ring of its own. knet's links come up too late.
     fn gather_after_restart(&mut self, node: Node) -> Vec<Node> {
-        /// Measured on corosync 3.1.7: 3 of 10 restarts.
+        /// How often a restarted udpu node joins the others at once. Measured on corosync 3.1.7: 3
+        /// of 10 restarts.
         const DIRECT_JOIN_PERCENT: usize = 30;
 
         if !self.events.has_ring_races || self.config().transport() == Transport::Knet {
@@ -178,9 +182,9 @@ impl Cluster {
         Ok(())
     }
 
-    /// Raises the stored ring sequence number of a node to at least `number`; the node's next ring
-    /// has a number higher by 4 or more. On a real node, failed attempts to form a ring have this
-    /// effect. Does nothing if the node is unknown.
+    /// Raises the stored ring sequence number of a node to at least `number`, so that the node's
+    /// next ring has a number that is higher by 4 or more. On a real node, failed attempts to form
+    /// a ring have this effect. Does nothing if the node is unknown.
     pub fn raise_ring_seq(&mut self, node: NodeId, number: u64) {
         if let Some(node) = self.network.node(node) {
             self.membership.raise_seq(node, number);
@@ -225,11 +229,12 @@ impl Cluster {
         }
     }
 
-    /// Starts corosync on a node, and has the caller start the node's programs.
+    /// Starts corosync on a node, and asks the caller to start the node's programs; see
+    /// [`take_program_actions`](Self::take_program_actions).
     ///
     /// # Errors
     ///
-    /// As [`up`](Self::up).
+    /// If [`up`](Self::up) fails for the node.
     pub fn power_on(&mut self, node: NodeId) -> Result<(), OperationError> {
         self.record_on(node, LogEvent::PoweredOn);
         self.up(node)?;
@@ -250,8 +255,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Pauses a node's corosync (SIGSTOP). Requests wait; the others form a new ring after the
-    /// token timeout.
+    /// Pauses a node's corosync (SIGSTOP). The requests of its clients wait, and the other nodes
+    /// form a new ring after their timeouts.
     ///
     /// # Errors
     ///
@@ -265,7 +270,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Resumes a paused node. It first handles the inputs received in the meantime.
+    /// Resumes a paused node, which first handles the inputs that it has received in the meantime.
     ///
     /// # Errors
     ///
@@ -279,9 +284,11 @@ impl Cluster {
         Ok(())
     }
 
-    /// Splits the network into these groups; nodes that are not listed form one more, also those that
-    /// are added later. Nodes may be down. [`NodeId::QDEVICE`] is `corosync-qnetd`, which all nodes
-    /// reach if it is not listed.
+    /// Splits the network into these groups of nodes. The nodes that are not listed form one more
+    /// group, which nodes that are added later also join.
+    ///
+    /// The listed nodes may be down. [`NodeId::QDEVICE`] stands for `corosync-qnetd`, which all
+    /// nodes reach if it is not listed.
     ///
     /// # Errors
     ///
@@ -314,13 +321,14 @@ impl Cluster {
         Ok(())
     }
 
-    /// Drops the packets from some nodes to others until the network [heals](Self::heal). knet uses a link only if
-    /// it works in both directions, so one is as good as both.
+    /// Drops the packets from the nodes `from` to the nodes `to`, until the network
+    /// [heals](Self::heal). knet uses a link only if it works in both directions, so with knet
+    /// `both_ways` makes no difference.
     ///
     /// # Errors
     ///
-    /// If a node is unknown, or corosync may form one ring after another: if a running node reaches
-    /// both sides, or only one direction is cut without knet.
+    /// If a node is unknown, or if a real corosync might form one ring after another. That is the
+    /// case if a running node reaches both sides, or if only one direction is cut without knet.
     pub fn cut(
         &mut self,
         from: &[NodeId],
@@ -354,6 +362,8 @@ impl Cluster {
         self.repartitioned(LogEvent::Healed);
     }
 
+    /// Logs a change of the partitions or cuts, and lets the quorum devices and the rings follow
+    /// it.
     fn repartitioned(&mut self, event: LogEvent) {
         self.events.record(None, event);
         self.membership.cancel_next_rings();
@@ -362,7 +372,9 @@ impl Cluster {
         self.network_changed();
     }
 
-    /// As [`Self::set_link`], unless corosync may then form one ring after another.
+    /// Takes a link down or brings it up, like [`Self::set_link`]. Fails if a running node would
+    /// then reach two nodes without a common link, because corosync may form one ring after another
+    /// in that situation.
     pub(crate) fn change_link(
         &mut self,
         Link { node, link }: Link,
@@ -377,7 +389,8 @@ impl Cluster {
         self.set_link(node, link, up)
     }
 
-    /// Cuts a link of a node, or restores it. A node is only lost when it has no link left.
+    /// Takes a link of a node down, or brings it up again. The other nodes lose this node only when
+    /// no common link is left.
     ///
     /// # Errors
     ///
@@ -399,14 +412,16 @@ impl Cluster {
         Ok(())
     }
 
-    /// Whether a fault of the network separates two nodes.
+    /// Returns whether a partition, a cut or failed links keep all packets from passing between two
+    /// nodes.
     #[must_use]
     pub fn are_cut_apart(&self, one: NodeId, other: NodeId) -> bool {
         let nodes = self.network.node(one).zip(self.network.node(other));
         nodes.is_some_and(|(one, other)| one != other && self.network.are_cut_apart(one, other))
     }
 
-    /// The nodes that reach each other, including those that are down.
+    /// Returns the nodes, including those that are down, divided into the sets between which
+    /// packets pass.
     #[must_use]
     pub fn groups(&self) -> Vec<Vec<NodeId>> {
         let mut groups: BTreeMap<usize, Vec<NodeId>> = BTreeMap::new();
@@ -420,10 +435,12 @@ impl Cluster {
     }
 }
 
+/// Returns the error for a running node that would reach both ends of a cut.
 fn bridged_cut(node: Node) -> OperationError {
     OperationError::NotSimulated(format!("a cut whose sides both reach node {}", node.id()))
 }
 
+/// Returns the error for a running node that would reach two nodes without a common link.
 fn bridged_links(node: Node) -> OperationError {
     OperationError::NotSimulated(format!(
         "two nodes without a common link that both reach node {}",

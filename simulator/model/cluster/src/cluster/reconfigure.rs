@@ -1,4 +1,5 @@
-//! What administrators do with corosync's tools: votes, reload, cmap keys, remote kill and shutdown.
+//! Implements what administrators do with corosync's tools: changing votes, reloading the
+//! configuration, setting cmap keys, and killing or shutting down a node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,8 +13,8 @@ use super::{Cluster, DaemonState, OperationError, OutputKind};
 use crate::services::{ConfigFile, TotemMessage, Refusal};
 
 impl Cluster {
-    /// `corosync-quorumtool -n NODE -v VOTES` on node `at`; node 0 is the quorum device. Returns
-    /// votequorum's result.
+    /// Sets the votes of `node`, as `corosync-quorumtool -n NODE -v VOTES` does on the node `at`.
+    /// Node 0 is the quorum device. Returns votequorum's result.
     ///
     /// # Errors
     ///
@@ -27,7 +28,8 @@ impl Cluster {
         self.request_once(at, Request::SetVotes { node, votes })
     }
 
-    /// `corosync-quorumtool -e VOTES` on node `at`. Returns votequorum's result.
+    /// Sets the expected votes, as `corosync-quorumtool -e VOTES` does on the node `at`. Returns
+    /// votequorum's result.
     ///
     /// # Errors
     ///
@@ -43,6 +45,7 @@ impl Cluster {
         self.active(node)?;
         let client = self.connect(node)?;
         self.request(client, request)?;
+        // Take the reply out of the outputs, because the cluster's owner does not know this client.
         let outputs = &mut self.services.outbox.to_clients;
         let mut result = None;
         outputs.retain(|output| match output.kind {
@@ -60,10 +63,12 @@ impl Cluster {
         result.ok_or(OperationError::State(node, DaemonState::Down))
     }
 
-    /// Replaces corosync.conf on all nodes and runs `corosync-cfgtool -R` on node `at`. The nodes
-    /// of its ring reload; others read the file when they start. Nodes
-    /// that the file adds can be [started](Self::up); those that it removes lose the others.
-    /// Returns the number for [`OutputKind::Reloaded`].
+    /// Replaces corosync.conf on all nodes, and runs `corosync-cfgtool -R` on the node `at`.
+    /// Returns the number that [`OutputKind::Reloaded`] will carry.
+    ///
+    /// The nodes in the ring of `at` reload the file, and the other nodes read it when they start.
+    /// Nodes that the file adds can then be [started](Self::up). Nodes that it removes lose contact
+    /// with the others.
     ///
     /// # Errors
     ///
@@ -74,9 +79,11 @@ impl Cluster {
         self.multicast_reload(at, None)
     }
 
-    /// As [`reload`](Self::reload) with a corosync.conf that the nodes refuse with this error. They
-    /// keep their configuration, but as in corosync 3.1.7 they lose the keys in cmap that the file
-    /// does not have. `keys` are those of the file, or `None` if it can't be read.
+    /// Requests a [reload](Self::reload) of a corosync.conf that the nodes refuse with `error`.
+    /// `keys` are the cmap keys of that file, or `None` if the file can't be read.
+    ///
+    /// The nodes keep their configuration. But as in corosync 3.1.7, they lose the keys in cmap
+    /// that the file does not have.
     ///
     /// # Errors
     ///
@@ -102,7 +109,8 @@ impl Cluster {
         Ok(number)
     }
 
-    /// Replaces corosync.conf on all nodes, which read it when they start.
+    /// Replaces corosync.conf on the nodes' disks without a reload, so that each node reads the new
+    /// file when it starts. Adds the file's new nodes to the cluster.
     pub fn replace_config(&mut self, config: ClusterConfig) {
         self.invariants.suspend();
         let file = ConfigFile::new(config);
@@ -116,7 +124,7 @@ impl Cluster {
         }
     }
 
-    /// Replaces corosync.conf on one node, which reads it at its next start or reload.
+    /// Gives one node a corosync.conf of its own, which the node reads at its next start or reload.
     ///
     /// # Errors
     ///
@@ -154,7 +162,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// The next [`replace_config`](Self::replace_config) also concerns nodes with their own file.
+    /// Removes the files that [`set_own_config`](Self::set_own_config) has given to nodes, so that
+    /// the next [`replace_config`](Self::replace_config) applies to all nodes.
     pub(crate) fn remove_own_configs(&mut self) {
         self.services.own_files.clear();
     }
@@ -187,8 +196,9 @@ impl Cluster {
         Ok(())
     }
 
-    /// `corosync-cfgtool -k NODE` on node `at`: kills the node's corosync when the message is
-    /// delivered. Does nothing if the node is in another ring.
+    /// Kills the corosync of `node` by a message, as `corosync-cfgtool -k NODE` does on the node
+    /// `at`. The kill happens when the message is delivered, so a node in another ring is not
+    /// affected.
     ///
     /// # Errors
     ///
@@ -203,7 +213,8 @@ impl Cluster {
         self.multicast(at, TotemMessage::Kill { node, reason })
     }
 
-    /// `corosync-cfgtool -H` on a node: it [leaves](Self::leave) when its message is delivered.
+    /// Shuts a node down, as `corosync-cfgtool -H` does. The node multicasts its intent, and [stops
+    /// cleanly](Self::leave) when that message is delivered.
     ///
     /// # Errors
     ///
@@ -218,20 +229,38 @@ impl Cluster {
     }
 }
 
-/// What the cfg service asks of the cluster. Functions that send fail if the node is down or paused.
+/// The operations that the cfg service in `quorate-daemon` needs from the layers below it: the
+/// status of links, commands that travel over the ring, and timers.
+///
+/// [`Cluster`] implements this trait. The `send_` methods send nothing if the node `at` is unknown,
+/// down or paused.
 pub trait Totem {
+    /// Returns the configuration that a node runs with, or that on the disks if the node is down.
     fn running_config(&self, node: NodeId) -> &ClusterConfig;
-    /// Whether the link is up, and how often it has gone down and come up.
+    /// Returns the status of a link from the node `one` to the node `other`: whether the link is
+    /// up, how often it has gone down, and how often it has come up since `one` started.
     fn link_status(&self, one: NodeId, other: NodeId, link: usize) -> (bool, u32, u32);
+    /// Multicasts from the node `at` that `node` must exit at once, and log `reason`. Returns
+    /// whether the message was queued.
     fn send_kill(&mut self, at: NodeId, node: NodeId, reason: &str) -> bool;
+    /// Multicasts that the node `at` is shutting down. The node stops cleanly when that message is
+    /// delivered.
     fn send_shutdown(&mut self, at: NodeId);
-    /// Reloads this file, or the one on the disks, and returns the number of the reload.
+    /// Multicasts from the node `at` that all members must reload corosync.conf. `file` is the
+    /// file's new content, or `None` if the file is unchanged.
+    ///
+    /// Returns the number that [`OutputKind::Reloaded`] will carry, or `None` if nothing was sent.
     fn send_reload(&mut self, at: NodeId, file: Option<FileRead>) -> Option<u64>;
+    /// Starts a timer on a node, and returns the number that [`OutputKind::TimerExpired`] will
+    /// carry. Returns `None` if the node is unknown or down.
     fn start_timer(&mut self, node: NodeId, after: Duration) -> Option<u64>;
+    /// Cancels the timer for which [`start_timer`](Self::start_timer) returned `number`, if that
+    /// timer is still running.
     fn cancel_timer(&mut self, node: NodeId, number: u64);
 }
 
-/// A configuration, or the error and the keys of a file that corosync refuses.
+/// The result of reading a corosync.conf for a reload. If corosync refuses the file, the error
+/// contains corosync's message, and the file's keys if the file could be read at all.
 pub type FileRead = Result<ClusterConfig, (String, Option<Keys>)>;
 
 impl Totem for Cluster {

@@ -1,5 +1,12 @@
-//! The simulated quorum devices, which are clients of votequorum: a scenario decides on their
-//! votes, or a simulated `corosync-qnetd`.
+//! Simulates `corosync-qdevice`, the daemon that gives a node the extra vote of a quorum device.
+//!
+//! A device is an ordinary client of its node's votequorum. It registers, tracks the node's rings,
+//! and *polls* at intervals. Each poll tells votequorum that the device is alive and whether it
+//! casts its vote. Either the steps of a scenario set that vote, or the device asks a simulated
+//! `corosync-qnetd`.
+//!
+//! This file contains the side that faces votequorum. [`qnetd_client`] contains the side that faces
+//! the server, [`session`] the timeouts of that connection, and [`qnetd`] the server's decisions.
 
 mod qnetd_client;
 mod qnetd;
@@ -23,44 +30,54 @@ use session::Session;
 /// The name under which `corosync-qdevice` registers.
 pub const DEVICE_NAME: &[u8] = b"Qdevice";
 
-/// The delay between a membership change and the device's poll, if its server answers.
+/// The time from a membership change to the quorum device's next poll, if its server answers.
 const DECISION_TIME: Duration = Duration::from_millis(10);
 
-/// The interval in which programs try to replace the devices.
+/// The interval at which a program's registration of a quorum device is tried again, while the
+/// simulated devices are still unregistering.
 const RETRY: Duration = Duration::from_millis(1);
 
+/// The simulated `corosync-qdevice` process of one node.
 #[derive(Clone, Debug)]
 struct Device {
+    /// The device's connection to votequorum.
     client: ClientId,
     started_at: Duration,
-    /// `None` while it waits for `corosync-qnetd`, and does not poll.
+    /// Whether the device casts its vote. `None` while the device waits for an answer from
+    /// `corosync-qnetd`, and does not poll.
     vote: Option<bool>,
-    /// Whether `corosync-qnetd` decides.
+    /// Whether `corosync-qnetd` decides on the vote, and not the scenario.
     follows_qnetd: bool,
+    /// Whether votequorum has accepted the device's registration.
     registered: bool,
-    /// The ring and members of the last node list notification.
+    /// The ring in the last node list that votequorum has sent to the device.
     ring: RingId,
+    /// The members of `ring`. The list is empty until the first node list has come.
     members: Vec<NodeId>,
     quorate: bool,
-    /// The number of the scheduled poll; others are ignored.
+    /// The number of the [`Event::Poll`] that is valid. Events with other numbers are outdated.
     next_poll: u64,
+    /// The time for which the latest poll was scheduled.
     poll_at: Duration,
     is_hung: bool,
-    /// When it last tried to connect to `corosync-qnetd` or will next, and whether it will succeed then.
+    /// The time of the device's last or next attempt to connect to `corosync-qnetd`, or `None`
+    /// before the first attempt.
     attempt_at: Option<Duration>,
+    /// Whether a future attempt is scheduled, and will succeed unless something changes.
     is_connecting: bool,
-    /// The vote has changed and has not been sent.
+    /// Whether the device has a new vote or a new ring that it has not yet sent in a poll.
     vote_pending: bool,
 }
 
 impl Device {
-    /// Whether it connects to `corosync-qnetd`.
+    /// Returns whether the device is a client of `corosync-qnetd`, and so tries to stay connected
+    /// to that server.
     fn is_client(&self) -> bool {
         self.follows_qnetd && self.registered
     }
 }
 
-/// The other parts of the cluster.
+/// The parts of the cluster that the quorum [`Devices`] borrow while they act.
 pub(crate) struct DeviceContext<'a> {
     pub(crate) services: &'a mut Services,
     pub(crate) events: &'a mut EventQueue,
@@ -71,29 +88,36 @@ impl DeviceContext<'_> {
         self.services.on(node, self.events)
     }
 
+    /// Logs what the quorum device of a node does.
     fn record(&mut self, node: Node, action: &str) {
         let action = action.to_owned();
         self.events.record(node, LogEvent::Qdevice { action });
     }
 }
 
+/// The simulated quorum devices of all nodes, with their server and their connections to it.
 #[derive(Clone, Debug)]
 pub(crate) struct Devices {
     devices: BTreeMap<Node, Device>,
+    /// The simulated server, or `None` if the cluster has none. It stays set while it is killed.
     qnetd: Option<Qnetd>,
     is_qnetd_running: bool,
-    /// Whether there would be a server if the configuration had a quorum device.
+    /// Whether the scenario asks for a server, but the configuration had no quorum device then. A
+    /// reload may still add the device.
     pub(crate) awaits_configuration: bool,
+    /// The connection of each node's device to the server, for as long as either end keeps it.
     sessions: BTreeMap<Node, Session>,
     /// The nodes that have lost their power while the server still has their session.
     without_power: BTreeSet<Node>,
     rng: Rng,
-    /// Nodes in another partition than `corosync-qnetd`, and those whose heuristics fail.
+    /// The nodes that a partition separates from `corosync-qnetd`.
     cut_off: BTreeSet<Node>,
+    /// The nodes whose heuristics fail.
     failing: BTreeSet<Node>,
-    /// Nodes on which `corosync-qdevice` does not start with corosync.
+    /// The nodes on which `corosync-qdevice` does not start together with corosync.
     disabled: BTreeSet<Node>,
-    /// Programs that register quorum devices, and wait until the simulated ones have ended.
+    /// The requests of programs to register quorum devices of their own. They wait here until the
+    /// simulated devices have unregistered.
     registrations: Vec<(ClientId, Request)>,
 }
 
@@ -114,7 +138,8 @@ impl Devices {
         }
     }
 
-    /// Returns false if the action requires a device, and none runs.
+    /// Applies a scenario's action to the quorum device of a node. Returns false if the action
+    /// requires a device that does not run or cannot run.
     pub(crate) fn act(&mut self, node: Node, action: DeviceAction, cx: &mut DeviceContext<'_>) -> bool {
         match (action, self.devices.contains_key(&node)) {
             (DeviceAction::Start { vote }, false) => self.start(node, Some(vote), cx),
@@ -147,7 +172,8 @@ impl Devices {
         true
     }
 
-    /// Returns false if the node's configuration has no device that `corosync-qdevice` can run.
+    /// Starts the quorum device of a node, now and at each later start of the node. Returns false
+    /// if the node's configuration has no device that `corosync-qdevice` can run.
     fn enable(&mut self, node: Node, cx: &mut DeviceContext<'_>) -> bool {
         let Some(server) = Qnetd::new(&cx.services.config(node).keys) else {
             return false;
@@ -155,7 +181,8 @@ impl Devices {
         self.disabled.remove(&node);
         self.awaits_configuration = false;
         self.is_qnetd_running |= self.qnetd.is_none();
-        // The server takes a cluster's algorithm and tie-breaker from the first device that connects.
+        // The server takes the cluster's algorithm and tie-breaker from the first device that
+        // connects.
         if self.sessions.is_empty() {
             self.qnetd = Some(server);
         }
@@ -163,7 +190,8 @@ impl Devices {
         true
     }
 
-    /// To votequorum, a device that hangs is one that has disconnected: it stays registered, and does not poll.
+    /// Makes a node's quorum device hang, or continue. To votequorum, a device that hangs looks
+    /// like a device that has disconnected: it stays registered, and does not poll.
     fn hang(&mut self, node: Node, hangs: bool, cx: &mut DeviceContext<'_>) {
         let Some(device) = self.devices.get_mut(&node).filter(|it| it.is_hung != hangs) else {
             return;
@@ -179,7 +207,8 @@ impl Devices {
         self.track(node, cx);
     }
 
-    /// Whether no device is about to send a new vote, to connect or to lose its connection, and no program waits to replace one.
+    /// Returns whether the devices will change nothing by themselves: no device is about to send a
+    /// new vote, to connect or to lose its connection, and no program waits to replace a device.
     pub(crate) fn is_idle(&self) -> bool {
         self.registrations.is_empty()
             && !self
@@ -189,7 +218,8 @@ impl Devices {
             && self.sessions.values().all(|it| it.deadline().is_none())
     }
 
-    /// A device that follows `corosync-qnetd` starts with its node.
+    /// Starts the quorum device of a node whose corosync has started, if the cluster has a
+    /// `corosync-qnetd` and the device is configured and not disabled.
     pub(crate) fn node_started(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         let keys = &cx.services.config(node).keys;
         let is_wanted = keys.get("quorum.device.model").is_some() && !self.disabled.contains(&node);
@@ -198,13 +228,18 @@ impl Devices {
         }
     }
 
+    /// Ends the quorum device of a node whose corosync has ended.
     pub(crate) fn node_stopped(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         self.leave_qnetd(node, cx);
         self.devices.remove(&node);
     }
 
-    /// Ends all devices that follow `corosync-qnetd` if a program registers its own. Returns
-    /// whether the request has to wait until they have unregistered on all nodes.
+    /// Holds a program's request back if it registers a quorum device while the simulated devices
+    /// are in its way. Returns whether the request was held back.
+    ///
+    /// The first such request ends the simulated server and all devices that follow it.
+    /// [`Self::register_programs`] passes the requests on once those devices have unregistered on
+    /// all nodes.
     pub(crate) fn defers(
         &mut self,
         client: ClientId,
@@ -226,13 +261,14 @@ impl Devices {
         true
     }
 
-    /// Passes the requests that wait to votequorum, once all messages are delivered.
+    /// Handles an [`Event::Register`]: passes the programs' held registrations to votequorum. If
+    /// the rings have not yet delivered all messages (`is_delivered`), tries again later.
     pub(crate) fn register_programs(&mut self, is_delivered: bool, cx: &mut DeviceContext<'_>) {
         if !is_delivered {
             return cx.events.schedule_in(RETRY, Event::Register);
         }
         for (client, request) in std::mem::take(&mut self.registrations) {
-            // It may have disconnected.
+            // The program may have disconnected meanwhile.
             if let Some(node) = cx.services.node_of(client) {
                 cx.on(node)
                     .handle_when_resumed(Input::Request { client, request });
@@ -240,7 +276,8 @@ impl Devices {
         }
     }
 
-    /// Handles the replies and notifications that corosync has sent to devices.
+    /// Lets the devices handle the reloads of their nodes, and the replies and notifications that
+    /// votequorum has sent them, until none is left.
     pub(crate) fn dispatch(&mut self, cx: &mut DeviceContext<'_>) {
         for node in std::mem::take(&mut cx.services.outbox.reconfigured) {
             self.on_reload(node, cx);
@@ -258,6 +295,8 @@ impl Devices {
         }
     }
 
+    /// Handles an [`Event::Poll`], unless its `number` is outdated: sends the device's vote to
+    /// votequorum, and schedules the next poll.
     pub(crate) fn poll(&mut self, node: Node, number: u64, cx: &mut DeviceContext<'_>) {
         let device = self.devices.get_mut(&node);
         let Some(device) = device.filter(|device| device.next_poll == number) else {
@@ -288,6 +327,8 @@ impl Devices {
         wanted.map(|(node, _)| *node).collect()
     }
 
+    /// Sets the vote of a node's device, and schedules a poll after `wait`. A device that follows
+    /// the server ignores a vote that it already has.
     fn change_vote(&mut self, node: Node, vote: bool, wait: Duration, cx: &mut DeviceContext<'_>) {
         let device = self.devices.get_mut(&node);
         if let Some(device) =
@@ -299,7 +340,8 @@ impl Devices {
         }
     }
 
-    /// Without a vote, the device follows `corosync-qnetd`.
+    /// Starts a quorum device on a node, and registers it with votequorum. If `vote` is `None`, the
+    /// device follows `corosync-qnetd`.
     fn start(&mut self, node: Node, vote: Option<bool>, cx: &mut DeviceContext<'_>) {
         let action = match vote {
             Some(true) => "starts and votes",
@@ -328,6 +370,7 @@ impl Devices {
         self.request(node, Request::QdeviceRegister { name }, cx);
     }
 
+    /// Ends a node's device cleanly, so that votequorum knows at once that the device is gone.
     fn unregister(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         cx.record(node, "unregisters");
         let name = DEVICE_NAME.to_vec();
@@ -335,6 +378,7 @@ impl Devices {
         self.remove(node, cx);
     }
 
+    /// Ends a node's device without unregistering it, which closes its connections.
     fn remove(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         self.leave_qnetd(node, cx);
         if let Some(device) = self.devices.remove(&node) {
@@ -342,6 +386,7 @@ impl Devices {
         }
     }
 
+    /// Sends a request of a node's device to votequorum, and handles the answers at once.
     fn request(&mut self, node: Node, request: Request, cx: &mut DeviceContext<'_>) {
         if let Some(&Device { client, .. }) = self.devices.get(&node) {
             cx.on(node).handle(Input::Request { client, request });
@@ -349,13 +394,17 @@ impl Devices {
         }
     }
 
+    /// Subscribes a node's device to votequorum's notifications.
     fn track(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         let (context, flags) = (0, track::CHANGES);
         self.request(node, Request::TrackStart { context, flags }, cx);
     }
 
+    /// Handles a reply of votequorum to a node's device. Only the reply to the registration
+    /// matters.
     fn on_reply(&mut self, node: Node, reply: &Reply, cx: &mut DeviceContext<'_>) {
-        // A poll with an outdated ring id fails; the device polls again for the new ring.
+        // Later replies are ignored. A poll with an outdated ring id fails, but the device polls
+        // again for the new ring.
         let Some(device) = self
             .devices
             .get_mut(&node)
@@ -372,6 +421,8 @@ impl Devices {
         }
     }
 
+    /// Reports a new ring or a change of quorum to the server. A device that follows the server but
+    /// has no connection gives up its vote instead.
     fn on_notification(&mut self, node: Node, notification: Notification, cx: &mut DeviceContext<'_>) {
         let is_connected = self.is_connected(node);
         let Some(device) = self.devices.get_mut(&node) else {
@@ -402,6 +453,8 @@ impl Devices {
         }
     }
 
+    /// Schedules the next poll of a node's device after `wait`, in place of any earlier scheduled
+    /// poll.
     fn schedule_poll(&mut self, node: Node, wait: Duration, cx: &mut DeviceContext<'_>) {
         if let Some(device) = self.devices.get_mut(&node) {
             (device.next_poll, device.poll_at) = (cx.events.new_number(), cx.events.now() + wait);

@@ -1,21 +1,25 @@
-//! The decisions of `corosync-qnetd` 3.0, which `corosync-qdevice` follows on every node.
+//! Decides which partition gets the quorum device's vote, as `corosync-qnetd` 3.0 does.
 //!
-//! The server only sees what the devices report: the ring and the members of their node, and that a
-//! connection has ended. It waits until the reports of all connected nodes fit together.
+//! The server cannot see the cluster's network. It knows only what each node's device reports: the
+//! node's ring and members, and that a connection has ended. Reports arrive one by one, so the
+//! server waits until the reports of all connected nodes fit together. Each method that takes a
+//! report returns the votes that the server sends in response.
 
 use quorate_conf::{Keys, is_on, quorum_config};
 use quorate_engine::{NodeId, RingId};
 
-/// `quorum.device.net.algorithm`.
+/// The rule by which `corosync-qnetd` chooses a partition: `quorum.device.net.algorithm`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Algorithm {
-    /// The part with more than half of the nodes, or one of two halves.
+    /// Fifty-fifty split: votes for the partition with more than half of the nodes, or for one of
+    /// two exact halves.
     Ffsplit,
-    /// The largest part, down to a single node.
+    /// Last man standing: votes for the largest partition, even if it is a single node.
     Lms,
 }
 
-/// `quorum.device.net.tie_breaker`: the node whose part wins among equal ones.
+/// Names the node whose partition wins among equally good partitions:
+/// `quorum.device.net.tie_breaker`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum TieBreaker {
     Lowest,
@@ -23,29 +27,31 @@ enum TieBreaker {
     Node(NodeId),
 }
 
-/// The last decision for a node.
+/// The last decision of the algorithm lms for one node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Decision {
+    /// The node has connected, and no decision has been stored for it.
     New,
+    /// The node gets no answer until the reports of its partition agree.
     Waits,
     Votes(bool),
 }
 
-/// What the server knows of a connected node.
+/// What `corosync-qnetd` knows of one connected node, from the reports of the node's device.
 #[derive(Clone, Debug)]
 struct Report {
     node: NodeId,
-    /// `nodelist` in the node's corosync.conf.
+    /// The ids in the `nodelist` of the node's corosync.conf.
     configured: Vec<NodeId>,
     ring: RingId,
     members: Vec<NodeId>,
-    /// Whether its heuristics pass, or it has none. The score of a part is proportional to the
-    /// number of these nodes.
+    /// Whether the node's heuristics pass, or the node has none. A partition's score is
+    /// proportional to its number of such nodes.
     passes: bool,
     decision: Decision,
 }
 
-/// New votes of the devices on these nodes.
+/// The votes that the server sends: each node, and whether its device is to cast its vote.
 pub(super) type Votes = Vec<(NodeId, bool)>;
 
 /// A running `corosync-qnetd` for one cluster.
@@ -53,15 +59,18 @@ pub(super) type Votes = Vec<(NodeId, bool)>;
 pub(super) struct Qnetd {
     pub(super) algorithm: Algorithm,
     tie_breaker: TieBreaker,
+    /// Whether ffsplit prefers, among equal halves, the half that had the vote before:
+    /// `keep_active_partition_tie_breaker`.
     keeps_active_partition: bool,
-    /// In the order of their connections.
+    /// The report of each connected node, in the order in which the nodes connected.
     reports: Vec<Report>,
-    /// The part that ffsplit selected last.
+    /// The members of the partition that ffsplit has selected last.
     quorate_part: Vec<NodeId>,
 }
 
 impl Qnetd {
-    /// Reads `quorum.device.net`. Returns `None` without a device that `corosync-qdevice` can run.
+    /// Creates a server with the settings in `quorum.device.net`. Returns `None` if `keys`
+    /// configure no device that `corosync-qdevice` can run.
     pub(super) fn new(keys: &Keys) -> Option<Self> {
         let net = |name: &str| keys.str(&format!("quorum.device.net.{name}"));
         if keys.str("quorum.device.model") != Some("net") || net("host").is_none() {
@@ -88,7 +97,8 @@ impl Qnetd {
         })
     }
 
-    /// A device reports a new ring of its node.
+    /// Handles a device's report that its node has entered a ring. The first such report connects
+    /// the device.
     pub(super) fn membership(
         &mut self,
         node: NodeId,
@@ -127,7 +137,8 @@ impl Qnetd {
         votes
     }
 
-    /// A device reports its node list after a reload, which lms only notes.
+    /// Handles a device's report of its node list after a reload. ffsplit decides again, while lms
+    /// only stores the list.
     pub(super) fn node_list(&mut self, node: NodeId, configured: Vec<NodeId>) -> Votes {
         let is_outdated =
             |report: &&mut Report| report.node == node && report.configured != configured;
@@ -141,7 +152,7 @@ impl Qnetd {
         }
     }
 
-    /// A device reports that its node has recalculated quorum.
+    /// Handles a device's report that its node has recalculated quorum. Only lms decides again.
     pub(super) fn quorum(&mut self, node: NodeId) -> Votes {
         let position = self.reports.iter().position(|report| report.node == node);
         match (self.algorithm, position) {
@@ -150,7 +161,8 @@ impl Qnetd {
         }
     }
 
-    /// A device reports another result of its heuristics, which lms only notes.
+    /// Handles a new result of a device's heuristics. ffsplit decides again, while lms only stores
+    /// the result.
     pub(super) fn heuristics(&mut self, node: NodeId, passes: bool) -> Votes {
         let Some(report) = self.reports.iter_mut().find(|report| report.node == node) else {
             return Votes::new();
@@ -162,7 +174,7 @@ impl Qnetd {
         }
     }
 
-    /// The connection of a device has ended.
+    /// Forgets a device whose connection has ended, and decides again for the remaining devices.
     pub(super) fn disconnect(&mut self, node: NodeId) -> Votes {
         let before = self.reports.len();
         self.reports.retain(|report| report.node != node);
@@ -177,7 +189,8 @@ impl Qnetd {
         self.reports.iter().find(|report| report.node == node)
     }
 
-    /// Decides for all nodes, or for none while their reports do not fit together.
+    /// Runs the algorithm ffsplit, and returns a vote for every connected node. Returns no votes
+    /// while the reports do not fit together.
     fn ffsplit(&mut self) -> Votes {
         if !self.is_stable() {
             return Votes::new();
@@ -194,6 +207,8 @@ impl Qnetd {
         self.reports.iter().map(vote).collect()
     }
 
+    /// Returns whether the reports fit together: all nodes have the same node list, and the
+    /// connected members of each ring report that same ring.
     fn is_stable(&self) -> bool {
         let includes = |list: &[NodeId], other: &[NodeId]| other.iter().all(|n| list.contains(n));
         self.reports.iter().all(|one| {
@@ -205,6 +220,12 @@ impl Qnetd {
         })
     }
 
+    /// Returns whether ffsplit prefers the partition of the report `one` to the `best` partition so
+    /// far.
+    ///
+    /// A majority always wins, and a minority never does. Exact halves are compared by their nodes
+    /// with passing heuristics, then by their connected nodes, then by which half had the vote, and
+    /// finally by the tie-breaker.
     fn is_better(&self, one: &Report, best: Option<&Report>) -> bool {
         let (nodes, present) = (one.configured.len(), one.members.len());
         if nodes % 2 == 1 || present * 2 != nodes {
@@ -234,7 +255,8 @@ impl Qnetd {
         }
     }
 
-    /// Decides for the nodes that wait, as the server does every second.
+    /// Runs lms again for each node that still waits for a decision, as the real server does every
+    /// second.
     fn decide_waiting(&mut self) -> Votes {
         let mut votes = Votes::new();
         for index in 0..self.reports.len() {
@@ -245,7 +267,8 @@ impl Qnetd {
         votes
     }
 
-    /// Decides for one node, in this ring.
+    /// Runs the algorithm lms for the node whose report has this `index` and which is in `ring`.
+    /// Stores the decision, and returns the node's vote unless the node has to wait.
     fn lms(&mut self, index: usize, ring: RingId) -> Votes {
         let decision = self.lms_decision(index, ring);
         let report = &mut self.reports[index];
@@ -260,15 +283,18 @@ impl Qnetd {
         }
     }
 
+    /// Returns what lms decides for the node whose report has this `index` and which is in `ring`.
+    /// Returns `None` if the node is new, and is refused because another partition has the vote.
     fn lms_decision(&self, index: usize, ring: RingId) -> Option<Decision> {
         let own = &self.reports[index];
+        // Wait while a node of the same partition still reports another ring.
         let is_together =
             |other: &Report| own.members.contains(&other.node) || other.members.contains(&own.node);
         let mut others = self.reports.iter().filter(|other| other.node != own.node);
         if others.any(|other| is_together(other) && other.ring != ring) {
             return Some(Decision::Waits);
         }
-        // The rings and their numbers of connected nodes.
+        // Count the connected nodes of each ring.
         let mut parts: Vec<(RingId, usize)> = Vec::new();
         for report in self.reports.iter().filter(|report| report.ring.seq != 0) {
             match parts.iter_mut().find(|(ring, _)| *ring == report.ring) {
@@ -286,6 +312,7 @@ impl Qnetd {
         if own.decision == Decision::New && self.reports.iter().any(is_other_active) {
             return None;
         }
+        // The best heuristics win, then the most connected nodes, and then the tie-breaker.
         let score = |ring: RingId| {
             self.reports
                 .iter()
@@ -300,7 +327,7 @@ impl Qnetd {
         let deciding = match self.tie_breaker {
             TieBreaker::Lowest => self.reports.iter().min_by_key(by_id),
             TieBreaker::Highest => self.reports.iter().max_by_key(by_id),
-            // Only this node itself gets the vote.
+            // If the tie-breaker names a node, only that node itself gets the vote.
             TieBreaker::Node(node) => Some(own).filter(|own| own.node == node),
         };
         let vote = deciding.is_some_and(|report| report.node == own.node || report.ring == ring);
@@ -308,14 +335,16 @@ impl Qnetd {
     }
 }
 
-/// With ffsplit, corosync-qdevice runs only if it and every node have one vote.
+/// Returns whether the quorum device and every node have exactly one vote. With ffsplit,
+/// `corosync-qdevice` refuses any other configuration.
 pub(super) fn suits_ffsplit(keys: &Keys) -> bool {
     let mut nodes = quorum_config(keys).nodelist.into_iter();
     keys.u32("quorum.device.votes") == Some(1)
         && nodes.all(|node| node.quorum_votes.unwrap_or(1) == 1)
 }
 
-/// The ring with the highest number, unless there is a tie.
+/// Returns the ring that is paired with the highest number, or `None` if several rings share that
+/// number.
 fn only_highest(rings: impl Iterator<Item = (RingId, usize)> + Clone) -> Option<RingId> {
     let (ring, highest) = rings.clone().max_by_key(|(_, number)| *number)?;
     (rings.filter(|(_, number)| *number == highest).count() == 1).then_some(ring)

@@ -1,4 +1,9 @@
-//! The devices that follow `corosync-qnetd`: their connections to it, their reports, and its votes.
+//! Simulates a quorum device as a client of `corosync-qnetd`: it connects, reports its node's
+//! rings, and receives votes.
+//!
+//! No packets are simulated. While a [`Session`] works, a report is a direct call of [`Qnetd`].
+//! While it does not, the session only remembers that something is missing, and the device reports
+//! its whole state again once messages pass.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,10 +19,12 @@ use crate::node::Node;
 use crate::services::Services;
 use crate::event_queue::Event;
 
-/// A real device usually connects within this time after its node's start. Its heartbeats count from then.
+/// The time after its node's start within which a real quorum device usually connects to its
+/// server. The heartbeats count from that connection.
 const CONNECT_TIME: Duration = Duration::from_secs(1);
 
 impl Devices {
+    /// Starts the simulated server, if `keys` configure a quorum device that can use it.
     pub(crate) fn start_qnetd(&mut self, keys: &Keys) {
         self.qnetd = Qnetd::new(keys);
         self.is_qnetd_running = true;
@@ -27,7 +34,8 @@ impl Devices {
         self.qnetd.is_some()
     }
 
-    /// Kills the server, whose machine then closes its connections, or starts it.
+    /// Kills `corosync-qnetd` or starts it again. The machine of a killed server closes the
+    /// server's connections, and a restarted server remembers nothing.
     pub(crate) fn set_qnetd_running(&mut self, is_running: bool, cx: &mut DeviceContext<'_>) {
         if self.qnetd.is_none() || is_running == self.is_qnetd_running {
             return;
@@ -40,13 +48,14 @@ impl Devices {
         self.update_all(cx);
     }
 
-    /// The nodes that a partition separates from `corosync-qnetd` have changed.
+    /// Sets the nodes that a partition separates from `corosync-qnetd`, and updates all sessions.
     pub(crate) fn set_cut_off(&mut self, cut_off: BTreeSet<Node>, cx: &mut DeviceContext<'_>) {
         self.cut_off = cut_off;
         self.update_all(cx);
     }
 
-    /// A node's device is about to end without closing its connection.
+    /// Records that a node loses power. Its device then ends without closing its connection, so the
+    /// server notices only by a timeout.
     pub(crate) fn power_off(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         if self.sessions.contains_key(&node) {
             self.without_power.insert(node);
@@ -54,7 +63,8 @@ impl Devices {
         }
     }
 
-    /// With `mode: sync`, a device reports the result only with its next ring.
+    /// Sets whether the heuristics of a node's device pass, and reports that to the server. With
+    /// `mode: sync`, the device reports the result only with its next ring.
     pub(crate) fn set_heuristics(&mut self, node: Node, pass: bool, cx: &mut DeviceContext<'_>) {
         let verb = if pass { "passes" } else { "fails" };
         cx.record(node, &format!("{verb} its heuristics"));
@@ -74,7 +84,8 @@ impl Devices {
         }
     }
 
-    /// Whether a node may count a vote of its device that the server has taken back.
+    /// Returns whether some node may still count a vote that the server has taken back, because the
+    /// timeout of a silent session or of a hanging device is running.
     pub(crate) fn may_be_outdated(&self, services: &Services) -> bool {
         let hangs = || self.devices.values().any(|device| device.is_hung);
         self.sessions
@@ -83,13 +94,16 @@ impl Devices {
             || (hangs() && services.awaits_timeout())
     }
 
-    /// Whether a node counts a vote that its device no longer casts, because the device has ended or has yet to poll again.
+    /// Returns whether a node's votequorum counts a vote that its device no longer casts, because
+    /// the device has ended or has yet to poll again.
     pub(crate) fn counts_old_vote(&self, node: Node, services: &Services) -> bool {
         let vote = self.devices.get(&node).and_then(|device| device.vote);
         self.has_qnetd() && counted_vote(node, services) == Some(true) && vote != Some(true)
     }
 
-    /// The nodes whose vote the next poll will change. A node's own message from an old ring can undo a poll.
+    /// Returns the nodes on which the device's next poll will change the vote that votequorum
+    /// counts. That can happen without a new vote, because a node's own message from an old ring
+    /// can undo a poll.
     pub(crate) fn awaiting_poll(&self, services: &Services) -> impl Iterator<Item = Node> {
         self.devices.iter().filter_map(move |(&node, device)| {
             (device.is_client() && !device.is_hung && device.vote? != counted_vote(node, services)?)
@@ -108,9 +122,11 @@ impl Devices {
             .for_each(|node| self.update(node, cx));
     }
 
-    /// Lets a node's connection follow the time, the network, and the states of its ends.
+    /// Brings the session of a node's device up to date with the time, the network and the state of
+    /// both ends. Either end may give the other up, and the device may connect again.
     pub(crate) fn update(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         let (now, is_paused) = (cx.events.now(), cx.on(node).is_paused());
+        // The device of a paused node works until its next poll, which then blocks.
         let blocked_from = self.devices.get(&node).and_then(|device| {
             let by_pause = is_paused.then_some(device.poll_at.max(now));
             device.is_hung.then_some(now).or(by_pause)
@@ -129,6 +145,8 @@ impl Devices {
             self.lose(node, loss, cx);
         }
         match self.sessions.get(&node).copied() {
+            // A session that works again catches up, a silent session waits for its next timeout,
+            // and without a session the device tries to connect.
             Some(session) if session.works() && session.is_behind => self.report_all(node, cx),
             Some(session) if session.has_server || session.has_device => {
                 if let Some(at) = session.deadline().filter(|at| Some(*at) != before) {
@@ -146,8 +164,12 @@ impl Devices {
         }
     }
 
+    /// Handles that one end has given up the session of a node's device. The server then decides on
+    /// the remaining devices' votes. A device gives up its vote, and tries again after a random
+    /// time.
     fn lose(&mut self, node: Node, loss: Loss, cx: &mut DeviceContext<'_>) {
         if loss == Loss::OfDevice {
+            // Log only a timeout, and not a connection that an ending device has closed.
             if self.sessions.get(&node).is_some_and(|it| {
                 it.has_device || it.deadline().is_some_and(|at| at <= cx.events.now())
             }) {
@@ -158,7 +180,8 @@ impl Devices {
         }
         cx.record(node, "loses corosync-qnetd");
         let running = cx.services.config(node);
-        // With lms and `wait_for_all`, a device of a quorate node continues to vote until the next notification.
+        // With lms and `wait_for_all`, the device of a quorate node continues to vote until the
+        // next notification.
         let is_lms = self.qnetd.iter().any(|it| it.algorithm == Algorithm::Lms);
         let keeps_vote = is_lms && running.keys.u8("quorum.wait_for_all") == Some(1);
         let delay = self.rng.below(running.config.heartbeat().poll * 9 / 10);
@@ -170,7 +193,8 @@ impl Devices {
         }
     }
 
-    /// Connects a device if that is possible and its next attempt is due, or else schedules that.
+    /// Connects a node's device to the server if that `is_possible` and the device's next attempt
+    /// is due. If the attempt is due later, schedules it.
     fn connect(&mut self, node: Node, is_possible: bool, cx: &mut DeviceContext<'_>) {
         let Some(device) = self
             .devices
@@ -187,6 +211,7 @@ impl Devices {
             device.attempt_at.is_none(),
             device.attempt_at.get_or_insert(now),
         );
+        // The device has kept trying once per heartbeat, so find its first attempt from now on.
         if *attempt < now {
             let late = (now - *attempt)
                 .as_micros()
@@ -197,6 +222,7 @@ impl Devices {
         if device.is_connecting {
             cx.events.schedule_at(*attempt, Event::Heartbeat(node));
         } else if is_possible {
+            // A device that starts during the run gets a random phase for its heartbeats.
             let is_started_by_step = is_first && !device.started_at.is_zero();
             let opened_at = if is_started_by_step {
                 now + self.rng.below(CONNECT_TIME)
@@ -212,7 +238,8 @@ impl Devices {
         }
     }
 
-    /// The device of a node ends, or no longer follows `corosync-qnetd`.
+    /// Closes the device's end of a node's session, because the device ends or no longer follows
+    /// `corosync-qnetd`.
     pub(super) fn leave_qnetd(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         if let Some(device) = self.devices.get_mut(&node) {
             (device.follows_qnetd, device.is_connecting) = (false, false);
@@ -223,13 +250,15 @@ impl Devices {
         self.update(node, cx);
     }
 
-    /// Whether a device has a connection, or believes so.
+    /// Returns whether a node's device believes that it is connected to the server. The server may
+    /// already have given the device up.
     pub(super) fn is_connected(&self, node: Node) -> bool {
         self.sessions
             .get(&node)
             .is_some_and(|session| session.has_device)
     }
 
+    /// Reports the ring and the quorum of a node to the server, after a connection or a silence.
     fn report_all(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         self.sessions
             .entry(node)
@@ -238,7 +267,8 @@ impl Devices {
         self.report(node, cx, |qnetd| qnetd.quorum(node.id()));
     }
 
-    /// The device does not poll until the server has answered.
+    /// Reports a node's ring to the server. The device forgets its vote, and does not poll until
+    /// the server has answered.
     pub(super) fn report_members(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         let Some(device) = self.devices.get_mut(&node) else {
             return;
@@ -255,7 +285,8 @@ impl Devices {
         });
     }
 
-    /// A device reports a new node list. With ffsplit, it exits unless it and every node still have one vote.
+    /// Reports a node's new node list to the server after a reload. With ffsplit, the device exits
+    /// instead unless the device and every node still have exactly one vote.
     pub(super) fn on_reload(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         if !self.devices.get(&node).is_some_and(Device::is_client) {
             return;
@@ -272,7 +303,8 @@ impl Devices {
         self.report(node, cx, |qnetd| qnetd.node_list(node.id(), listed));
     }
 
-    /// Sends a message to the server, if the session works.
+    /// Passes a report of a node's device to the server by calling `message`, and applies the votes
+    /// that result. If the session does not work, marks it as having to catch up later.
     pub(super) fn report(
         &mut self,
         node: Node,
@@ -290,7 +322,11 @@ impl Devices {
         }
     }
 
-    /// As ffsplit does, first takes votes, and gives them when each device has confirmed that.
+    /// Sends the server's new votes to the devices whose sessions work.
+    ///
+    /// ffsplit first takes votes away, and gives votes only when each losing device has confirmed
+    /// that. So no vote is given while a silent device may still cast its old vote. lms does not
+    /// wait for confirmations.
     fn apply_votes(&mut self, votes: Votes, cx: &mut DeviceContext<'_>) {
         let mut votes_sent = Vec::new();
         let mut is_confirmed = true;
@@ -318,13 +354,15 @@ impl Devices {
     }
 }
 
-/// The vote of a node's device as its votequorum has it; `None` if the device does not count as alive.
+/// Returns whether a node's votequorum counts the vote of its quorum device. Returns `None` if the
+/// node is down, or does not consider the device alive.
 fn counted_vote(node: Node, services: &Services) -> Option<bool> {
     let flags = services.engine(node)?.node_info(node.id())?.flags;
     (flags & VOTEQUORUM_INFO_QDEVICE_ALIVE != 0)
         .then_some(flags & VOTEQUORUM_INFO_QDEVICE_CAST_VOTE != 0)
 }
 
+/// Returns the ids in the node list of a configuration.
 fn listed_nodes(keys: &Keys) -> Vec<NodeId> {
     let listed = quorum_config(keys).nodelist;
     listed.into_iter().map(|entry| entry.node).collect()

@@ -1,39 +1,61 @@
-//! The connection between a quorum device and `corosync-qnetd`, which each end gives up when the other is silent.
+//! Models the timeouts of the connection between a quorum device and `corosync-qnetd`.
+//!
+//! The device sends an echo request once per heartbeat, and each end gives the other up after a
+//! silence. The two ends do so at different times, so for a while only one end may have the
+//! connection. The echoes are not simulated as events. When a silence begins, the session computes
+//! the time of the last echo, and from that both deadlines.
+//!
+//! For example, with a heartbeat of 8 s:
+//!
+//! ```text
+//!  8 s  the last echo passes
+//! 10 s  the network is cut
+//! 20 s  the server gives the device up, 1.5 heartbeats after the last echo
+//! 24 s  the device gives the server up, 2 heartbeats after the last echo
+//! ```
 
 use std::time::Duration;
 
 use quorate_conf::Heartbeat;
 
-/// What keeps messages from passing.
+/// The conditions that keep messages from passing between a quorum device and its server.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Obstacles {
     /// Whether packets are dropped, or the node has no power.
     pub(super) is_cut: bool,
-    /// From when the device does nothing, because it hangs or waits for its paused corosync.
+    /// The time from which the device does nothing, because it hangs or waits for its paused
+    /// corosync.
     pub(super) blocked_from: Option<Duration>,
 }
 
-/// One end has given the other up.
+/// Says which end of a session has been given up by the other end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Loss {
+    /// The server has lost the device.
     OfDevice,
+    /// The device has lost the server.
     OfServer,
 }
 
-/// A connection that at least one end has.
+/// The connection between one quorum device and `corosync-qnetd`, which exists for as long as at
+/// least one end keeps it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Session {
     heartbeat: Heartbeat,
-    /// The echo requests count from here.
+    /// The time from which the device sends an echo request once per heartbeat.
     opened_at: Duration,
-    /// When the server last got another message.
+    /// When the server last received a message other than an echo request.
     pub(super) reported_at: Duration,
+    /// Whether the server still keeps its end of the connection.
     pub(super) has_server: bool,
+    /// Whether the device still keeps its end of the connection.
     pub(super) has_device: bool,
-    /// When each end gives the other up, while that is silent.
+    /// When the server will give the device up. Set only while the device is silent.
     server_deadline: Option<Duration>,
+    /// When the device will give the server up. Set only while the device notices a silence.
     device_deadline: Option<Duration>,
-    /// Whether a report or a vote waits for the end of a silence.
+    /// Whether a report or a vote could not pass, so that the device must report again when the
+    /// silence ends.
     pub(super) is_behind: bool,
 }
 
@@ -51,12 +73,13 @@ impl Session {
         }
     }
 
-    /// Whether messages pass in both directions.
+    /// Returns whether messages pass in both directions.
     pub(super) fn works(&self) -> bool {
         self.has_server && self.has_device && self.server_deadline.is_none()
     }
 
-    /// When an end gives the other up, unless an obstacle ends before.
+    /// Returns the earliest time at which one end will give the other up, unless the silence ends
+    /// before.
     pub(super) fn deadline(&self) -> Option<Duration> {
         self.server_deadline
             .into_iter()
@@ -64,7 +87,8 @@ impl Session {
             .min()
     }
 
-    /// Follows the obstacles and the time. Call it again after a loss.
+    /// Updates both deadlines from the present `obstacles`, and returns a loss if one end gives the
+    /// other up `now`. The other end may follow at once, so call this again after a loss.
     pub(super) fn update(&mut self, now: Duration, obstacles: Obstacles) -> Option<Loss> {
         let Obstacles {
             is_cut,
@@ -85,13 +109,14 @@ impl Session {
         let notices = self.has_device && blocked_from.is_none();
         let of_device =
             (notices && is_cut).then(|| self.last_echo(now) + self.heartbeat.device_timeout());
-        // A silence that continues has its deadline already.
+        // A silence that continues keeps its earlier deadline, and one that has ended has none.
         let earlier = |new: Option<Duration>, old: Option<Duration>| {
             Some(new?.min(old.unwrap_or(Duration::MAX)))
         };
         self.server_deadline = earlier(of_server, self.server_deadline);
         self.device_deadline = earlier(of_device, self.device_deadline);
 
+        // An end also learns that the other end has closed the connection, unless packets are cut.
         let is_closed_by_device = !self.has_device && !is_cut;
         if self.has_server
             && (is_closed_by_device || self.server_deadline.is_some_and(|at| at <= now))
@@ -107,6 +132,7 @@ impl Session {
         None
     }
 
+    /// Returns the time of the last echo request at or before `time`.
     fn last_echo(&self, time: Duration) -> Duration {
         let since =
             time.saturating_sub(self.opened_at).as_micros() % self.heartbeat.interval.as_micros();
@@ -118,7 +144,8 @@ impl Session {
 mod tests {
     use super::*;
 
-    /// The losses with their seconds, for a heartbeat of 8 s from 0 on and these obstacles from 10 s up to `end`.
+    /// Returns the losses of a session, each with its second. The heartbeat is 8 s, counted from 0,
+    /// and the obstacles last from 10 s up to `end`.
     fn losses(obstacles: Obstacles, end: u64) -> Vec<(Loss, u64)> {
         let [interval, poll] = [8, 5].map(Duration::from_secs);
         let mut session =
