@@ -26,6 +26,7 @@ pub(super) fn differences(
     let mut differences = Vec::new();
     let state = cluster.daemon_state(node).unwrap_or(DaemonState::Down);
     differ(&mut differences, "state", expectation.state, state);
+    // A node that is down has no votequorum, which matters only if more than its state is expected.
     let expects_more = Expectation {
         line: 0,
         nodes: Vec::new(),
@@ -71,6 +72,8 @@ pub(super) fn differences(
     differences
 }
 
+/// Describes how the value `name` differs from its expectation. Returns `None` if the value is as
+/// expected, or if nothing is expected of it.
 fn differ<T: PartialEq + fmt::Debug>(
     differences: &mut Vec<String>,
     name: &str,

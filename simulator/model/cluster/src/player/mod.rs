@@ -1,7 +1,7 @@
 //! Plays the steps of a scenario on simulated or real nodes, and checks its expectations.
 //!
-//! [`run`] shows how a [`ScenarioPlayer`] is used. The loop of `quorate-event-loop` does the same while
-//! programs run.
+//! [`run`] shows how a [`ScenarioPlayer`] is used. The loop of `quorate-event-loop` drives a player
+//! in the same way while programs run.
 
 mod compare;
 mod points;
@@ -62,7 +62,8 @@ pub fn start(scenario: &Scenario) -> Result<Cluster, OperationError> {
     Ok(cluster)
 }
 
-/// Runs a scenario without programs.
+/// Runs a scenario on a simulated cluster without programs. Returns the verdict on its
+/// expectations, and the cluster in its final state.
 ///
 /// # Errors
 ///

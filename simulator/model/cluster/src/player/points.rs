@@ -15,28 +15,36 @@ use quorate_scenario::{ClusterEvent, Point, PointKind};
 /// Calls and events belong to one round of messages until there is a gap of this length.
 const ROUND_GAP: Duration = Duration::from_millis(20);
 
-/// Only the first rounds and calls after a change are recorded, because the later ones are ordinary
-/// traffic.
+/// The last round of messages after a change in which points are recorded. Later rounds are
+/// ordinary traffic, where a failure is less interesting.
 const LAST_ROUND: u32 = 3;
+/// The number of calls or events of one kind that are recorded for each node after a change.
 const LAST_RANK: u64 = 24;
 
+/// The most points that one run records.
 const MAX_POINTS: usize = 4000;
 
 /// The progress of a scenario at a moment when it waits for its next step.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Position {
+    /// The number of steps that have run.
     pub(super) steps: usize,
     /// The virtual time of the previous step, from which the key `after` counts.
     pub(super) previous: Duration,
 }
 
+/// Records the calls and events of a run at which a search could insert a failure.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Points {
     pub(super) all: Vec<Point>,
     /// Each node's counts of events when the cluster was last observed.
     totals: BTreeMap<NodeId, Progress>,
+    /// How often each kind of call or event has happened on each node since the last step.
     since_step: BTreeMap<(NodeId, PointKind), u64>,
+    /// The same counts as `since_step`, but since the last change: a step, a new ring, or a program
+    /// that connects.
     since_change: BTreeMap<(NodeId, PointKind), u64>,
+    /// The number of quiet gaps since the last change, which numbers the rounds of messages.
     round: u32,
     /// The time of the latest call or event since the cluster last changed.
     last: Option<Duration>,
@@ -48,11 +56,13 @@ pub(super) struct Points {
 }
 
 impl Points {
+    /// Restarts all counts, because a step has run.
     pub(super) fn step(&mut self) {
         self.since_step.clear();
         self.change();
     }
 
+    /// Restarts the rounds and the counts since the last change, because the cluster has changed.
     fn change(&mut self) {
         self.since_change.clear();
         (self.round, self.last, self.is_round_open) = (0, None, false);
@@ -71,8 +81,8 @@ impl Points {
         self.count(now, (call.node, kind), is_setup, position);
     }
 
-    /// Counts the cluster's new events, and records them as points. They are ignored if `position`
-    /// says that no step could run now.
+    /// Counts the cluster's new events, and records them as points. The events are ignored if
+    /// `position` is `None`, which means that no step could run now.
     pub(super) fn observe(&mut self, cluster: &Cluster, position: Option<Position>) {
         for node in cluster.nodes() {
             let progress = cluster.progress(node);
@@ -102,6 +112,7 @@ impl Points {
         }
     }
 
+    /// Notes the time of a call or event, and begins a new round of messages after a quiet gap.
     fn pass_time(&mut self, now: Duration) {
         if self
             .last
@@ -113,6 +124,8 @@ impl Points {
         }
     }
 
+    /// Counts one call or event on a node, and records it as a point if it comes soon enough after
+    /// a change. `is_setup` marks a call by which a program sets up its connection.
     fn count(
         &mut self,
         now: Duration,

@@ -1,4 +1,4 @@
-//! Judges the splits of a cluster with `two_node`.
+//! Judges a split brain, in which both nodes of a cluster with `two_node` are quorate alone.
 //!
 //! Both nodes of such a cluster are quorate in a split, by design, and rely on fencing. So the
 //! violation that the cluster reports counts only if the programs do not end the split by fencing.
@@ -7,7 +7,8 @@ use std::ops::Range;
 
 use quorate_scenario::{Allowed, DaemonState, NodeId, Nodes, Scenario};
 
-/// What the programs have done about a split. A later variant overrides an earlier one.
+/// What the programs have done about a split of a two-node cluster. A later variant overrides an
+/// earlier variant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Reaction {
     /// The programs have not had their time to fence, or a step has kept them from it.
@@ -18,6 +19,7 @@ pub enum Reaction {
     Fenced,
 }
 
+/// One period in which each of two nodes was quorate alone.
 #[derive(Clone, Debug)]
 struct Split {
     /// The indices of the violations that the cluster has reported during the split.
@@ -29,7 +31,9 @@ struct Split {
 #[derive(Clone, Debug, Default)]
 pub struct Splits {
     ended: Vec<Split>,
+    /// The split that lasts at present, if any.
     open: Option<Split>,
+    /// The number of violations that the cluster had reported at the last call of [`Self::follow`].
     violations_seen: usize,
 }
 
@@ -73,7 +77,8 @@ impl Splits {
         }
     }
 
-    /// Returns whether the violation with this index does not count.
+    /// Returns whether the cluster's violation with this index does not fail the run: it belongs to
+    /// a split that ended by fencing, or to a brief split that the scenario allows.
     pub(crate) fn excuses(&self, violation: usize, scenario: &Scenario) -> bool {
         let split = self.all().find(|it| it.violations.contains(&violation));
         match split.map(|it| it.reaction) {

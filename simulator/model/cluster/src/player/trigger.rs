@@ -19,6 +19,7 @@ pub(super) struct TriggerCounter {
     came_at: Option<Duration>,
     /// The number of rings that each node had entered at the previous step.
     rings: Option<BTreeMap<NodeId, u64>>,
+    /// Whether any program has called `cpg_join` since the previous step.
     has_joined: bool,
 }
 
@@ -53,6 +54,8 @@ impl TriggerCounter {
         self.rings.get_or_insert_with(all);
     }
 
+    /// Returns whether a node has entered a new ring since the previous step, and is not alone in
+    /// its present ring.
     fn has_new_peers(&mut self, node: NodeId, cluster: &Cluster) -> bool {
         self.remember_rings(cluster);
         self.rings.as_ref().and_then(|all| all.get(&node)) < Some(&rings(node, cluster))
@@ -131,6 +134,7 @@ impl TriggerCounter {
     }
 }
 
+/// Returns the number of rings that a node has entered.
 fn rings(node: NodeId, cluster: &Cluster) -> u64 {
     cluster.progress(node).count(ClusterEvent::Membership)
 }

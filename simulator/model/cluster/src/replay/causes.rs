@@ -1,4 +1,5 @@
-//! Possible causes of what the recorded node observed.
+//! Lists the operations that could have caused what the recorded node has observed: lost nodes,
+//! changed votes, and changes of quorum devices.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,19 +13,23 @@ use quorate_scenario::{Device, DeviceAction, ExpectedVotes, Operation, Votes};
 
 use super::events::{EventKind, Observation, RecordedEvent};
 
-/// The maximum number of groups of returning nodes that are told apart.
+/// The most groups of returning nodes whose losses are explained separately. Each group was either
+/// killed or cut off, so each further group would double the candidates.
 const MAX_GROUPS: usize = 3;
 
-/// How nodes were lost.
+/// One explanation of why some nodes have left the recorded node's ring: which nodes were killed,
+/// and which were cut off.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct NodeLoss {
     pub(super) killed: Vec<u32>,
-    /// Each list is a partition of its own.
+    /// The nodes that were cut off. Each list is a partition of its own.
     pub(super) cut: Vec<Vec<u32>>,
 }
 
-/// The candidates in which these nodes can have been lost. `rest` is the rest of the recording:
-/// nodes that return together were lost in the same candidate.
+/// Returns the ways in which `nodes` can have been lost. `rest` is the remaining recording.
+///
+/// Nodes that never return were killed. Nodes that return together form a group, which was either
+/// killed or cut off as a whole. The result contains each combination of these choices.
 pub(super) fn node_losses(nodes: &BTreeSet<u32>, rest: &[RecordedEvent]) -> Vec<NodeLoss> {
     let mut returns: BTreeMap<Option<usize>, Vec<u32>> = BTreeMap::new();
     for &node in nodes {
@@ -42,6 +47,7 @@ pub(super) fn node_losses(nodes: &BTreeSet<u32>, rest: &[RecordedEvent]) -> Vec<
         let more = groups.pop().unwrap_or_default();
         groups[MAX_GROUPS - 1].extend(more);
     }
+    // Bit N of `killed_groups` says that group N was killed.
     let loss = |killed_groups: usize| {
         let mut loss = NodeLoss {
             killed: lost.clone(),
@@ -58,7 +64,8 @@ pub(super) fn node_losses(nodes: &BTreeSet<u32>, rest: &[RecordedEvent]) -> Vec<
     (0..1 << groups.len()).map(loss).collect()
 }
 
-/// Sets the votes of all nodes to the observed ones.
+/// Returns the operations, requested on the node `here`, that change each node's votes from those
+/// in `before` to the observed votes.
 pub(super) fn set_votes(here: NodeId, before: &View, observation: &Observation) -> Vec<Operation> {
     let changed = observation.nodes().iter().filter(|node| {
         let old = before.nodes.iter().find(|old| old.id == node.id);
@@ -74,7 +81,8 @@ pub(super) fn set_votes(here: NodeId, before: &View, observation: &Observation) 
     set.collect()
 }
 
-/// The operations that can have changed votes, the simplest first.
+/// Returns the alternative lists of operations that can have changed the votes between `before` and
+/// the observation: none, the nodes' votes, the expected votes, or both. The simplest comes first.
 pub(super) fn votes(here: NodeId, before: &View, observation: &Observation) -> Vec<Vec<Operation>> {
     let Some((_, now)) = &observation.view else {
         return vec![Vec::new()];
@@ -96,7 +104,8 @@ pub(super) fn votes(here: NodeId, before: &View, observation: &Observation) -> V
     options
 }
 
-/// The operations on quorum devices that explain the change.
+/// Returns the operations that change the members' quorum devices from their state in `before` to
+/// the observed state.
 pub(super) fn devices(before: &View, observation: &Observation) -> Vec<Operation> {
     let Some((_, now)) = &observation.view else {
         return Vec::new();

@@ -1,4 +1,4 @@
-//! Compares the simulated node with the recording.
+//! Compares what the simulated node has reported with what the recorded node reported.
 
 use std::time::Duration;
 
@@ -8,7 +8,9 @@ use super::Deviation;
 use super::events::{Observation, RecordedEvent};
 use crate::log_text::{ParsedNotification as Parsed, parse_notification};
 
-/// The differences, in the order of the recording's lines.
+/// Returns the differences between a recorded observation and the simulation, in the order of the
+/// recording's lines. The last argument is the simulation's side: the virtual time, the node's
+/// notifications, and its state unless it is down.
 pub(super) fn deviations(
     event: &RecordedEvent,
     observation: &Observation,
@@ -51,7 +53,7 @@ pub(super) fn deviations(
     deviations
 }
 
-/// Ignores ring sequence numbers.
+/// Returns whether the texts of two notifications are equal, apart from the ids of rings.
 fn is_same(one: &str, other: &str) -> bool {
     match (parse_notification(one), parse_notification(other)) {
         (
@@ -62,6 +64,7 @@ fn is_same(one: &str, other: &str) -> bool {
     }
 }
 
+/// Describes each value in which two states of votequorum differ.
 fn differences(recorded: &View, simulated: &View) -> Vec<String> {
     let mut differences = Vec::new();
     let mut differ = |name: &str, was: String, is: String| {
@@ -80,6 +83,7 @@ fn differences(recorded: &View, simulated: &View) -> Vec<String> {
     differences
 }
 
+/// Returns the name and the text of each value that is compared for the node as a whole.
 fn fields(view: &View) -> [(&'static str, String); 8] {
     let known = Vec::from_iter(view.nodes.iter().map(|node| node.id));
     [

@@ -1,4 +1,9 @@
-//! Parses a recording into the events of the recorded node.
+//! Groups the lines of a recording into the events that a replay has to explain.
+//!
+//! One change of the cluster leaves several lines: for example a node list, a quorum notification,
+//! and the state that the recorder then queries from votequorum, which is called a *view*. The
+//! parser collects such lines into one [`Observation`]. Lines that show an operation directly, such
+//! as a changed cmap key, become that operation.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,7 +15,8 @@ use quorate_scenario::{Key, Operation, Reload};
 use super::config;
 use crate::log_text::{ParsedNotification as Parsed, parse_notification, ring_number};
 
-/// An event of the recorded node, and its first line in the recording.
+/// One change on the recorded node, with the number and the time of its first line in the
+/// recording.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct RecordedEvent {
     pub(super) line: usize,
@@ -18,38 +24,43 @@ pub(super) struct RecordedEvent {
     pub(super) event: EventKind,
 }
 
+/// What has happened on the recorded node in one [`RecordedEvent`].
 #[derive(Clone, PartialEq, Debug)]
 pub(super) enum EventKind {
-    /// corosync runs; its first observation.
+    /// The recorder has connected to a running corosync, and has made this first observation.
     Up(Observation),
-    /// Its membership, quorum or votes changed.
+    /// The node's membership, quorum or votes have changed, for a cause that must be guessed.
     Observation(Observation),
-    /// corosync stopped, does not reply or replies again, a cmap key changed, or the configuration
-    /// was reloaded.
+    /// The cause is known: corosync has stopped, does not reply or replies again, a cmap key has
+    /// changed, or the configuration was reloaded.
     Operation(Operation),
 }
 
-/// What clients of the node observed. Members and sequence number are those of the last node list.
+/// What the clients of the recorded node have observed of one change of the cluster.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct Observation {
-    /// The notifications, with their lines.
+    /// The texts of votequorum's notifications, each with its line in the recording.
     pub(super) notifications: Vec<(usize, String)>,
+    /// The members in the node's last node list or view.
     pub(super) members: Vec<u32>,
-    /// The ring's sequence number, if there was a node list.
+    /// The new ring's sequence number, or `None` if the observation contains no node list.
     pub(super) number: Option<u64>,
-    /// The members that libquorum reported as both left and joined.
+    /// The members that libquorum has reported as both left and joined, because they have
+    /// restarted.
     pub(super) restarted: Vec<u32>,
-    /// The state that votequorum reported, if it was queried in time.
+    /// The state that votequorum has reported after the change, with its line in the recording.
+    /// `None` if the recorder did not query the state before the next change.
     pub(super) view: Option<(usize, View)>,
 }
 
 impl Observation {
-    /// The nodes of its view.
+    /// Returns the nodes that votequorum knew after the change, or none if its state was not
+    /// recorded.
     pub(super) fn nodes(&self) -> &[NodeView] {
         self.view.as_ref().map_or(&[], |(_, view)| &view.nodes)
     }
 
-    /// Nodes in state LEAVING.
+    /// Returns the nodes that a quorum notification has shown in the state LEAVING.
     pub(super) fn leaving(&self) -> Vec<u32> {
         let notifications = self
             .notifications
@@ -66,6 +77,7 @@ impl Observation {
     }
 }
 
+/// Parses the `lines` of a recording of `node` into events. `file` names the recording in errors.
 pub(super) fn recorded_events(
     file: &str,
     lines: &[LogLine],
@@ -83,24 +95,29 @@ pub(super) fn recorded_events(
     Ok(parser.recorded_events)
 }
 
+/// The state of reading a recording line by line: the finished events, and the parts of the
+/// observation that is being collected.
 #[derive(Debug, Default)]
 struct Parser<'a> {
     file: &'a str,
     node: NodeId,
     recorded_events: Vec<RecordedEvent>,
-    /// The line and time of the first part of the current observation.
+    /// The line and the time at which the current observation began, or `None` between
+    /// observations.
     began: Option<(usize, Duration)>,
     notifications: Vec<(usize, String)>,
     members: Vec<u32>,
     number: Option<u64>,
     restarted: Vec<u32>,
-    /// A node list was received, but no quorum notification after it.
+    /// Whether a node list has come, but not yet the quorum notification that completes its ring.
     open: bool,
-    /// The sequence number of the connection's last node list.
+    /// The ring sequence number in the last node list of the recorder's present connection.
     announced: Option<u64>,
-    /// The connection is new.
+    /// Whether the recorder has connected since the last observation.
     new_connection: bool,
+    /// The node's cmap keys, as of the current line.
     keys: BTreeMap<String, String>,
+    /// Whether a reload is in progress, whose changes of keys become one operation at its end.
     reloading: bool,
 }
 
@@ -152,8 +169,9 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Whether a view has the members of a new ring with the votes of the old one. Votequorum knows the members when the
-    /// synchronization begins, and sends its node list only after the other services have had their turn.
+    /// Returns whether a view has the members of a new ring with the votes of the old ring.
+    /// votequorum knows the members when the synchronization begins, but sends its node list only
+    /// after the other services have had their turn.
     fn is_synchronizing(&self, view: &View) -> bool {
         self.open || (self.announced.is_some() && ring_number(&view.ring) > self.announced)
     }
@@ -163,6 +181,7 @@ impl Parser<'_> {
         self.recorded_events.push(RecordedEvent { line, at, event });
     }
 
+    /// Adds an event that reloads the configuration which the present cmap keys describe.
     fn reload(&mut self, line: usize, at: Duration) -> Result<(), LogError> {
         let config = Box::new(config(self.file, line, &self.keys)?);
         let (file, loaded) = (self.file.to_owned(), Some((self.node, config)));
@@ -170,6 +189,8 @@ impl Parser<'_> {
         Ok(())
     }
 
+    /// Adds a notification of votequorum to the current observation. A notification that belongs to
+    /// the next change first completes that observation.
     fn notification(&mut self, number: usize, at: Duration, text: &str) -> Result<(), LogError> {
         match parse_notification(text) {
             None => {
@@ -185,7 +206,8 @@ impl Parser<'_> {
                 self.announced = Some(seq);
             }
             Some(Parsed::Quorum { .. }) => self.open = false,
-            // The ring is complete, so this is another event. The recorder was too late for a view.
+            // The ring is complete, so this notification belongs to another event. The recorder was
+            // too late to query a view in between.
             Some(Parsed::ExpectedVotes(_)) if !self.open && self.number.is_some() => {
                 self.flush(None)
             }
@@ -196,7 +218,8 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Completes the current observation.
+    /// Turns the collected lines, if there are any, into an event. `view` is the state that
+    /// votequorum reported at their end, with its line.
     fn flush(&mut self, view: Option<(usize, View)>) {
         let Some((line, at)) = self.began.take() else {
             return;
@@ -215,6 +238,8 @@ impl Parser<'_> {
         self.recorded_events.push(RecordedEvent { line, at, event });
     }
 
+    /// Handles a change of a cmap key: `value` is `None` if the key was removed. Outside a reload,
+    /// the change becomes an operation of its own.
     fn key(
         &mut self,
         line: usize,
@@ -248,7 +273,8 @@ impl Parser<'_> {
     }
 }
 
-/// The nodes in both lists of libquorum's `nodelist 1.d: 1 2 3; joined 3; left 3`.
+/// Returns the nodes that a notification of libquorum lists as both joined and left, such as node 3
+/// in `nodelist 1.d: 1 2 3; joined 3; left 3`.
 fn left_and_joined(notification: &str) -> Option<Vec<u32>> {
     let (joined, left) = notification
         .split_once("; joined")?

@@ -1,27 +1,35 @@
-//! Turns a recording of one node into a scenario that reproduces its observations.
+//! Turns a recording of one real node into a scenario that reproduces what that node observed.
+//!
+//! A recording shows effects, but not their causes: a node that vanishes may have crashed, or may
+//! have been cut off. The replay therefore runs a beam search. For each recorded event it tries all
+//! plausible causes on simulated clusters, and keeps the candidates that differ least from the
+//! recording. The operations of the best candidate become the scenario.
 //!
 //! # What a recording determines
 //!
-//! Clients of a node observe its rings, its quorum state, and the votes and state of every known
-//! node. They do not observe nodes in other partitions. Therefore:
+//! The clients of a node observe its rings, its quorum state, and the votes and state of every
+//! known node. They do not observe nodes in other partitions. The replay fills the gaps by these
+//! rules:
 //!
-//! - nodes that report LEAVING (corosync 3.1 does with `allow_downscale` only) stop cleanly;
-//! - nodes that are lost and do not return are killed;
-//! - nodes that are lost and return were either partitioned or restarted. Both are simulated, and
-//!   the one that matches the recording is chosen: a restarted node has its configured votes, and
-//!   its rings have odd sequence numbers. If both match, the nodes were partitioned;
-//! - members that libquorum reports as left and joined have restarted; other rings of the same nodes are forced;
-//! - changes of votes are requested on the recorded node, because the real one is unknown;
-//! - a loss happens earlier than its detection by the detection time. If events are too close for
-//!   the simulation, the later one is delayed; their order is kept;
-//! - nothing is known while the recorded daemon is down or stopped by SIGSTOP.
+//! - Nodes that report LEAVING stop cleanly. corosync 3.1 reports that only with `allow_downscale`.
+//! - Nodes that are lost and do not return are killed.
+//! - Nodes that are lost and return were either partitioned or restarted. Both causes are
+//!   simulated, and the cause that matches the recording is chosen: a restarted node has its
+//!   configured votes, and its rings have odd sequence numbers. If both match, the nodes were
+//!   partitioned.
+//! - Members that libquorum reports as both left and joined have restarted. Any other new ring of
+//!   the same nodes is forced with `runtime.force_gather`.
+//! - Changes of votes are requested on the recorded node, because the requesting node is unknown.
+//! - A loss happens one detection time before the node observed it. If two events are too close for
+//!   the simulation, the later event is delayed, and their order is kept.
+//! - Nothing is known about the time in which the recorded daemon was down or stopped by SIGSTOP.
 //!
 //! # What is checked
 //!
 //! The scenario is run once without programs. The recorded node must receive the same notifications
-//! in the same order and report the same state of all nodes. Every difference is a [`Deviation`]
-//! with the line of the recording. Ring sequence numbers are reproduced if possible, and not
-//! compared.
+//! in the same order, and report the same state of all nodes. Every difference is a [`Deviation`]
+//! that names the line of the recording. Ring sequence numbers are reproduced if possible, but are
+//! not compared.
 
 mod candidate;
 mod causes;
@@ -42,16 +50,17 @@ use events::EventKind;
 /// A difference between the simulation and the recording.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Deviation {
-    /// The line of the recording.
+    /// The line of the recording that the simulation does not reproduce.
     pub line: usize,
-    /// The virtual time.
+    /// The virtual time at which the simulation differs.
     pub at: Duration,
-    /// The difference.
+    /// Describes the difference for the user.
     pub text: String,
 }
 
 impl Deviation {
-    /// The deviation as a failed check of a report.
+    /// Converts the deviation into a failed check for a run's report. `file` is the name of the
+    /// recording.
     #[must_use]
     pub fn check(&self, file: &str) -> Check {
         Check {
@@ -68,25 +77,26 @@ impl Deviation {
     }
 }
 
-/// A scenario made from a recording.
+/// The result of [`replay`]: a scenario that reproduces a recording, and where it fails to do so.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Replay {
-    /// The scenario; its steps have the lines of the recording.
+    /// The scenario, whose steps carry the line numbers of the recording.
     pub scenario: Scenario,
-    /// The recorded node.
+    /// The node on which the recording was made.
     pub node: NodeId,
     /// The differences from the recording.
     pub deviations: Vec<Deviation>,
 }
 
-/// The maximum number of candidate explanations that are kept.
+/// The most candidate explanations that are kept after each recorded event.
 const MAX_CANDIDATES: usize = 24;
 
-/// Makes a scenario from a recording; `file` is its name in errors.
+/// Makes a scenario from the `lines` of a recording. `file` names the recording in errors and in
+/// the scenario.
 ///
 /// # Errors
 ///
-/// If it is not a recording, contains no running corosync, or has an unusable configuration.
+/// If the lines are not a recording, show no running corosync, or have an unusable configuration.
 pub fn replay(file: &str, lines: &[LogLine], compat: Compat) -> Result<Replay, LogError> {
     let first = lines.first().map(|line| &line.record.event);
     if !matches!(first, Some(LogEvent::Recording { .. })) {
@@ -131,7 +141,7 @@ pub fn replay(file: &str, lines: &[LogLine], compat: Compat) -> Result<Replay, L
         violations: Some(best.cluster.violations().len()),
         settle: SETTLE,
         has_instant_links: true,
-        // The recording has the votes.
+        // No `corosync-qnetd` is simulated, because the steps repeat the devices' recorded votes.
         ..Scenario::default()
     };
     Ok(Replay {
@@ -141,8 +151,11 @@ pub fn replay(file: &str, lines: &[LogLine], compat: Compat) -> Result<Replay, L
     })
 }
 
-/// The first candidates with different states. Different histories that lead to one state explain the rest of the
-/// recording equally well, and would only take the places of other explanations.
+/// Returns the best candidate for each distinct state of the cluster, and at most
+/// [`MAX_CANDIDATES`] in all. `sorted` has the best candidates first.
+///
+/// Different histories that lead to one state explain the rest of the recording equally well, so
+/// keeping them all would only crowd out other explanations.
 fn best_of_each_state(sorted: Vec<Candidate>) -> Vec<Candidate> {
     let mut states = Vec::new();
     let is_new = |candidate: &Candidate| {
@@ -154,7 +167,7 @@ fn best_of_each_state(sorted: Vec<Candidate>) -> Vec<Candidate> {
     sorted.into_iter().filter(is_new).take(MAX_CANDIDATES).collect()
 }
 
-/// The recorded node and its first configuration.
+/// Returns the node on which a recording was made, and that node's first configuration.
 fn recorded_node(file: &str, lines: &[LogLine]) -> Result<(NodeId, ClusterConfig), LogError> {
     let configured = lines.iter().find_map(|line| match &line.record.event {
         LogEvent::Configured { keys } => Some((line, keys)),
@@ -175,6 +188,8 @@ fn recorded_node(file: &str, lines: &[LogLine]) -> Result<(NodeId, ClusterConfig
     }
 }
 
+/// Builds a configuration from recorded cmap keys. An error names this `line` of the recording
+/// `file`.
 fn config(
     file: &str,
     line: usize,

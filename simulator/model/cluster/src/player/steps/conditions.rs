@@ -88,6 +88,8 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
+    /// Records the result of the present condition as a check, and goes on to the step's next
+    /// condition.
     fn end_condition(
         &mut self,
         now: Duration,
@@ -134,6 +136,7 @@ impl<'a> ScenarioPlayer<'a> {
     }
 }
 
+/// Returns the suffix of a failure's message that says how long the player has waited, if at all.
 fn after(time: Duration) -> String {
     match time {
         Duration::ZERO => String::new(),

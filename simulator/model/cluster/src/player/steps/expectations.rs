@@ -8,16 +8,20 @@ use quorate_scenario::{Allowed, Check, EventExpectation, EventKey, EventWindow, 
 use super::{ScenarioPlayer, Awaiting};
 use crate::player::compare::{differences, nodes_in};
 
+/// The warning for an overlap of two quorate partitions that the scenario allows.
 const DEVICE_OVERLAP: &str = "two partitions were quorate at once for a while, as a quorum device \
     can cause; only a property can tell whether that did harm";
 
+/// The warning for a split of a two-node cluster that the scenario allows, but that was not fenced.
 const BRIEF_SPLIT: &str = "both nodes were quorate in a split that ended before the programs could \
     fence; only a property can tell whether that did harm";
 
+/// The advice that is appended when a two-node cluster has unexpected violations.
 const UNFENCED_SPLIT: &str = "; with two_node, both nodes stay quorate until one is fenced: let \
     your program run `quorate fence -n NODE` (in Pacemaker, fence_quorate), or use a third node or \
     a quorum device; if the split is intended, add `violations = \"any\"` to `[expect]`";
 
+/// The expectations about the events that programs receive, as far as they are still to be checked.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ExpectedEvents<'a> {
     /// The events that the last step expects programs to have received, until they are compared.
@@ -72,6 +76,8 @@ impl ScenarioPlayer<'_> {
         }
     }
 
+    /// Checks the last step's expectations about the nodes' state if they are outstanding, and goes
+    /// on to that step's conditions.
     pub(super) fn verify(&mut self, cluster: &dyn Nodes) {
         let Awaiting::Idle(step) = self.state else {
             return;
@@ -96,6 +102,8 @@ impl ScenarioPlayer<'_> {
         }
     }
 
+    /// Records the result of a check that belongs to a `line` of the scenario. The check has passed
+    /// if `failure` is `None`.
     pub(super) fn check(
         &mut self,
         cluster: &dyn Nodes,
@@ -164,6 +172,8 @@ impl ScenarioPlayer<'_> {
         self.checks
     }
 
+    /// Compares the number of the cluster's violations with the `expected` number. Violations that
+    /// the scenario allows do not count, but leave a warning.
     fn check_violations(&mut self, cluster: &dyn Nodes, expected: usize) {
         let now = cluster.now();
         let overlaps = cluster.overlaps();

@@ -47,6 +47,8 @@ enum Awaiting<'a> {
 }
 
 impl<'a> Awaiting<'a> {
+    /// Returns the state that waits for the first of a step's `conditions`, or for the next step if
+    /// there are no conditions.
     fn of(conditions: &'a [Condition]) -> Self {
         let split = conditions.split_first();
         split.map_or(Self::Step, |(first, others)| {
@@ -108,13 +110,16 @@ struct Times {
 /// itself.
 #[derive(Clone, Debug, Default)]
 struct SearchNotes {
+    /// How many steps were triggered by each kind of call or event.
     triggers: Counts,
     /// For each step that has run, the virtual time since the previous step.
     waits: Vec<Duration>,
+    /// For each step that has run, the virtual time at which it ran.
     step_times: Vec<Duration>,
     /// The calls and events at which a search could insert a failure. They are recorded only on
     /// request.
     points: Option<Points>,
+    /// Whether the run has passed the last moment at which a search could add a step.
     are_steps_over: bool,
 }
 
@@ -370,6 +375,7 @@ impl<'a> ScenarioPlayer<'a> {
         self.advance(cluster);
     }
 
+    /// Counts the next step as begun. Records whether its trigger has come, and when the step ran.
     fn advance(&mut self, cluster: &dyn Nodes) {
         let Some(step) = self.scenario.steps.get(self.next) else {
             return;
@@ -423,8 +429,8 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Suppresses the late-step failure at `now`. The scheduler caused the delay by letting
-    /// runnable threads finish.
+    /// Keeps a step that runs at `now` from failing as late. The caller uses this when the
+    /// scheduler has caused the delay, by letting runnable threads finish.
     pub fn excuse(&mut self, now: Duration) {
         self.times.excused = Some(now);
     }
@@ -475,10 +481,15 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
+    /// Applies a step's operation, and checks the step's expectations. If the step waits for an
+    /// idle cluster and has an operation, its expectations stay open until the cluster is idle
+    /// again.
     fn carry_out(&mut self, cluster: &mut dyn Nodes, step: &'a Step) {
         self.state = Awaiting::Idle(step);
         if let Some(operation) = &step.operation {
             self.events.window.step = self.next;
+            // Changes of links at one instant count as one change, so the state between them need
+            // not be one that the simulation models.
             let is_link =
                 |it: &Operation| matches!(it, Operation::LinkDown(_) | Operation::LinkUp(_));
             let next = self

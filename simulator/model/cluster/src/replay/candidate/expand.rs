@@ -1,4 +1,5 @@
-//! The possible causes of the first observation and of further ones.
+//! Expands a candidate into its successors: one for each combination of operations that could have
+//! caused the next recorded observation.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +12,9 @@ use crate::replay::causes;
 use crate::replay::events::{Observation, RecordedEvent};
 
 impl Candidate {
-    /// The initial states that match the first observation.
+    /// Returns the candidates for the state in which the recording begins. Every node that the
+    /// recorded node knows but does not list as a member must have run, and must then have been
+    /// lost.
     pub(super) fn begin(
         &self,
         event: &RecordedEvent,
@@ -35,7 +38,9 @@ impl Candidate {
         candidates
     }
 
-    /// Starts all nodes, then loses some of them; `early` changes votes before that.
+    /// Returns the initial candidates in which the nodes `all` start, and then some are lost as
+    /// `loss` describes. If `early` is set, the observed votes are set before that loss, so that
+    /// the lost nodes can have changed votes too.
     fn begin_with(
         &self,
         loss: &causes::NodeLoss,
@@ -89,16 +94,19 @@ impl Candidate {
         candidates.collect()
     }
 
-    /// Runs operations that become the scenario's setup.
+    /// Runs operations, each until the cluster is quiescent, and appends them to the scenario's
+    /// setup.
     fn prepare(&mut self, operations: &[Operation]) {
         for operation in operations {
-            // A node that does not start leads to a deviation.
+            // An error needs no report here, because a node that does not start causes a deviation.
             let _ = self.cluster.operate(operation);
             self.cluster.run_until_quiescent();
             self.setup.push(operation.clone());
         }
     }
 
+    /// Returns the successors for the first observation after the recorded node's corosync has
+    /// started again. Other nodes may have been lost or have returned while it was down.
     pub(super) fn observe_start(
         &self,
         offset: TimeOffset,
@@ -117,7 +125,7 @@ impl Candidate {
             let mut candidate = self.clone();
             let mut operations = candidate.change(&loss, &members);
             if candidate.cluster.daemon_state(candidate.node) == Some(DaemonState::Down) {
-                // A start is the last operation of a change.
+                // The recorded node starts last, together with any other nodes that start.
                 match operations.last_mut() {
                     Some(Operation::Up(nodes)) if nodes.contains(&self.node) => {}
                     Some(Operation::Up(nodes)) => nodes.push(self.node),
@@ -129,6 +137,8 @@ impl Candidate {
         candidates.collect()
     }
 
+    /// Returns the successors for an observation in which the running node's ring, quorum or votes
+    /// have changed.
     pub(super) fn observe_change(
         &self,
         offset: TimeOffset,
@@ -160,6 +170,8 @@ impl Candidate {
         let restarted = BTreeSet::from_iter(observation.restarted.iter().copied().filter(is_other));
         let restart =
             Vec::from_iter((!restarted.is_empty()).then(|| Operation::Restart(ids(&restarted))));
+        // If the members are unchanged, the causes can only be restarts, a forced ring, votes and
+        // quorum devices.
         if before == members && leaving.is_empty() {
             let mut rings = vec![restart.clone()];
             // A ring of the same nodes, none of which has restarted, follows a lost token.
@@ -181,6 +193,7 @@ impl Candidate {
                 .map(|candidate| self.perform(offset, event, candidate, Some(observation)))
                 .collect();
         }
+        // Otherwise try each way in which the missing members can have been lost.
         let lost = before
             .difference(&members)
             .filter(|node| !leaving.contains(node));
@@ -198,7 +211,8 @@ impl Candidate {
         candidates.collect()
     }
 
-    /// Loses nodes, and brings back or starts the missing members.
+    /// Returns the operations that lead to a ring of `members`: they lose nodes as `loss`
+    /// describes, reconnect the members that were separated, and start the members that are down.
     fn change(&mut self, loss: &causes::NodeLoss, members: &BTreeSet<u32>) -> Vec<Operation> {
         let separated = self.separated.clone();
         self.separated.retain(|node, _| !members.contains(node));
@@ -214,6 +228,8 @@ impl Candidate {
         operations
     }
 
+    /// Returns the operations that kill and separate nodes as `loss` describes, and remembers which
+    /// nodes are then separated.
     pub(super) fn lose_nodes(&mut self, loss: &causes::NodeLoss) -> Vec<Operation> {
         let mut operations = Vec::new();
         if !loss.killed.is_empty() {
@@ -230,7 +246,8 @@ impl Candidate {
         operations
     }
 
-    /// The partition of the nodes that are separated from the recorded one.
+    /// Returns the operation that separates exactly the nodes in `separated` from the recorded
+    /// node: a partition, or a heal if there are no such nodes.
     fn partition(&self) -> Operation {
         let mut groups: BTreeMap<usize, Vec<NodeId>> = BTreeMap::new();
         for (&node, &part) in &self.separated {

@@ -1,4 +1,8 @@
-//! A candidate explanation of the recording.
+//! Defines a *candidate*: one possible explanation of a recording, up to some event.
+//!
+//! A candidate is a simulated cluster together with the operations that were applied to it. To try
+//! a cause for the next event, the replay clones the candidate, applies the cause at the right
+//! time, and compares the simulated node with the recording. [`expand`] lists the causes to try.
 
 mod expand;
 
@@ -17,15 +21,16 @@ use crate::cluster::{Cluster, Output, OutputKind};
 use crate::node::ids;
 use crate::services::notifications::notification_text;
 
-/// The time between steps. Programs that act in between change random decisions, but not the order
-/// of events.
+/// The least time between the end of one change and the next operation. Programs that act in
+/// between change random decisions, but not the order of events.
 const STEP_GAP: Duration = Duration::from_millis(300);
-/// The time between an idle cluster and the check of the node's state.
+/// The time from the moment when the cluster has settled to the step that checks the recorded
+/// node's state.
 const VIEW_DELAY: Duration = Duration::from_millis(250);
-/// How late a recorded change by a timer of votequorum may occur.
+/// How much later than in the recording a change may happen that a timer of votequorum causes.
 const TIMER_TOLERANCE: Duration = Duration::from_millis(500);
 
-/// Maps recorded times to virtual times.
+/// Maps times of the recording to virtual times, by one moment that is known on both clocks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct TimeOffset {
     recorded: Duration,
@@ -33,55 +38,63 @@ struct TimeOffset {
 }
 
 impl TimeOffset {
+    /// Returns the virtual time that corresponds to a time of the recording.
     fn simulated(self, recorded: Duration) -> Duration {
         self.simulated + recorded.saturating_sub(self.recorded)
     }
 }
 
-/// The steps and deviations of candidates for one event, each with the index of the entry before.
+/// The past steps and deviations of all candidates, which are kept outside the candidates so that
+/// cloning a candidate stays cheap. Candidates with a common ancestor share its entries.
 #[derive(Debug, Default)]
 pub(super) struct Archive(Vec<(Option<usize>, Vec<Step>, Vec<Deviation>)>);
 
-/// What a node contributes to later observations.
+/// The part of a node's state that can affect later observations. Two candidates whose nodes have
+/// equal summaries explain the rest of the recording equally well.
 #[derive(PartialEq, Eq, Debug)]
 pub(super) struct NodeSummary {
     daemon: Option<DaemonState>,
-    /// The lowest node of its partition, if it is separated from the recorded one.
+    /// The lowest node of this node's partition, or `None` if this node is not separated from the
+    /// recorded node.
     side: Option<u32>,
-    /// Without the ring's id.
+    /// What the node's votequorum reports, without the ring's id.
     view: Option<View>,
     /// The ring's sequence number modulo 4: a replay can raise the number, but only in steps of 4.
     seq: Option<u64>,
 }
 
-/// A simulated cluster and the operations that led to its state.
+/// One possible explanation of a recording so far: a simulated cluster, and the operations that
+/// have led to its state.
 #[derive(Clone, Debug)]
 pub(super) struct Candidate {
     pub(super) cluster: Cluster,
-    /// The recorded node.
+    /// The node on which the recording was made.
     node: NodeId,
-    /// `None` before the node's first observation.
+    /// The mapping of recorded times to virtual times, or `None` before the first observation.
     offset: Option<TimeOffset>,
-    /// The earliest time of the next operation.
+    /// The earliest virtual time at which the next operation may run.
     earliest: Duration,
-    /// Nodes that are separated from the recorded one, with the number of their partition.
+    /// The nodes that are separated from the recorded node, each with the number of its partition.
     separated: BTreeMap<u32, usize>,
-    /// The number of partitions so far.
+    /// The number of partitions that have been created so far, which numbers the next partition.
     partition_count: usize,
-    /// A client of the recorded node that tracks votequorum.
+    /// A simulated client on the recorded node that tracks votequorum, as the recorder did.
     observer: Option<ClientId>,
+    /// The operations that produce the state in which the recording begins.
     pub(super) setup: Vec<Operation>,
-    /// Those since the last [`archive`](Self::archive).
+    /// The scenario's steps since the last call of [`archive`](Self::archive).
     steps: Vec<Step>,
+    /// The differences from the recording since the last call of [`archive`](Self::archive).
     deviations: Vec<Deviation>,
-    /// The last entry in the archive, and the number of deviations up to it.
+    /// The index of this candidate's last entry in the [`Archive`].
     archived: (Option<usize>, usize),
-    /// The number of rings whose sequence numbers do not match.
+    /// The number of rings whose sequence numbers could not be made to match the recording.
     mismatched_rings: usize,
 }
 
 impl Candidate {
-    /// `added`: nodes of later configurations.
+    /// Creates the candidate from which all others descend, with all nodes down. `node` is the
+    /// recorded node, and `added` lists the nodes of later configurations.
     pub(super) fn new(
         config: ClusterConfig,
         compat: Compat,
@@ -107,7 +120,8 @@ impl Candidate {
         }
     }
 
-    /// Lower is better.
+    /// Returns how badly the candidate explains the recording: its number of deviations, and then
+    /// its number of rings with a wrong sequence number. A lower cost is better.
     pub(super) fn cost(&self) -> (usize, usize) {
         (
             self.archived.1 + self.deviations.len(),
@@ -115,7 +129,7 @@ impl Candidate {
         )
     }
 
-    /// The state of each node, without the history that led to it.
+    /// Returns a summary of each node's state, without the history that has led to that state.
     pub(super) fn state(&self) -> Vec<NodeSummary> {
         let mut lowest = BTreeMap::new();
         for (node, partition) in &self.separated {
@@ -140,7 +154,8 @@ impl Candidate {
         self.cluster.nodes().map(state).collect()
     }
 
-    /// Moves the past out of the candidate, so that the cost of a copy does not grow with the recording.
+    /// Moves the candidate's new steps and deviations to `archive`, and discards its cluster's log,
+    /// so that the cost of a clone does not grow with the recording.
     pub(super) fn archive(&mut self, archive: &mut Archive) {
         self.cluster.forget_past();
         let before = self.archived.0;
@@ -150,7 +165,8 @@ impl Candidate {
             .push((before, take(&mut self.steps), take(&mut self.deviations)));
     }
 
-    /// All archived steps and deviations.
+    /// Returns all steps and deviations that this candidate and its ancestors have archived, the
+    /// oldest first.
     pub(super) fn history(&self, archive: &Archive) -> (Vec<Step>, Vec<Deviation>) {
         let entries = std::iter::successors(self.archived.0, |at| archive.0[*at].0);
         let entries: Vec<_> = entries.map(|at| &archive.0[at]).collect();
@@ -159,7 +175,8 @@ impl Candidate {
         (steps, entries.flat_map(|entry| entry.2.clone()).collect())
     }
 
-    /// The candidates after this event, at least one. `rest` begins with the event.
+    /// Returns the successors of this candidate that try to explain the next recorded `event`.
+    /// There is always at least one. `rest` is the remaining recording, beginning with `event`.
     pub(super) fn after(&self, event: &RecordedEvent, rest: &[RecordedEvent]) -> Vec<Self> {
         let Some(offset) = self.offset else {
             return match &event.event {
@@ -179,11 +196,15 @@ impl Candidate {
         }
     }
 
+    /// Returns what votequorum reports on the simulated recorded node, or `None` if that node is
+    /// down.
     fn view(&self) -> Option<View> {
         self.cluster.engine(self.node).map(View::of)
     }
 
-    /// Runs operations early enough for the node to observe them at the recorded time.
+    /// Returns a successor in which `operations` have run, early enough for the node to observe
+    /// their effect at the recorded time of `event`. If the event is an `observation`, the
+    /// successor's deviations include any differences from it.
     fn perform(
         &self,
         offset: TimeOffset,
@@ -196,6 +217,8 @@ impl Candidate {
         let (delay, simulated_seq) = self.probe(&operations);
         let begin = self.earliest.max(at.saturating_sub(delay));
         next.cluster.run_until(begin);
+        // Reproduce the ring's sequence number by raising the stored number beforehand. A new ring
+        // adds 4 to it. A start adds 5, and 9 if the node then also merges with others.
         if let Some(number) = observation.and_then(|observation| observation.number) {
             next.mismatched_rings += usize::from(number.abs_diff(simulated_seq) % 4 != 0);
             let distance = match self.observer {
@@ -236,7 +259,8 @@ impl Candidate {
         next
     }
 
-    /// The time until the node observes the operations, and its ring's sequence number then.
+    /// Tries `operations` on a clone of the cluster. Returns how long the recorded node takes to
+    /// observe them, and the sequence number of its ring afterwards.
     fn probe(&self, operations: &[Operation]) -> (Duration, u64) {
         let mut cluster = self.cluster.clone();
         cluster.run_until(self.earliest);
@@ -259,7 +283,7 @@ impl Candidate {
         (notified.saturating_sub(begin), number)
     }
 
-    /// Connects a client that tracks votequorum.
+    /// Connects a client to the recorded node that tracks votequorum, as the recorder did.
     fn observe(&mut self) {
         self.cluster.take_outputs();
         self.observer = self.cluster.connect(self.node).ok();
@@ -272,7 +296,8 @@ impl Candidate {
         }
     }
 
-    /// Compares the node's state with the recording.
+    /// Records the deviations of the simulated node from an observation. If the observation
+    /// includes votequorum's state, also adds a step that expects the simulated state.
     fn compare_view(&mut self, event: &RecordedEvent, observation: &Observation) {
         let now = self.cluster.now();
         let outputs = self.cluster.take_outputs().into_iter();
@@ -312,7 +337,8 @@ impl Candidate {
 mod tests {
     use super::*;
 
-    /// A replay copies its candidates for each event, so anything that they accumulate makes it quadratic.
+    /// A replay clones its candidates for each event, so anything that they accumulate makes the
+    /// replay's time quadratic.
     #[test]
     fn archived_candidate_does_not_grow() {
         let config = ClusterConfig::with_nodes(1..=3);
