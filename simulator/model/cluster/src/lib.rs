@@ -31,6 +31,7 @@
 mod apply;
 mod cluster;
 mod delivery;
+mod event_queue;
 mod fault;
 mod knet;
 mod log_text;
@@ -43,7 +44,6 @@ pub mod replay;
 mod scenario_nodes;
 mod services;
 pub mod synchrony;
-mod event_queue;
 
 pub use cluster::{
     Cluster, DEVICE_NAME, FileRead, OperationError, Output, OutputKind, Totem, Violation,

@@ -11,7 +11,7 @@
 //! model chooses a stable outcome instead: nodes with the same list and the same links stay
 //! together, and the nodes with the lowest ids are joined by the nodes that all of them reach.
 //!
-//! The nodes are divided in four steps, each finer than those before:
+//! The code distinguishes four kinds of sets of nodes:
 //!
 //! | set | its nodes |
 //! |---|---|
@@ -439,13 +439,11 @@ impl Network {
             let endpoint = &mut self.endpoints[node];
             let running = config_of(node);
             endpoint.links = running.links();
-            (endpoint.known, endpoint.config) =
-                (Arc::clone(&running.known), Arc::clone(&running.config));
+            endpoint.known = Arc::clone(&running.known);
+            endpoint.config = Arc::clone(&running.config);
             let history = &mut self.history[node];
-            if history
-                .last()
-                .is_none_or(|(_, last)| !last.is_like(endpoint))
-            {
+            let latest = history.last();
+            if latest.is_none_or(|(_, latest)| !latest.is_like(endpoint)) {
                 history.push((now, endpoint.clone()));
             }
             if endpoint.state == DaemonState::Down {
@@ -473,55 +471,56 @@ impl Network {
                 }),
             }
         }
-        let mut last = self.last_partition + 1;
+        let first_unused = self.assign_sides(partitions);
+        self.hold_apart(now, first_unused)
+    }
+
+    /// Divides the classes of each partition into sides. Returns the first number that no side has.
+    fn assign_sides(&mut self, partitions: BTreeMap<usize, Vec<Class>>) -> usize {
+        let mut unused = self.last_partition + 1;
         for (partition, classes) in partitions {
             // Each class joins the first side of which it reaches all classes. The first side has
             // the partition's number, and further sides get unused numbers.
-            let mut groups: Vec<(usize, Vec<Class>)> = vec![(partition, Vec::new())];
+            let mut sides: Vec<(usize, Vec<Class>)> = vec![(partition, Vec::new())];
             for class in classes {
-                let all_reach = |group: &&mut (usize, Vec<Class>)| {
-                    group.1.iter().all(|other| other.reaches(&class))
-                };
-                match groups.iter_mut().find(all_reach) {
-                    Some((_, group)) => group.push(class),
+                let all_reach = |side: &[Class]| side.iter().all(|other| other.reaches(&class));
+                match sides.iter_mut().find(|(_, side)| all_reach(side)) {
+                    Some((_, side)) => side.push(class),
                     None => {
-                        groups.push((last, vec![class]));
-                        last += 1;
+                        sides.push((unused, vec![class]));
+                        unused += 1;
                     }
                 }
             }
-            for (number, classes) in groups {
+            for (number, classes) in sides {
                 for node in classes.into_iter().flat_map(|class| class.members) {
                     self.endpoints[node].side = number;
                 }
             }
         }
-        self.hold_apart(now, last)
+        unused
     }
 
     /// Divides each side into groups, by which of its nodes knet still holds apart. A node that is
     /// not held has its side's number as its group, and further groups are numbered from `first`.
     /// Returns whether any running node has changed its group.
     fn hold_apart(&mut self, now: Duration, first: usize) -> bool {
-        let all = self
-            .nodes
-            .values()
-            .map(|node| (*node, &self.endpoints[*node]));
-        let running = all.filter(|(_, it)| it.state != DaemonState::Down);
-        let facts = running.map(|(node, it)| {
+        let mut facts = BTreeMap::new();
+        for node in self.running() {
+            let endpoint = &self.endpoints[node];
             let running = RunningNode {
-                state: it.state,
-                side: it.side,
-                config: &it.config,
-                working_links: it.links_up(),
+                state: endpoint.state,
+                side: endpoint.side,
+                config: &endpoint.config,
+                working_links: endpoint.links_up(),
             };
-            (node, running)
-        });
-        let facts = BTreeMap::from_iter(facts);
+            facts.insert(node, running);
+        }
         self.knet.update(now, &facts);
         let (mut numbers, mut has_changed) = (BTreeMap::new(), false);
         for node in Vec::from_iter(facts.into_keys()) {
-            let (endpoint, holds) = (&mut self.endpoints[node], self.knet.holds_of(node, now));
+            let endpoint = &mut self.endpoints[node];
+            let holds = self.knet.holds_of(node, now);
             let next = first + numbers.len();
             let group = if holds.is_empty() {
                 endpoint.side

@@ -54,7 +54,9 @@ pub enum Error {
 
 /// Identifies a message by its sender's node id and the number that the sender has given it.
 type MessageId = (u32, u64);
-type RingKey = (u32, u64);
+
+/// A ring id as its representative and its sequence number, which can be the key of a map.
+type SortableRingId = (u32, u64);
 
 /// Checks the rings and messages that nodes report against the rules of extended virtual synchrony.
 /// After the checker has returned an error, its further results mean nothing.
@@ -62,13 +64,13 @@ type RingKey = (u32, u64);
 pub struct Checker {
     nodes: BTreeMap<u32, NodeHistory>,
     /// The history of each ring, which is kept until all members have entered and left that ring.
-    rings: BTreeMap<RingKey, RingHistory>,
+    rings: BTreeMap<SortableRingId, RingHistory>,
 }
 
 /// What the checker remembers of one running node as a receiver.
 #[derive(Clone, Debug, Default)]
 struct NodeHistory {
-    ring: Option<RingKey>,
+    ring: Option<SortableRingId>,
     /// For each sender, the number of its last message that this node has received, and whether the
     /// sender has stayed in this node's rings since.
     last: BTreeMap<u32, (u64, bool)>,
@@ -99,7 +101,7 @@ struct RingHistory {
 #[derive(Clone, Debug)]
 struct Transition {
     reporter: u32,
-    from: Option<RingKey>,
+    from: Option<SortableRingId>,
     nodes: Vec<u32>,
 }
 
@@ -124,7 +126,7 @@ impl Checker {
         let receiver = self.nodes.entry(node).or_default();
         let from = receiver.ring.replace(key);
         for (sender, (_, has_stayed)) in &mut receiver.last {
-            *has_stayed &= has(stayed, *sender);
+            *has_stayed &= contains(stayed, *sender);
         }
         let mut new = self.rings.remove(&key).unwrap_or_else(|| RingHistory {
             members: members.to_vec(),
@@ -132,7 +134,7 @@ impl Checker {
         });
         let is_repeated = new.counts.insert(node, 0).is_some();
         let is_lower = from.is_some_and(|(_, seq)| ring.seq <= seq);
-        if is_repeated || is_lower || new.members != members || !has(members, node) {
+        if is_repeated || is_lower || new.members != members || !contains(members, node) {
             return Err(Error::Ring { node, ring });
         }
         // Compare the node with the first node that made the same transition. Both must have
@@ -189,7 +191,7 @@ impl Checker {
         let ring = self
             .rings
             .get_mut(&key)
-            .filter(|ring| !is_elsewhere && has(&ring.members, sender));
+            .filter(|ring| !is_elsewhere && contains(&ring.members, sender));
         ring.ok_or(wrong_ring)?
             .receive(node, (sender, number))
             .map_err(|other| {
@@ -209,7 +211,7 @@ impl Checker {
     }
 
     /// Counts that a member has left a ring, and forgets the ring once all members have left.
-    fn leave(&mut self, key: Option<RingKey>) {
+    fn leave(&mut self, key: Option<SortableRingId>) {
         let Some((key, ring)) = key.and_then(|key| Some((key, self.rings.get_mut(&key)?))) else {
             return;
         };
@@ -227,7 +229,7 @@ impl RingHistory {
     fn transition(
         &mut self,
         node: u32,
-        from: Option<RingKey>,
+        from: Option<SortableRingId>,
         nodes: &[u32],
         old_members: &[u32],
     ) -> Option<u32> {
@@ -242,11 +244,11 @@ impl RingHistory {
             nodes: nodes.to_vec(),
         });
         let is_possible = |&other: &u32| {
-            has(old_members, other)
-                && has(&self.members, other)
+            contains(old_members, other)
+                && contains(&self.members, other)
                 && self.transition_of.insert(other, index).is_none()
         };
-        (has(nodes, node) && nodes.iter().all(is_possible)).then_some(node)
+        (contains(nodes, node) && nodes.iter().all(is_possible)).then_some(node)
     }
 
     /// Returns the messages that a member has received in this ring, without the discarded prefix
@@ -284,18 +286,12 @@ impl RingHistory {
         // another member received after the present message.
         let own = self.received(node);
         let contradicts = |other: &u32| {
-            let mut later = self
-                .received(*other)
-                .iter()
-                .skip_while(|&&m| m != message)
-                .skip(1);
+            let theirs = self.received(*other).iter();
+            let mut later = theirs.skip_while(|&&m| m != message).skip(1);
             later.any(|later| own.contains(later))
         };
-        self.counts
-            .keys()
-            .copied()
-            .find(contradicts)
-            .map_or(Ok(()), Err)
+        let conflicting = self.counts.keys().copied().find(contradicts);
+        conflicting.map_or(Ok(()), Err)
     }
 
     /// Discards, from time to time, the messages that all members have received, so that the memory
@@ -312,6 +308,6 @@ impl RingHistory {
     }
 }
 
-fn has(ascending: &[u32], node: u32) -> bool {
+fn contains(ascending: &[u32], node: u32) -> bool {
     ascending.binary_search(&node).is_ok()
 }

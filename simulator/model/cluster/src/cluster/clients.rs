@@ -16,12 +16,12 @@ use quorate_scenario::{ClusterEvent, Operation, ProgramAction, Target};
 
 use super::{Cluster, OperationError, Output};
 use crate::delivery::Counters;
+use crate::event_queue::Event;
 use crate::fault::Faults;
 use crate::log_text;
 use crate::node::Node;
 use crate::services::Progress;
 use crate::services::cpg::CpgReply;
-use crate::event_queue::Event;
 
 /// The work that a cluster has left for its owner to take, and the wakeups that the owner has asked
 /// for.
@@ -82,7 +82,8 @@ impl Cluster {
             request: log_text::request(&request),
         };
         self.events.record(node, event);
-        if !self.with_devices(|devices, cx| devices.defers(client, &request, cx)) {
+        let is_held = self.with_devices(|devices, cx| devices.hold_back(client, &request, cx));
+        if !is_held {
             self.on(node, |corosync| {
                 corosync.handle_when_resumed(Input::Request { client, request })
             });

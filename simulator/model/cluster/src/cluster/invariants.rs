@@ -13,11 +13,11 @@ use quorate_scenario::log::{LogEvent, Spaced};
 use thiserror::Error;
 
 use crate::delivery::Delivery;
+use crate::event_queue::EventQueue;
 use crate::membership::{Membership, NewRing, Ring, RingKey};
 use crate::node::Node;
 use crate::qdevice::Devices;
 use crate::services::Services;
-use crate::event_queue::EventQueue;
 
 /// A report that a simulated cluster has violated an invariant. The same configuration, operations
 /// and seed reproduce the violation at the same time.
@@ -83,9 +83,9 @@ pub(super) struct Invariants {
     seed: u64,
     pub(super) violations: Vec<Violation>,
     /// Whether the cluster has changed since the last check.
-    due: bool,
+    is_check_due: bool,
     /// Whether votequorum's rules guarantee agreement on quorum and expected votes.
-    guaranteed: bool,
+    must_agree: bool,
     /// Whether the configuration sets `wait_for_all`.
     waits_for_all: bool,
     /// The rings that are quorate at once in the ongoing violation, or none if there is no such
@@ -116,9 +116,9 @@ impl Invariants {
         Invariants {
             seed,
             violations: Vec::new(),
-            due: false,
+            is_check_due: false,
             // The engine's vote arithmetic saturates at 32 bits.
-            guaranteed: !options && !too_few && sum < u64::from(u32::MAX),
+            must_agree: !options && !too_few && sum < u64::from(u32::MAX),
             waits_for_all: config.wait_for_all == Some(true),
             two_quorate: BTreeSet::new(),
             disagreeing: BTreeSet::new(),
@@ -127,14 +127,14 @@ impl Invariants {
 
     /// Records that the cluster has changed, so that the next call of [`Self::check`] examines it.
     pub(super) fn changed(&mut self) {
-        self.due = true;
+        self.is_check_due = true;
     }
 
     /// Stops requiring agreement on quorum and expected votes for the rest of the run, because an
     /// operation may affect some nodes and not others.
     pub(super) fn suspend(&mut self) {
-        self.due = true;
-        self.guaranteed = false;
+        self.is_check_due = true;
+        self.must_agree = false;
     }
 
     /// Stops requiring agreement on quorum and expected votes if a client's request changes votes.
@@ -153,14 +153,12 @@ impl Invariants {
         for (member, old) in new.ring.members.iter().zip(&new.before) {
             let (node, before, after) = (member.id(), old.stored_seq, new.ring.id.seq);
             if after <= before {
-                self.violated(
-                    ViolationKind::RingSeqDecreased {
-                        node,
-                        before,
-                        after,
-                    },
-                    events,
-                );
+                let kind = ViolationKind::RingSeqDecreased {
+                    node,
+                    before,
+                    after,
+                };
+                self.violated(kind, events);
             }
         }
     }
@@ -175,7 +173,7 @@ impl Invariants {
         devices: &Devices,
         events: &mut EventQueue,
     ) {
-        if !std::mem::take(&mut self.due) {
+        if !std::mem::take(&mut self.is_check_due) {
             return;
         }
         let complete = || {
@@ -190,11 +188,8 @@ impl Invariants {
         // A ring may be quorate only through a device's vote that has just been taken back, which
         // counts until the message about it is delivered.
         let is_lasting = |ring: &&&Ring| {
-            let is_passing = !delivery.is_idle(ring)
-                || ring
-                    .members
-                    .iter()
-                    .any(|node| devices.counts_old_vote(*node, services));
+            let counts_old_vote = |node: &Node| devices.counts_old_vote(*node, services);
+            let is_passing = !delivery.is_idle(ring) || ring.members.iter().any(counts_old_vote);
             !(devices.has_qnetd() && is_passing)
         };
         if quorate.len() > 1 {
@@ -203,7 +198,7 @@ impl Invariants {
                 violation.is_device_overlap &= is_overlap;
             }
             // Keep checking during an overlap, because it may turn out to last.
-            self.due = is_overlap;
+            self.is_check_due = is_overlap;
         }
         for ring in complete().filter(|ring| delivery.is_idle(ring)) {
             self.check_agreement(ring, services, events);
@@ -266,24 +261,22 @@ impl Invariants {
         // With wait_for_all, a node that missed an interrupted change may wait until all nodes are
         // up.
         let has_all = ring.members.len() == services.file().ids.len();
-        let quorum_guaranteed = self.guaranteed && (!self.waits_for_all || has_all);
+        let quorum_guaranteed = self.must_agree && (!self.waits_for_all || has_all);
         let view = |member: Node| {
             let engine = services.engine(member)?;
             let quorate = quorum_guaranteed.then(|| engine.is_quorate());
-            let expected = self.guaranteed.then(|| engine.local_node().expected_votes);
+            let expected = self.must_agree.then(|| engine.local_node().expected_votes);
             Some((engine.ring(), quorate, expected))
         };
         let first = ring.members[0];
         let reference = view(first);
         let other = ring.members.iter().find(|&&m| view(m) != reference);
         let Some(&other) = other else { return };
-        let (expected, found) = (
-            reference.unwrap_or_default(),
-            view(other).unwrap_or_default(),
-        );
-        let what = if expected.0 != found.0 {
+        let (first_ring, first_quorate, _) = reference.unwrap_or_default();
+        let (other_ring, other_quorate, _) = view(other).unwrap_or_default();
+        let what = if first_ring != other_ring {
             "ring"
-        } else if expected.1 != found.1 {
+        } else if first_quorate != other_quorate {
             "quorate"
         } else {
             "expected votes"

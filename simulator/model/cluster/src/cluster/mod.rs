@@ -34,13 +34,13 @@ use quorate_engine::{Compat, Engine, NodeId};
 use quorate_scenario::log::Record;
 
 use crate::delivery::{Delivery, DeliveryContext};
+use crate::event_queue::{Event, EventQueue};
 use crate::fault::Faults;
 use crate::membership::{Membership, RecordedRing, Recording};
 use crate::network::Network;
 use crate::node::Node;
 use crate::qdevice::{DeviceContext, Devices};
 use crate::services::{ConfigFile, Corosync, Exit, Services};
-use crate::event_queue::{Event, EventQueue};
 use clients::Pending;
 use invariants::Invariants;
 
@@ -385,10 +385,7 @@ impl Cluster {
         call: impl FnOnce(&mut Devices, &mut DeviceContext<'_>) -> R,
     ) -> R {
         let (services, events) = (&mut self.services, &mut self.events);
-        let result = call(
-            &mut self.devices,
-            &mut DeviceContext { services, events },
-        );
+        let result = call(&mut self.devices, &mut DeviceContext { services, events });
         self.with_delivery(|_, _| ());
         result
     }
@@ -436,8 +433,7 @@ impl Cluster {
             })
         };
         let recording = self.recording.as_mut();
-        let Some(ring) =
-            recording.and_then(|rings| rings.take(number, is_busy, &mut self.events))
+        let Some(ring) = recording.and_then(|rings| rings.take(number, is_busy, &mut self.events))
         else {
             return;
         };
@@ -494,14 +490,10 @@ impl Cluster {
     fn regroup(&mut self) -> bool {
         let now = self.events.now();
         let has_changed = self.network.regroup(now, |node| self.services.config(node));
-        for at in self
-            .network
-            .knet
-            .take_changes()
-            .into_iter()
-            .filter(|at| *at > now)
-        {
-            self.events.schedule_at(at, Event::Link);
+        for at in self.network.knet.take_changes() {
+            if at > now {
+                self.events.schedule_at(at, Event::Link);
+            }
         }
         if has_changed {
             self.membership.cancel_next_rings();

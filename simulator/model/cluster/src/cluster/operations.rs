@@ -29,10 +29,7 @@ pub enum OperationError {
     Invalid(String),
     /// The operation names a link that the node does not have.
     #[error("node {node} has no link {link}")]
-    NoLink {
-        node: NodeId,
-        link: u8,
-    },
+    NoLink { node: NodeId, link: u8 },
     /// A partition lists this node in two of its groups.
     #[error("node {0} is in two groups")]
     InTwoGroups(NodeId),
@@ -41,10 +38,7 @@ pub enum OperationError {
     UnknownClient(u64),
     /// corosync refuses to start with the node's configuration.
     #[error("node {node} does not start: {error}")]
-    Refused {
-        node: NodeId,
-        error: ConfigError,
-    },
+    Refused { node: NodeId, error: ConfigError },
     /// Clients of cmap may not change this key.
     #[error("{0}: this key is read-only")]
     ReadOnlyKey(String),
@@ -136,11 +130,10 @@ impl Cluster {
         }
         let mut running = self.network.running();
         running.push(node);
-        if let (Some(bridge), true) = (
-            self.network.bridge(None, &running),
-            self.network.has_stopped_bridge,
-        ) {
-            return Err(bridged_links(bridge));
+        if self.network.has_stopped_bridge {
+            if let Some(bridge) = self.network.bridge(None, &running) {
+                return Err(bridged_links(bridge));
+            }
         }
         self.network
             .divide_into_islands(&running)
@@ -340,11 +333,8 @@ impl Cluster {
                 .map(|&id| self.known(id))
                 .collect::<Result<Vec<_>, _>>()
         };
-        let (from, to, all) = (
-            known(from)?,
-            known(to)?,
-            Vec::from_iter(self.listed_or_running()),
-        );
+        let (from, to) = (known(from)?, known(to)?);
+        let all = Vec::from_iter(self.listed_or_running());
         if !both_ways && self.config().transport() != Transport::Knet {
             return Err(OperationError::NotSimulated(
                 "a cut in one direction without knet".to_owned(),

@@ -10,7 +10,7 @@ use quorate_proto::CsError;
 use quorate_scenario::{ProgramAction, Target};
 
 use super::{Cluster, DaemonState, OperationError, OutputKind};
-use crate::services::{ConfigFile, TotemMessage, Refusal};
+use crate::services::{ConfigFile, Refusal, TotemMessage};
 
 impl Cluster {
     /// Sets the votes of `node`, as `corosync-quorumtool -n NODE -v VOTES` does on the node `at`.

@@ -38,7 +38,7 @@ use std::time::Duration;
 use quorate_random::Rng;
 
 use super::order::OrderEntry;
-use super::{DeliveryContext, Delivery, slow_round};
+use super::{Delivery, DeliveryContext, slow_round};
 use crate::membership::{Ring, RingKey};
 use crate::node::Node;
 
@@ -59,9 +59,10 @@ impl LastToken {
     /// token until a member asks for it. Otherwise the token is at a random member.
     pub(super) fn new(ring: &Ring, rng: &mut Rng, cx: &DeliveryContext<'_>) -> Self {
         let timing = cx.services.timing(ring.members[0]);
-        let (holder, limit) = match rng.one_in(2) {
-            true => (ring.members[0], timing.hold.min(timing.token)),
-            false => (rng.pick(&ring.members), slow_round(ring, cx)),
+        let (holder, limit) = if rng.one_in(2) {
+            (ring.members[0], timing.hold.min(timing.token))
+        } else {
+            (rng.pick(&ring.members), slow_round(ring, cx))
         };
         let until = cx.events.now() + rng.below(limit);
         LastToken { holder, until }
@@ -76,9 +77,8 @@ impl LastToken {
 /// Returns the members that a token visits before it would have to leave `side`, in ring order. The
 /// token starts at `holder`, or at the next member if `holder` is not in the ring.
 fn path(ring: &Ring, side: &[Node], holder: Node) -> Vec<Node> {
-    let (before, after) = ring
-        .members
-        .split_at(ring.members.partition_point(|&m| m < holder));
+    let start = ring.members.partition_point(|&member| member < holder);
+    let (before, after) = ring.members.split_at(start);
     let members = after.iter().chain(before).copied();
     members
         .take_while(|member| side.binary_search(member).is_ok())
@@ -90,13 +90,20 @@ impl Delivery {
     ///
     /// If the last round's messages are due (`is_arriving`), each side receives all, some or none
     /// of those that it lacks. Then the side that has the last token sends once more.
-    pub(super) fn rotate_broken(&mut self, ring: &Ring, is_arriving: bool, cx: &mut DeliveryContext<'_>) {
-        for side in ring.sides().filter(|_| is_arriving) {
-            let transit = &self.rings[&ring.key].transit;
-            let (least, all) = (transit.most_received(&side), transit.len());
-            let some = least + self.rng.below(all - least + 1);
-            let count = self.rng.pick(&[least, some, all]);
-            self.catch_up(ring, &side, count, cx);
+    pub(super) fn rotate_broken(
+        &mut self,
+        ring: &Ring,
+        is_arriving: bool,
+        cx: &mut DeliveryContext<'_>,
+    ) {
+        if is_arriving {
+            for side in ring.sides() {
+                let transit = &self.rings[&ring.key].transit;
+                let (least, all) = (transit.most_received(&side), transit.len());
+                let some = least + self.rng.below(all - least + 1);
+                let count = self.rng.pick(&[least, some, all]);
+                self.catch_up(ring, &side, count, cx);
+            }
         }
         let token = self.rings[&ring.key].last_token;
         let Some(token) = token.filter(|token| token.exists(cx.events.now())) else {
@@ -128,11 +135,8 @@ impl Delivery {
         else {
             return;
         };
-        let next = *ring
-            .members
-            .iter()
-            .find(|&&m| m > from)
-            .unwrap_or(&ring.members[0]);
+        let higher = ring.members.iter().find(|&&member| member > from);
+        let next = *higher.unwrap_or(&ring.members[0]);
         let is_connected = |member: &Node| cx.network.group(*member) == cx.network.group(next);
         let side: Vec<Node> = ring.members.iter().copied().filter(is_connected).collect();
         self.send_within(ring, &path(ring, &side, next), &side, cx);
@@ -140,13 +144,19 @@ impl Delivery {
 
     /// Passes the token along `path`. Each member on the path sends its queued messages, and only
     /// the members of `side` receive them.
-    fn send_within(&mut self, ring: &Ring, path: &[Node], side: &[Node], cx: &mut DeliveryContext<'_>) {
+    fn send_within(
+        &mut self,
+        ring: &Ring,
+        path: &[Node],
+        side: &[Node],
+        cx: &mut DeliveryContext<'_>,
+    ) {
         for &sender in path {
             if let Some(traffic) = self.rings.get_mut(&ring.key) {
-                let (messages, now) = (self.queues[sender].take(), cx.events.now());
-                traffic
-                    .transit
-                    .extend(traffic.order.send(sender, messages, now, &mut self.rng));
+                let messages = self.queues[sender].take();
+                let now = cx.events.now();
+                let entries = traffic.order.send(sender, messages, now, &mut self.rng);
+                traffic.transit.extend(entries);
             }
             self.catch_up(ring, side, usize::MAX, cx);
         }
@@ -158,26 +168,19 @@ impl Delivery {
         let mut by_ring: BTreeMap<RingKey, (&Ring, Vec<Node>)> = BTreeMap::new();
         for &member in members {
             if let Some(ring) = cx.membership.ring_of(member) {
-                by_ring
-                    .entry(ring.key)
-                    .or_insert((ring, Vec::new()))
-                    .1
-                    .push(member);
+                let (_, together) = by_ring.entry(ring.key).or_insert((ring, Vec::new()));
+                together.push(member);
             }
         }
         for (key, (ring, together)) in by_ring {
-            self.catch_up(
-                ring,
-                &together,
-                self.rings[&key].transit.most_received(&together),
-                cx,
-            );
+            let count = self.rings[&key].transit.most_received(&together);
+            self.catch_up(ring, &together, count, cx);
         }
     }
 
     /// Delivers the queued messages of `sender` to the members of a recorded ring that is about to
     /// form. On the real cluster, `sender` still sent these messages on the previous ring.
-    pub(crate) fn send_before(&mut self, sender: Node, members: &[Node], cx: &mut DeliveryContext<'_>) {
+    pub(crate) fn send_before(&mut self, sender: Node, to: &[Node], cx: &mut DeliveryContext<'_>) {
         let entries = self.sent_before.entry(sender).or_insert_with(|| {
             let messages = self.queues[sender].take().into_iter();
             messages
@@ -185,7 +188,7 @@ impl Delivery {
                 .collect()
         });
         let entries = entries.clone();
-        self.deliver(&entries, members, cx);
+        self.deliver(&entries, to, cx);
     }
 
     /// Forgets the messages that [`Self::send_before`] has kept, because another recording begins.

@@ -21,11 +21,11 @@ use std::time::Duration;
 use quorate_engine::NodeId;
 use quorate_random::Rng;
 
+use crate::event_queue::{Event, EventQueue};
 use crate::membership::{Membership, NewRing, RecordedRing, Ring, RingKey};
 use crate::network::Network;
 use crate::node::{Node, PerNode};
-use crate::services::{TotemMessage, Phase, Services};
-use crate::event_queue::{Event, EventQueue};
+use crate::services::{Phase, Services, TotemMessage};
 use broken_ring::LastToken;
 pub use counters::Counters;
 use order::{OrderEntry, TotalOrder};
@@ -227,11 +227,8 @@ impl Delivery {
     /// Schedules a token round for a ring, unless one is scheduled already, the ring has no token,
     /// or there is nothing to send or to receive.
     fn wake(&mut self, ring: &Ring, events: &mut EventQueue) {
-        let Some(traffic) = self
-            .rings
-            .get_mut(&ring.key)
-            .filter(|traffic| !traffic.is_rotating)
-        else {
+        let traffic = self.rings.get_mut(&ring.key);
+        let Some(traffic) = traffic.filter(|traffic| !traffic.is_rotating) else {
             return;
         };
         let now = events.now();
@@ -275,24 +272,19 @@ impl Delivery {
         // A command such as a reload or a kill changes the network, so it must reach all members at
         // once.
         let (mut sent, mut has_command) = (0, false);
-        let entries = traffic
-            .order
-            .round(cx.events.now(), &mut self.rng, |from| {
-                let messages = self.queues[from].take();
-                self.counters[from].sent += messages.len() as u64;
-                sent += messages.len() as u64;
-                has_command |= messages.iter().any(TotemMessage::is_command);
-                messages
-            });
+        let entries = traffic.order.round(cx.events.now(), &mut self.rng, |from| {
+            let messages = self.queues[from].take();
+            self.counters[from].sent += messages.len() as u64;
+            sent += messages.len() as u64;
+            has_command |= messages.iter().any(TotemMessage::is_command);
+            messages
+        });
         for &member in &*ring.members {
             self.counters[member].received += sent;
             self.counters[member].tokens += 1;
         }
-        if !cx.events.has_ring_races
-            || has_command
-            || entries.is_empty()
-            || ring.members.len() == 1
-        {
+        let has_nothing_to_race = entries.is_empty() || ring.members.len() == 1;
+        if !cx.events.has_ring_races || has_command || has_nothing_to_race {
             return self.deliver(&entries, &ring.members, cx);
         }
         traffic.transit.extend(entries);
@@ -312,15 +304,12 @@ impl Delivery {
 
     /// Delivers the first `count` of a ring's entries in transit to some members. Each member gets
     /// only the entries that it has not received yet.
-    fn catch_up(&mut self, ring: &Ring, members: &[Node], count: usize, cx: &mut DeliveryContext<'_>) {
+    fn catch_up(&mut self, ring: &Ring, to: &[Node], count: usize, cx: &mut DeliveryContext<'_>) {
         let Some(Traffic { transit, .. }) = self.rings.get_mut(&ring.key) else {
             return;
         };
         let count = count.min(transit.len());
-        let missing: Vec<_> = members
-            .iter()
-            .map(|&m| (m, transit.receive(m, count)))
-            .collect();
+        let missing: Vec<_> = to.iter().map(|&m| (m, transit.receive(m, count))).collect();
         transit.forget_if_complete(&ring.members);
         for (member, entries) in missing {
             self.deliver(&entries, &[member], cx);
@@ -333,9 +322,8 @@ impl Delivery {
     /// That is much faster in a large cluster, and the result is the same, because a member's
     /// reaction cannot reach another member within the same round.
     fn deliver(&mut self, entries: &[OrderEntry], members: &[Node], cx: &mut DeliveryContext<'_>) {
-        let are_messages =
-            |a: &OrderEntry, b: &OrderEntry| matches!((a, b), (OrderEntry::Message(..), OrderEntry::Message(..)));
-        for batch in entries.chunk_by(are_messages) {
+        let is_message = |entry: &OrderEntry| matches!(entry, OrderEntry::Message(..));
+        for batch in entries.chunk_by(|one, next| is_message(one) && is_message(next)) {
             let messages = batch.iter().filter_map(|entry| match entry {
                 OrderEntry::Message(from, message) => Some((*from, message)),
                 OrderEntry::Start(..) | OrderEntry::End(..) => None,
@@ -344,7 +332,9 @@ impl Delivery {
                 let mut corosync = cx.services.on(member, cx.events);
                 match batch[0] {
                     OrderEntry::Message(..) => corosync.deliver(messages.clone()),
-                    OrderEntry::Start(phase, node) if node == member => corosync.sync_process(phase),
+                    OrderEntry::Start(phase, node) if node == member => {
+                        corosync.sync_process(phase)
+                    }
                     OrderEntry::Start(..) => {}
                     OrderEntry::End(phase, _) => {
                         corosync.sync_activate(phase);

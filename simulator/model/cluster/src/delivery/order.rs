@@ -16,7 +16,7 @@ use quorate_random::Rng;
 use super::token::Token;
 use crate::membership::{RecordedRing, Ring};
 use crate::node::Node;
-use crate::services::{TotemMessage, Phase};
+use crate::services::{Phase, TotemMessage};
 
 /// One element of the sequence that all members of a ring process in the same order.
 #[derive(Clone, Debug)]
@@ -97,7 +97,7 @@ impl TotalOrder {
             entries.extend(self.send(from, take(from), now, rng));
             entries.extend(self.starts(late.contains(&from).then_some(from)));
         }
-        if let Some((_, sent)) = self.recorded.as_mut().filter(|_| recorded.is_some()) {
+        if let (Some(_), Some((_, sent))) = (recorded, &mut self.recorded) {
             *sent += 1;
             entries.extend(self.starts(self.recorded_starters()));
         }
@@ -170,19 +170,18 @@ impl TotalOrder {
     /// Returns the recorded ring and the number of its senders that have sent, but only during
     /// votequorum's phase. The order of other phases is not recorded.
     fn recorded_phase(&self) -> Option<&(RecordedRing, usize)> {
-        let recorded = self.recorded.as_ref();
-        recorded.filter(|_| self.phase == Some(Phase::VoteQuorum))
+        match self.phase {
+            Some(Phase::VoteQuorum) => self.recorded.as_ref(),
+            _ => None,
+        }
     }
 
     /// Returns the member that sends next in votequorum's phase, if a recording prescribes one.
     fn recorded_sender(&self) -> Option<Node> {
         let (ring, sent) = self.recorded_phase()?;
         let member = |id| self.token.members().iter().find(|member| member.id() == id);
-        ring.senders
-            .iter()
-            .filter_map(|&id| member(id))
-            .nth(*sent)
-            .copied()
+        let mut senders = ring.senders.iter().filter_map(|&id| member(id));
+        senders.nth(*sent).copied()
     }
 
     /// Returns the members that, in the recording, started votequorum's phase after exactly the
@@ -196,11 +195,7 @@ impl TotalOrder {
             // If the phase was interrupted, only the senders are known to have started it.
             received == *sent && (ring.synchronized || ring.senders.contains(&member.id()))
         };
-        self.token
-            .members()
-            .iter()
-            .copied()
-            .filter(starts)
-            .collect()
+        let members = self.token.members().iter().copied();
+        members.filter(starts).collect()
     }
 }

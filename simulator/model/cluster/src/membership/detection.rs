@@ -79,8 +79,10 @@ pub(super) fn plan(parts: &[RingPart<'_>], merge: Option<&RingMerge>) -> Option<
     // waited for that member.
     let needs_all =
         |(_, outlook): &RingPart<'_>| matches!(outlook, Outlook::AwaitsMerge | Outlook::Reforms(_));
-    let intermediate = plan_for(&first, Some(merge.at)).filter(|_| !first.iter().any(needs_all));
-    intermediate.or_else(|| plan_for(parts, Some(merge.at)))
+    match plan_for(&first, Some(merge.at)) {
+        Some(intermediate) if !first.iter().any(needs_all) => Some(intermediate),
+        _ => plan_for(parts, Some(merge.at)),
+    }
 }
 
 /// Plans one ring of all `parts`, which hear from other rings at `heard_at`. Returns `None` if the
@@ -88,7 +90,8 @@ pub(super) fn plan(parts: &[RingPart<'_>], merge: Option<&RingMerge>) -> Option<
 fn plan_for(parts: &[RingPart<'_>], heard_at: Option<Duration>) -> Option<PlannedRing> {
     // If any part has lost a member, the ring forms after the last consensus timeout (`with_loss`).
     // Otherwise it forms at the earliest occasion (`without_loss`).
-    let (mut without_loss, mut with_loss) = (heard_at.filter(|_| parts.len() > 1), None);
+    let mut without_loss = if parts.len() > 1 { heard_at } else { None };
+    let mut with_loss = None;
     for &(ring, outlook) in parts {
         match outlook {
             Outlook::Works | Outlook::AwaitsMerge => {}

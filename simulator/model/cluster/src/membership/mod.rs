@@ -21,10 +21,10 @@ use std::time::Duration;
 use quorate_engine::{NodeId, RingId};
 use quorate_scenario::log::LogEvent;
 
+use crate::event_queue::{Event, EventQueue};
 use crate::network::Network;
 use crate::node::{Node, PerNode};
-use crate::event_queue::{Event, EventQueue};
-use detection::{RingMerge, RingPart, PlannedRing};
+use detection::{PlannedRing, RingMerge, RingPart};
 use ring::{Outlook, Presence};
 
 /// A ring that has just formed, with what its members knew before.
@@ -97,14 +97,12 @@ impl Membership {
     /// Takes a stopped node out of its ring, and forgets all its state except the stored sequence
     /// number. `cleanly` says that the node has announced its stop to the others.
     pub(crate) fn stopped(&mut self, node: Node, cleanly: bool) {
-        self.remove(
-            node,
-            if cleanly {
-                Presence::LeftCleanly
-            } else {
-                Presence::Killed
-            },
-        );
+        let presence = if cleanly {
+            Presence::LeftCleanly
+        } else {
+            Presence::Killed
+        };
+        self.remove(node, presence);
         self.members[node] = Member {
             stored_seq: self.members[node].stored_seq,
             ..Member::default()
@@ -168,7 +166,8 @@ impl Membership {
         }
         self.merges
             .retain(|group, _| groups.get(group).is_some_and(|rings| rings.len() > 1));
-        let (before, now) = (std::mem::take(&mut self.plans), events.now());
+        let before = std::mem::take(&mut self.plans);
+        let now = events.now();
         for (group, keys) in groups {
             let rings = keys.iter().map(|key| &self.rings[key]);
             let parts: Vec<RingPart<'_>> = rings
@@ -205,17 +204,11 @@ impl Membership {
         let mut members = Vec::new();
         for key in self.plans.remove(&group)?.from {
             let ring = &self.rings[&key];
-            let drops = matches!(
-                ring.outlook(group, network, timing, now),
-                Outlook::Drops { .. }
-            );
-            for &node in ring
-                .members
-                .iter()
-                .filter(|&&node| network.reaches(group, node))
-            {
+            let outlook = ring.outlook(group, network, timing, now);
+            let drops = matches!(outlook, Outlook::Drops { .. });
+            for &node in ring.members.iter() {
                 let member = &mut self.members[node];
-                if member.ring == Some(key) {
+                if network.reaches(group, node) && member.ring == Some(key) {
                     member.tokens_lost += u64::from(ring.has_lost_token(now));
                     member.consensus_timeouts += u64::from(drops);
                     members.push(node);

@@ -50,7 +50,8 @@ impl Recording {
     /// Schedules an event for each of the recorded rings, whose times count from now.
     pub(crate) fn schedule(rings: Vec<RecordedRing>, events: &mut EventQueue) -> Self {
         let schedule = |ring: RecordedRing| {
-            let (number, at) = (events.new_number(), events.now() + ring.after);
+            let number = events.new_number();
+            let at = events.now() + ring.after;
             events.schedule_at(at, Event::Recorded(number));
             (number, (ring, at + MAX_WAIT))
         };

@@ -11,9 +11,9 @@ use std::time::Duration;
 use quorate_conf::Timing;
 use quorate_engine::{NodeId, RingId};
 
+use crate::event_queue::EventQueue;
 use crate::network::Network;
 use crate::node::Node;
-use crate::event_queue::EventQueue;
 
 /// The time after a member's clean stop at which the other members form a new ring.
 const LEAVE_DETECTION: Duration = Duration::from_millis(5);
@@ -33,12 +33,21 @@ pub(crate) struct Ring {
     /// The state of each member, in the order of `members`.
     contacts: Vec<Contact>,
     /// Set while some member is unreachable, has stopped or is in another ring.
-    broken: Option<(Duration, Duration)>,
+    broken: Option<Breakage>,
     /// Whether the token timeout has expired. A new ring then forms even if all members become
     /// reachable again.
     token_lost: bool,
     /// Each member that has stopped cleanly, with the members that received its leave message.
     left_cleanly: BTreeMap<Node, Vec<Node>>,
+}
+
+/// The times that count for a ring which has lost a member.
+#[derive(Clone, Copy, Debug)]
+struct Breakage {
+    /// The time at which the ring broke.
+    since: Duration,
+    /// The time at which the first member's token timeout expires.
+    token_timeout: Duration,
 }
 
 /// The contact of one member with the rest of its ring.
@@ -154,7 +163,7 @@ impl Ring {
 
     /// Returns when the first member's token timeout expires, or `None` if the ring is not broken.
     pub(super) fn token_timeout(&self) -> Option<Duration> {
-        self.broken.map(|(_, timeout)| timeout)
+        self.broken.map(|broken| broken.token_timeout)
     }
 
     /// Returns whether the token timeout has expired by `now`, or a gather was forced. A broken
@@ -207,24 +216,23 @@ impl Ring {
                 let timings = self.remaining().map(|(member, _)| timing(member));
                 let first = timings.min_by_key(|timing| timing.token);
                 let rest = first.map(|timing| timing.token - lead(timing, events));
-                self.broken = Some((now, now + rest.unwrap_or_default()));
+                self.broken = Some(Breakage {
+                    since: now,
+                    token_timeout: now + rest.unwrap_or_default(),
+                });
             }
             (false, Some(_)) => {}
         }
         let side_of = |member| {
-            network
-                .state(member)
-                .is_reachable()
-                .then(|| network.group(member))
+            let is_reachable = network.state(member).is_reachable();
+            is_reachable.then(|| network.group(member))
         };
         // Map each former side to the sides that its members are on now. A former side with several
         // successors has split.
         let mut parts: BTreeMap<Option<usize>, BTreeSet<Option<usize>>> = BTreeMap::new();
         for (member, contact) in self.with_contacts() {
-            parts
-                .entry(contact.side)
-                .or_default()
-                .insert(side_of(member));
+            let successors = parts.entry(contact.side).or_default();
+            successors.insert(side_of(member));
         }
         // The members of a side notice a loss together, so they share one random delay.
         let mut drawn = BTreeMap::new();
@@ -252,31 +260,26 @@ impl Ring {
         timing: Timings<'_>,
         now: Duration,
     ) -> Outlook {
-        let Some((since, _)) = self.broken else {
-            return match self.token_lost {
-                true => Outlook::Reforms(now + timing(self.members[0]).join),
-                false => Outlook::Works,
-            };
+        let since = match self.broken {
+            Some(broken) => broken.since,
+            None if self.token_lost => return Outlook::Reforms(now + timing(self.members[0]).join),
+            None => return Outlook::Works,
         };
         let is_here = |member: &Node| network.reaches(group, *member);
-        let mut absent = self
-            .members
-            .iter()
-            .filter(|member| !is_here(member))
-            .peekable();
+        let mut absent = self.members.iter().filter(|member| !is_here(member));
         let is_announced = |member| {
             self.left_cleanly
                 .get(member)
                 .is_some_and(|to| to.iter().any(is_here))
         };
-        if absent.peek().is_none() {
+        if self.members.iter().all(is_here) {
             let has_stopped = |contact: &Contact| {
                 matches!(contact.presence, Presence::Killed | Presence::LeftCleanly)
             };
-            return match self.contacts.iter().any(has_stopped) {
-                true => Outlook::AwaitsMerge,
-                false => Outlook::IsDropped,
-            };
+            if self.contacts.iter().any(has_stopped) {
+                return Outlook::AwaitsMerge;
+            }
+            return Outlook::IsDropped;
         }
         if absent.all(is_announced) {
             return Outlook::Reforms(since + LEAVE_DETECTION);
@@ -285,10 +288,8 @@ impl Ring {
         // timeouts, counted from the latest loss.
         let here = || self.remaining().filter(|(member, _)| is_here(member));
         let shortest = |of: fn(Timing) -> Duration| {
-            here()
-                .map(|(member, _)| of(timing(member)))
-                .min()
-                .unwrap_or_default()
+            let timeouts = here().map(|(member, _)| of(timing(member)));
+            timeouts.min().unwrap_or_default()
         };
         let last = here()
             .map(|(_, contact)| (contact.lost_at, contact.lag, contact.lead))

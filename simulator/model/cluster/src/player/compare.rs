@@ -23,9 +23,8 @@ pub(super) fn differences(
     cluster: &dyn Nodes,
     node: NodeId,
 ) -> Vec<String> {
-    let mut differences = Vec::new();
     let state = cluster.daemon_state(node).unwrap_or(DaemonState::Down);
-    differ(&mut differences, "state", expectation.state, state);
+    let mut differences = Vec::from_iter(differ("state", expectation.state, state));
     // A node that is down has no votequorum, which matters only if more than its state is expected.
     let expects_more = Expectation {
         line: 0,
@@ -39,52 +38,29 @@ pub(super) fn differences(
         }
         return differences;
     };
-    differ(
-        &mut differences,
-        "quorate",
-        expectation.quorate,
-        info.quorate,
-    );
-    differ(
-        &mut differences,
-        "votes",
-        expectation.votes,
-        info.total_votes,
-    );
-    differ(
-        &mut differences,
-        "expected",
-        expectation.expected,
-        info.expected_votes,
-    );
-    differ(&mut differences, "quorum", expectation.quorum, info.quorum);
     let sorted = |mut nodes: Vec<NodeId>| {
         nodes.sort_by_key(|node| node.0);
         nodes
     };
     let members = sorted(info.members.into_iter().map(NodeId).collect());
-    differ(
-        &mut differences,
-        "members",
-        expectation.members.clone().map(sorted),
-        members,
-    );
+    let values = [
+        differ("quorate", expectation.quorate, info.quorate),
+        differ("votes", expectation.votes, info.total_votes),
+        differ("expected", expectation.expected, info.expected_votes),
+        differ("quorum", expectation.quorum, info.quorum),
+        differ("members", expectation.members.clone().map(sorted), members),
+    ];
+    differences.extend(values.into_iter().flatten());
     differences
 }
 
 /// Describes how the value `name` differs from its expectation. Returns `None` if the value is as
 /// expected, or if nothing is expected of it.
-fn differ<T: PartialEq + fmt::Debug>(
-    differences: &mut Vec<String>,
-    name: &str,
-    expected: Option<T>,
-    found: T,
-) {
-    if let Some(expected) = expected.filter(|expected| *expected != found) {
-        differences.push(format!(
-            "{name}: expected {}, found {}",
-            expected_text(&expected),
-            expected_text(&found)
-        ));
-    }
+fn differ<T: PartialEq + fmt::Debug>(name: &str, expected: Option<T>, found: T) -> Option<String> {
+    let expected = expected.filter(|expected| *expected != found)?;
+    Some(format!(
+        "{name}: expected {}, found {}",
+        expected_text(&expected),
+        expected_text(&found)
+    ))
 }

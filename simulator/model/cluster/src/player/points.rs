@@ -41,8 +41,8 @@ pub(super) struct Points {
     totals: BTreeMap<NodeId, Progress>,
     /// How often each kind of call or event has happened on each node since the last step.
     since_step: BTreeMap<(NodeId, PointKind), u64>,
-    /// The same counts as `since_step`, but since the last change: a step, a new ring, or a program
-    /// that connects.
+    /// How often each kind of call or event has happened on each node since the last change: a
+    /// step, a new ring, or a program that connects.
     since_change: BTreeMap<(NodeId, PointKind), u64>,
     /// The number of quiet gaps since the last change, which numbers the rounds of messages.
     round: u32,
@@ -101,12 +101,8 @@ impl Points {
                     if event == ClusterEvent::Membership {
                         self.change();
                     }
-                    self.count(
-                        cluster.now(),
-                        (node, PointKind::Event(event)),
-                        false,
-                        position,
-                    );
+                    let key = (node, PointKind::Event(event));
+                    self.count(cluster.now(), key, false, position);
                 }
             }
         }
@@ -114,11 +110,8 @@ impl Points {
 
     /// Notes the time of a call or event, and begins a new round of messages after a quiet gap.
     fn pass_time(&mut self, now: Duration) {
-        if self
-            .last
-            .replace(now)
-            .is_some_and(|last| now > last + ROUND_GAP)
-        {
+        let last = self.last.replace(now);
+        if last.is_some_and(|last| now > last + ROUND_GAP) {
             self.round += 1;
             self.connecting.clear();
         }

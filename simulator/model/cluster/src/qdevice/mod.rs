@@ -8,8 +8,8 @@
 //! This file contains the side that faces votequorum. [`qnetd_client`] contains the side that faces
 //! the server, [`session`] the timeouts of that connection, and [`qnetd`] the server's decisions.
 
-mod qnetd_client;
 mod qnetd;
+mod qnetd_client;
 mod session;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,9 +21,9 @@ use quorate_random::Rng;
 use quorate_scenario::DeviceAction;
 use quorate_scenario::log::LogEvent;
 
+use crate::event_queue::{Event, EventQueue};
 use crate::node::Node;
 use crate::services::{Corosync, OutputKind, Services};
-use crate::event_queue::{Event, EventQueue};
 use qnetd::Qnetd;
 use session::Session;
 
@@ -140,7 +140,12 @@ impl Devices {
 
     /// Applies a scenario's action to the quorum device of a node. Returns false if the action
     /// requires a device that does not run or cannot run.
-    pub(crate) fn act(&mut self, node: Node, action: DeviceAction, cx: &mut DeviceContext<'_>) -> bool {
+    pub(crate) fn act(
+        &mut self,
+        node: Node,
+        action: DeviceAction,
+        cx: &mut DeviceContext<'_>,
+    ) -> bool {
         match (action, self.devices.contains_key(&node)) {
             (DeviceAction::Start { vote }, false) => self.start(node, Some(vote), cx),
             (DeviceAction::Enabled(true), _) => return self.enable(node, cx),
@@ -210,11 +215,9 @@ impl Devices {
     /// Returns whether the devices will change nothing by themselves: no device is about to send a
     /// new vote, to connect or to lose its connection, and no program waits to replace a device.
     pub(crate) fn is_idle(&self) -> bool {
+        let is_busy = |device: &Device| device.vote_pending || device.is_connecting;
         self.registrations.is_empty()
-            && !self
-                .devices
-                .values()
-                .any(|it| it.vote_pending || it.is_connecting)
+            && !self.devices.values().any(is_busy)
             && self.sessions.values().all(|it| it.deadline().is_none())
     }
 
@@ -240,7 +243,7 @@ impl Devices {
     /// The first such request ends the simulated server and all devices that follow it.
     /// [`Self::register_programs`] passes the requests on once those devices have unregistered on
     /// all nodes.
-    pub(crate) fn defers(
+    pub(crate) fn hold_back(
         &mut self,
         client: ClientId,
         request: &Request,
@@ -309,15 +312,12 @@ impl Devices {
         // While the node is paused, the device waits for its last reply.
         if device.registered && !cx.on(node).is_paused() {
             let (name, ring) = (DEVICE_NAME.to_vec(), device.ring);
-            self.request(
-                node,
-                Request::QdevicePoll {
-                    name,
-                    cast_vote,
-                    ring,
-                },
-                cx,
-            );
+            let poll = Request::QdevicePoll {
+                name,
+                cast_vote,
+                ring,
+            };
+            self.request(node, poll, cx);
         }
         self.schedule_poll(node, cx.services.config(node).config.heartbeat().poll, cx);
     }
@@ -405,11 +405,8 @@ impl Devices {
     fn on_reply(&mut self, node: Node, reply: &Reply, cx: &mut DeviceContext<'_>) {
         // Later replies are ignored. A poll with an outdated ring id fails, but the device polls
         // again for the new ring.
-        let Some(device) = self
-            .devices
-            .get_mut(&node)
-            .filter(|device| !device.registered)
-        else {
+        let device = self.devices.get_mut(&node);
+        let Some(device) = device.filter(|device| !device.registered) else {
             return;
         };
         if *reply == Reply::Status(CsError::CS_OK) {
@@ -423,7 +420,12 @@ impl Devices {
 
     /// Reports a new ring or a change of quorum to the server. A device that follows the server but
     /// has no connection gives up its vote instead.
-    fn on_notification(&mut self, node: Node, notification: Notification, cx: &mut DeviceContext<'_>) {
+    fn on_notification(
+        &mut self,
+        node: Node,
+        notification: Notification,
+        cx: &mut DeviceContext<'_>,
+    ) {
         let is_connected = self.is_connected(node);
         let Some(device) = self.devices.get_mut(&node) else {
             return;
@@ -457,8 +459,10 @@ impl Devices {
     /// poll.
     fn schedule_poll(&mut self, node: Node, wait: Duration, cx: &mut DeviceContext<'_>) {
         if let Some(device) = self.devices.get_mut(&node) {
-            (device.next_poll, device.poll_at) = (cx.events.new_number(), cx.events.now() + wait);
-            cx.events.schedule_in(wait, Event::Poll(node, device.next_poll));
+            device.next_poll = cx.events.new_number();
+            device.poll_at = cx.events.now() + wait;
+            cx.events
+                .schedule_in(wait, Event::Poll(node, device.next_poll));
         }
     }
 }

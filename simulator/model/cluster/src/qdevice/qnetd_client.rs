@@ -14,10 +14,10 @@ use quorate_proto::votequorum::{VOTEQUORUM_INFO_QDEVICE_ALIVE, VOTEQUORUM_INFO_Q
 
 use super::qnetd::{Algorithm, Qnetd, Votes, suits_ffsplit};
 use super::session::{Loss, Obstacles, Session};
-use super::{DeviceContext, DECISION_TIME, Device, Devices};
+use super::{DECISION_TIME, Device, DeviceContext, Devices};
+use crate::event_queue::Event;
 use crate::node::Node;
 use crate::services::Services;
-use crate::event_queue::Event;
 
 /// The time after its node's start within which a real quorum device usually connects to its
 /// server. The heartbeats count from that connection.
@@ -32,6 +32,10 @@ impl Devices {
 
     pub(crate) fn has_qnetd(&self) -> bool {
         self.qnetd.is_some()
+    }
+
+    fn algorithm(&self) -> Option<Algorithm> {
+        self.qnetd.as_ref().map(|qnetd| qnetd.algorithm)
     }
 
     /// Kills `corosync-qnetd` or starts it again. The machine of a killed server closes the
@@ -73,13 +77,8 @@ impl Devices {
         } else {
             self.failing.insert(node);
         }
-        if cx
-            .services
-            .config(node)
-            .keys
-            .str("quorum.device.heuristics.mode")
-            != Some("sync")
-        {
+        let keys = &cx.services.config(node).keys;
+        if keys.str("quorum.device.heuristics.mode") != Some("sync") {
             self.report(node, cx, |qnetd| qnetd.heuristics(node.id(), pass));
         }
     }
@@ -112,20 +111,18 @@ impl Devices {
     }
 
     fn update_all(&mut self, cx: &mut DeviceContext<'_>) {
-        let nodes = self
-            .sessions
-            .keys()
-            .copied()
-            .chain(self.nodes_with(Device::is_client));
-        BTreeSet::from_iter(nodes)
-            .into_iter()
-            .for_each(|node| self.update(node, cx));
+        let mut nodes = BTreeSet::from_iter(self.nodes_with(Device::is_client));
+        nodes.extend(self.sessions.keys());
+        for node in nodes {
+            self.update(node, cx);
+        }
     }
 
     /// Brings the session of a node's device up to date with the time, the network and the state of
     /// both ends. Either end may give the other up, and the device may connect again.
     pub(crate) fn update(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
-        let (now, is_paused) = (cx.events.now(), cx.on(node).is_paused());
+        let now = cx.events.now();
+        let is_paused = cx.on(node).is_paused();
         // The device of a paused node works until its next poll, which then blocks.
         let blocked_from = self.devices.get(&node).and_then(|device| {
             let by_pause = is_paused.then_some(device.poll_at.max(now));
@@ -182,7 +179,7 @@ impl Devices {
         let running = cx.services.config(node);
         // With lms and `wait_for_all`, the device of a quorate node continues to vote until the
         // next notification.
-        let is_lms = self.qnetd.iter().any(|it| it.algorithm == Algorithm::Lms);
+        let is_lms = self.algorithm() == Some(Algorithm::Lms);
         let keeps_vote = is_lms && running.keys.u8("quorum.wait_for_all") == Some(1);
         let delay = self.rng.below(running.config.heartbeat().poll * 9 / 10);
         if let Some(device) = self.devices.get_mut(&node) {
@@ -196,21 +193,14 @@ impl Devices {
     /// Connects a node's device to the server if that `is_possible` and the device's next attempt
     /// is due. If the attempt is due later, schedules it.
     fn connect(&mut self, node: Node, is_possible: bool, cx: &mut DeviceContext<'_>) {
-        let Some(device) = self
-            .devices
-            .get_mut(&node)
-            .filter(|it| it.is_client() && !it.members.is_empty())
-        else {
+        let device = self.devices.get_mut(&node);
+        let Some(device) = device.filter(|it| it.is_client() && !it.members.is_empty()) else {
             return;
         };
-        let (now, heartbeat) = (
-            cx.events.now(),
-            cx.services.config(node).config.heartbeat(),
-        );
-        let (is_first, attempt) = (
-            device.attempt_at.is_none(),
-            device.attempt_at.get_or_insert(now),
-        );
+        let now = cx.events.now();
+        let heartbeat = cx.services.config(node).config.heartbeat();
+        let is_first = device.attempt_at.is_none();
+        let attempt = device.attempt_at.get_or_insert(now);
         // The device has kept trying once per heartbeat, so find its first attempt from now on.
         if *attempt < now {
             let late = (now - *attempt)
@@ -275,11 +265,8 @@ impl Devices {
         };
         (device.vote, device.vote_pending) = (None, false);
         let listed = listed_nodes(&cx.services.config(node).keys);
-        let (ring, members, passes) = (
-            device.ring,
-            device.members.clone(),
-            !self.failing.contains(&node),
-        );
+        let (ring, members) = (device.ring, device.members.clone());
+        let passes = !self.failing.contains(&node);
         self.report(node, cx, |qnetd| {
             qnetd.membership(node.id(), listed, ring, members, passes)
         });
@@ -292,11 +279,7 @@ impl Devices {
             return;
         }
         let keys = &cx.services.config(node).keys;
-        let is_ffsplit = self
-            .qnetd
-            .iter()
-            .any(|it| it.algorithm == Algorithm::Ffsplit);
-        if is_ffsplit && !suits_ffsplit(keys) {
+        if self.algorithm() == Some(Algorithm::Ffsplit) && !suits_ffsplit(keys) {
             return self.unregister(node, cx);
         }
         let listed = listed_nodes(keys);
@@ -330,6 +313,7 @@ impl Devices {
     fn apply_votes(&mut self, votes: Votes, cx: &mut DeviceContext<'_>) {
         let mut votes_sent = Vec::new();
         let mut is_confirmed = true;
+        let is_lms = self.algorithm() == Some(Algorithm::Lms);
         for (node, session) in &mut self.sessions {
             let Some(&(_, vote)) = votes.iter().rfind(|(id, _)| *id == node.id()) else {
                 continue;
@@ -342,14 +326,13 @@ impl Devices {
                 .is_none_or(|it| it.vote != Some(vote))
             {
                 session.is_behind = true;
-                is_confirmed &= vote || self.qnetd.iter().any(|it| it.algorithm == Algorithm::Lms);
+                is_confirmed &= vote || is_lms;
             }
         }
-        for (node, vote) in votes_sent
-            .into_iter()
-            .filter(|(_, vote)| is_confirmed || !vote)
-        {
-            self.change_vote(node, vote, DECISION_TIME * if vote { 2 } else { 1 }, cx);
+        for (node, vote) in votes_sent {
+            if is_confirmed || !vote {
+                self.change_vote(node, vote, DECISION_TIME * if vote { 2 } else { 1 }, cx);
+            }
         }
     }
 }

@@ -146,7 +146,7 @@ mod tests {
         let observation = Observation {
             notifications: Vec::new(),
             members: members.to_vec(),
-            number: None,
+            ring_seq: None,
             restarted: Vec::new(),
             view: None,
         };

@@ -8,11 +8,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use quorate_conf::ClusterConfig;
 use quorate_engine::{NodeId, NodeState};
 use quorate_scenario::log::{LogError, LogEvent, LogLine, NodeView, View};
 use quorate_scenario::{Key, Operation, Reload};
 
-use super::config;
 use crate::log_text::{ParsedNotification as Parsed, parse_notification, ring_number};
 
 /// One change on the recorded node, with the number and the time of its first line in the
@@ -44,7 +44,7 @@ pub(super) struct Observation {
     /// The members in the node's last node list or view.
     pub(super) members: Vec<u32>,
     /// The new ring's sequence number, or `None` if the observation contains no node list.
-    pub(super) number: Option<u64>,
+    pub(super) ring_seq: Option<u64>,
     /// The members that libquorum has reported as both left and joined, because they have
     /// restarted.
     pub(super) restarted: Vec<u32>,
@@ -107,10 +107,10 @@ struct Parser<'a> {
     began: Option<(usize, Duration)>,
     notifications: Vec<(usize, String)>,
     members: Vec<u32>,
-    number: Option<u64>,
+    ring_seq: Option<u64>,
     restarted: Vec<u32>,
     /// Whether a node list has come, but not yet the quorum notification that completes its ring.
-    open: bool,
+    is_ring_open: bool,
     /// The ring sequence number in the last node list of the recorder's present connection.
     announced: Option<u64>,
     /// Whether the recorder has connected since the last observation.
@@ -134,7 +134,7 @@ impl Parser<'_> {
             }
             LogEvent::Disconnected { .. } => {
                 self.flush(None);
-                self.open = false;
+                self.is_ring_open = false;
                 if !self.recorded_events.is_empty() {
                     self.operation(number, at, Operation::Kill(vec![self.node]));
                 }
@@ -173,7 +173,7 @@ impl Parser<'_> {
     /// votequorum knows the members when the synchronization begins, but sends its node list only
     /// after the other services have had their turn.
     fn is_synchronizing(&self, view: &View) -> bool {
-        self.open || (self.announced.is_some() && ring_number(&view.ring) > self.announced)
+        self.is_ring_open || (self.announced.is_some() && ring_number(&view.ring) > self.announced)
     }
 
     fn operation(&mut self, line: usize, at: Duration, operation: Operation) {
@@ -183,7 +183,7 @@ impl Parser<'_> {
 
     /// Adds an event that reloads the configuration which the present cmap keys describe.
     fn reload(&mut self, line: usize, at: Duration) -> Result<(), LogError> {
-        let config = Box::new(config(self.file, line, &self.keys)?);
+        let config = Box::new(parse_config(self.file, line, &self.keys)?);
         let (file, loaded) = (self.file.to_owned(), Some((self.node, config)));
         self.operation(line, at, Operation::Reload(Reload { file, loaded }));
         Ok(())
@@ -198,17 +198,19 @@ impl Parser<'_> {
                 return Err(LogError::new(self.file, number, reason));
             }
             Some(Parsed::NodeList { seq, members }) => {
-                if !self.open && self.number.is_some() {
+                if !self.is_ring_open && self.ring_seq.is_some() {
                     self.flush(None);
                 }
-                (self.members, self.number, self.open) = (members, Some(seq), true);
+                self.members = members;
+                self.ring_seq = Some(seq);
+                self.is_ring_open = true;
                 self.members.sort_unstable();
                 self.announced = Some(seq);
             }
-            Some(Parsed::Quorum { .. }) => self.open = false,
+            Some(Parsed::Quorum { .. }) => self.is_ring_open = false,
             // The ring is complete, so this notification belongs to another event. The recorder was
             // too late to query a view in between.
-            Some(Parsed::ExpectedVotes(_)) if !self.open && self.number.is_some() => {
+            Some(Parsed::ExpectedVotes(_)) if !self.is_ring_open && self.ring_seq.is_some() => {
                 self.flush(None)
             }
             Some(Parsed::ExpectedVotes(_) | Parsed::ExtraInfo) => {}
@@ -227,13 +229,14 @@ impl Parser<'_> {
         let observation = Observation {
             notifications: std::mem::take(&mut self.notifications),
             members: self.members.clone(),
-            number: self.number.take(),
+            ring_seq: self.ring_seq.take(),
             restarted: std::mem::take(&mut self.restarted),
             view,
         };
-        let event = match std::mem::take(&mut self.new_connection) {
-            true => EventKind::Up(observation),
-            false => EventKind::Observation(observation),
+        let event = if std::mem::take(&mut self.new_connection) {
+            EventKind::Up(observation)
+        } else {
+            EventKind::Observation(observation)
         };
         self.recorded_events.push(RecordedEvent { line, at, event });
     }
@@ -250,10 +253,7 @@ impl Parser<'_> {
         if key == "config.reload_in_progress" {
             let ends = self.reloading && value != Some("1");
             self.reloading = value == Some("1");
-            return match ends {
-                true => self.reload(line, at),
-                false => Ok(()),
-            };
+            return if ends { self.reload(line, at) } else { Ok(()) };
         }
         if key.starts_with("config.") {
             return Ok(());
@@ -284,4 +284,16 @@ fn left_and_joined(notification: &str) -> Option<Vec<u32>> {
         .split_whitespace()
         .filter(|node| left.split_whitespace().any(|it| it == *node));
     both.map(|node| node.parse().ok()).collect()
+}
+
+/// Builds a configuration from recorded cmap keys. An error names this `line` of the recording
+/// `file`.
+pub(super) fn parse_config(
+    file: &str,
+    line: usize,
+    keys: &BTreeMap<String, String>,
+) -> Result<ClusterConfig, LogError> {
+    let texts = keys.iter().map(|(key, text)| (key.as_str(), text.as_str()));
+    ClusterConfig::from_texts(texts)
+        .map_err(|error| LogError::new(file, line, format!("the configuration: {error}")))
 }

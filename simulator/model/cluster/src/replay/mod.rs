@@ -36,7 +36,6 @@ mod causes;
 mod compare;
 mod events;
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_conf::ClusterConfig;
@@ -164,7 +163,11 @@ fn best_of_each_state(sorted: Vec<Candidate>) -> Vec<Candidate> {
         states.extend(is_new.then_some(state));
         is_new
     };
-    sorted.into_iter().filter(is_new).take(MAX_CANDIDATES).collect()
+    sorted
+        .into_iter()
+        .filter(is_new)
+        .take(MAX_CANDIDATES)
+        .collect()
 }
 
 /// Returns the node on which a recording was made, and that node's first configuration.
@@ -178,7 +181,7 @@ fn recorded_node(file: &str, lines: &[LogLine]) -> Result<(NodeId, ClusterConfig
         let reason = "corosync did not run during the recording";
         return Err(LogError::new(file, last, reason));
     };
-    let config = config(file, line.number, keys)?;
+    let config = events::parse_config(file, line.number, keys)?;
     match line.record.node.filter(|node| config.node(*node).is_some()) {
         Some(node) => Ok((node, config)),
         None => {
@@ -186,16 +189,4 @@ fn recorded_node(file: &str, lines: &[LogLine]) -> Result<(NodeId, ClusterConfig
             Err(LogError::new(file, line.number, reason))
         }
     }
-}
-
-/// Builds a configuration from recorded cmap keys. An error names this `line` of the recording
-/// `file`.
-fn config(
-    file: &str,
-    line: usize,
-    keys: &BTreeMap<String, String>,
-) -> Result<ClusterConfig, LogError> {
-    let texts = keys.iter().map(|(key, text)| (key.as_str(), text.as_str()));
-    ClusterConfig::from_texts(texts)
-        .map_err(|error| LogError::new(file, line, format!("the configuration: {error}")))
 }

@@ -16,7 +16,7 @@ mod state;
 pub(crate) use configuration::{ConfigFile, RunningConfig};
 pub(crate) use corosync::Corosync;
 pub use corosync::FORCE_GATHER;
-pub(crate) use message::{TotemMessage, Phase, Refusal};
+pub(crate) use message::{Phase, Refusal, TotemMessage};
 pub use output::{Output, OutputKind};
 pub use state::Progress;
 pub(crate) use state::{Exit, Services};

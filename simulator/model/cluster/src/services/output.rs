@@ -24,10 +24,7 @@ pub struct Output {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum OutputKind {
     /// The reply of votequorum to a client's request.
-    Reply {
-        client: ClientId,
-        reply: Reply,
-    },
+    Reply { client: ClientId, reply: Reply },
     /// A notification of votequorum for a client that tracks changes.
     Notify {
         client: ClientId,

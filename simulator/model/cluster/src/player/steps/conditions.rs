@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorate_engine::NodeId;
 use quorate_scenario::{COMMAND_TIMEOUT, Check, CheckCommand, CommandResult, ConditionKind, Nodes};
 
-use super::{Attempt, Due, ScenarioPlayer, Awaiting};
+use super::{Attempt, Awaiting, Due, ScenarioPlayer};
 
 impl<'a> ScenarioPlayer<'a> {
     /// Returns whether the shell command of a step's `check` has to run now.

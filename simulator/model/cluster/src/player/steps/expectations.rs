@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate_scenario::client_event::ClientTrace;
 use quorate_scenario::{Allowed, Check, EventExpectation, EventKey, EventWindow, Failure, Nodes};
 
-use super::{ScenarioPlayer, Awaiting};
+use super::{Awaiting, ScenarioPlayer};
 use crate::player::compare::{differences, nodes_in};
 
 /// The warning for an overlap of two quorate partitions that the scenario allows.

@@ -191,22 +191,22 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
+    fn next_step(&self) -> Option<&'a Step> {
+        self.scenario.steps.get(self.next)
+    }
+
     fn step_due(&self) -> Due {
-        match self.scenario.steps.get(self.next).map(|step| &step.when) {
+        let waiting_since = self.times.begin.max(self.times.previous);
+        match self.next_step().map(|step| &step.when) {
             None => Due::Finished,
             Some(When::At(at)) => Due::At(self.times.begin.max(self.times.origin + *at)),
             Some(When::After(wait)) => Due::At(self.times.begin.max(self.times.previous + *wait)),
             Some(When::Idle) => Due::Idle,
             Some(When::Call(trigger)) => {
-                let due = self
-                    .counter
-                    .call_due(trigger, self.times.begin.max(self.times.previous));
+                let due = self.counter.call_due(trigger, waiting_since);
                 due.map_or(Due::Call, Due::At)
             }
-            Some(When::Event(trigger)) => Due::At(
-                self.counter
-                    .event_due(trigger, self.times.begin.max(self.times.previous)),
-            ),
+            Some(When::Event(trigger)) => Due::At(self.counter.event_due(trigger, waiting_since)),
         }
     }
 
@@ -229,7 +229,7 @@ impl<'a> ScenarioPlayer<'a> {
                 }
             },
             Awaiting::Step => {
-                let step = self.scenario.steps.get(self.next)?;
+                let step = self.next_step()?;
                 let what = match (&step.when, self.due()) {
                     (When::Call(Trigger { function, nth, .. }), _) => {
                         let (name, calls) = (function.name, self.counter.count());
@@ -294,7 +294,7 @@ impl<'a> ScenarioPlayer<'a> {
         if let Some(points) = &mut self.notes.points {
             points.call(cluster.now(), call, position);
         }
-        let when = self.scenario.steps.get(self.next).map(|step| &step.when);
+        let when = self.next_step().map(|step| &step.when);
         let Some(When::Call(trigger)) = when else {
             return false;
         };
@@ -324,7 +324,7 @@ impl<'a> ScenarioPlayer<'a> {
         if let Some(points) = &mut self.notes.points {
             points.observe(cluster, position);
         }
-        let when = self.scenario.steps.get(self.next).map(|step| &step.when);
+        let when = self.next_step().map(|step| &step.when);
         match (self.state, when) {
             (Awaiting::Step, Some(When::Event(trigger))) => self.counter.observe(trigger, cluster),
             (_, Some(When::Call(_))) => self.counter.remember_rings(cluster),
@@ -377,7 +377,7 @@ impl<'a> ScenarioPlayer<'a> {
 
     /// Counts the next step as begun. Records whether its trigger has come, and when the step ran.
     fn advance(&mut self, cluster: &dyn Nodes) {
-        let Some(step) = self.scenario.steps.get(self.next) else {
+        let Some(step) = self.next_step() else {
             return;
         };
         let counter = std::mem::take(&mut self.counter);
@@ -416,7 +416,7 @@ impl<'a> ScenarioPlayer<'a> {
     /// timeouts of programs. The caller advances time, and calls
     /// [`verify_if_idle`](Self::verify_if_idle) after each event.
     pub fn start_step(&mut self, cluster: &mut Cluster) {
-        let when = self.scenario.steps.get(self.next).map(|step| &step.when);
+        let when = self.next_step().map(|step| &step.when);
         if let (Awaiting::Step, Some(When::Event(_))) = (self.state, when) {
             self.run_until_event(cluster);
         }
@@ -459,7 +459,7 @@ impl<'a> ScenarioPlayer<'a> {
             self.retry(cluster.now());
             return None;
         }
-        let step = self.scenario.steps.get(self.next)?;
+        let step = self.next_step()?;
         if let (Some(at), When::At(_) | When::After(_)) = (late, &step.when) {
             let text = format!("this was due at {at:?} and it is {:?}", cluster.now());
             self.check(cluster, step.line, "the step is on time", Some(text));
@@ -493,9 +493,7 @@ impl<'a> ScenarioPlayer<'a> {
             let is_link =
                 |it: &Operation| matches!(it, Operation::LinkDown(_) | Operation::LinkUp(_));
             let next = self
-                .scenario
-                .steps
-                .get(self.next)
+                .next_step()
                 .filter(|next| next.when == When::After(Duration::ZERO));
             let is_followed = next
                 .and_then(|next| next.operation.as_ref())

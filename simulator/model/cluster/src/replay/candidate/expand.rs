@@ -64,10 +64,8 @@ impl Candidate {
             .cluster
             .engine(self.node)
             .map_or(0, |engine| engine.ring().seq);
-        let seq = observation
-            .number
-            .unwrap_or(0)
-            .saturating_sub(simulated_seq);
+        let recorded_seq = observation.ring_seq.unwrap_or(0);
+        let seq = recorded_seq.saturating_sub(simulated_seq);
         if seq > 0 {
             // A higher initial sequence number raises all later ones by the same amount.
             let operations = std::mem::take(&mut start.setup);
@@ -175,7 +173,7 @@ impl Candidate {
         if before == members && leaving.is_empty() {
             let mut rings = vec![restart.clone()];
             // A ring of the same nodes, none of which has restarted, follows a lost token.
-            if observation.number.is_some() && restart.is_empty() {
+            if observation.ring_seq.is_some() && restart.is_empty() {
                 let gather = Key::new(self.node, "runtime.force_gather", Some("yes"));
                 rings.push(vec![Operation::SetKey(gather)]);
             }
@@ -253,9 +251,9 @@ impl Candidate {
         for (&node, &part) in &self.separated {
             groups.entry(part).or_default().push(NodeId(node));
         }
-        match groups.is_empty() {
-            true => Operation::Heal,
-            false => Operation::Partition(groups.into_values().collect()),
+        if groups.is_empty() {
+            return Operation::Heal;
         }
+        Operation::Partition(groups.into_values().collect())
     }
 }

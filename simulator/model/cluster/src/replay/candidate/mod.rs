@@ -47,7 +47,16 @@ impl TimeOffset {
 /// The past steps and deviations of all candidates, which are kept outside the candidates so that
 /// cloning a candidate stays cheap. Candidates with a common ancestor share its entries.
 #[derive(Debug, Default)]
-pub(super) struct Archive(Vec<(Option<usize>, Vec<Step>, Vec<Deviation>)>);
+pub(super) struct Archive(Vec<ArchiveEntry>);
+
+/// The steps and deviations that one candidate has added for one recorded event.
+#[derive(Debug)]
+struct ArchiveEntry {
+    /// The index of the entry that the candidate's parent has added for the event before.
+    parent: Option<usize>,
+    steps: Vec<Step>,
+    deviations: Vec<Deviation>,
+}
 
 /// The part of a node's state that can affect later observations. Two candidates whose nodes have
 /// equal summaries explain the rest of the recording equally well.
@@ -87,7 +96,9 @@ pub(super) struct Candidate {
     /// The differences from the recording since the last call of [`archive`](Self::archive).
     deviations: Vec<Deviation>,
     /// The index of this candidate's last entry in the [`Archive`].
-    archived: (Option<usize>, usize),
+    last_entry: Option<usize>,
+    /// The number of this candidate's deviations that are in the [`Archive`].
+    archived_deviations: usize,
     /// The number of rings whose sequence numbers could not be made to match the recording.
     mismatched_rings: usize,
 }
@@ -115,7 +126,8 @@ impl Candidate {
             setup: Vec::new(),
             steps: Vec::new(),
             deviations: Vec::new(),
-            archived: (None, 0),
+            last_entry: None,
+            archived_deviations: 0,
             mismatched_rings: 0,
         }
     }
@@ -123,10 +135,8 @@ impl Candidate {
     /// Returns how badly the candidate explains the recording: its number of deviations, and then
     /// its number of rings with a wrong sequence number. A lower cost is better.
     pub(super) fn cost(&self) -> (usize, usize) {
-        (
-            self.archived.1 + self.deviations.len(),
-            self.mismatched_rings,
-        )
+        let deviations = self.archived_deviations + self.deviations.len();
+        (deviations, self.mismatched_rings)
     }
 
     /// Returns a summary of each node's state, without the history that has led to that state.
@@ -158,21 +168,24 @@ impl Candidate {
     /// so that the cost of a clone does not grow with the recording.
     pub(super) fn archive(&mut self, archive: &mut Archive) {
         self.cluster.forget_past();
-        let before = self.archived.0;
-        self.archived = (Some(archive.0.len()), self.cost().0);
-        archive
-            .0
-            .push((before, take(&mut self.steps), take(&mut self.deviations)));
+        self.archived_deviations += self.deviations.len();
+        let parent = self.last_entry.replace(archive.0.len());
+        archive.0.push(ArchiveEntry {
+            parent,
+            steps: take(&mut self.steps),
+            deviations: take(&mut self.deviations),
+        });
     }
 
     /// Returns all steps and deviations that this candidate and its ancestors have archived, the
     /// oldest first.
     pub(super) fn history(&self, archive: &Archive) -> (Vec<Step>, Vec<Deviation>) {
-        let entries = std::iter::successors(self.archived.0, |at| archive.0[*at].0);
+        let entries = std::iter::successors(self.last_entry, |at| archive.0[*at].parent);
         let entries: Vec<_> = entries.map(|at| &archive.0[at]).collect();
         let entries = entries.iter().rev();
-        let steps = entries.clone().flat_map(|entry| entry.1.clone()).collect();
-        (steps, entries.flat_map(|entry| entry.2.clone()).collect())
+        let steps = entries.clone().flat_map(|entry| entry.steps.clone());
+        let deviations = entries.flat_map(|entry| entry.deviations.clone());
+        (steps.collect(), deviations.collect())
     }
 
     /// Returns the successors of this candidate that try to explain the next recorded `event`.
@@ -219,7 +232,7 @@ impl Candidate {
         next.cluster.run_until(begin);
         // Reproduce the ring's sequence number by raising the stored number beforehand. A new ring
         // adds 4 to it. A start adds 5, and 9 if the node then also merges with others.
-        if let Some(number) = observation.and_then(|observation| observation.number) {
+        if let Some(number) = observation.and_then(|observation| observation.ring_seq) {
             next.mismatched_rings += usize::from(number.abs_diff(simulated_seq) % 4 != 0);
             let distance = match self.observer {
                 Some(_) => 4,

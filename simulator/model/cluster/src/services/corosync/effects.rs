@@ -13,12 +13,13 @@ use quorate_scenario::client_event::ClientEvent;
 use quorate_scenario::log::LogEvent;
 
 use super::Corosync;
+use crate::event_queue::Event;
 use crate::log_text;
+use crate::services::cpg::{CpgOutbox, CpgService};
 use crate::services::message::TotemMessage;
+use crate::services::notifications;
 use crate::services::output::{Output, OutputKind};
 use crate::services::process::timer_slot;
-use crate::services::{cpg::CpgOutbox, cpg::CpgService, notifications};
-use crate::event_queue::Event;
 
 impl Corosync<'_> {
     /// Calls `call` with the node's cpg service, and then sends the events and messages that the
@@ -110,14 +111,12 @@ impl Corosync<'_> {
                     let text = notifications::notification_text(context, &notification);
                     self.record_notification(client, text);
                 }
-                self.send_to(
+                let output = OutputKind::Notify {
                     client,
-                    OutputKind::Notify {
-                        client,
-                        context,
-                        notification,
-                    },
-                );
+                    context,
+                    notification,
+                };
+                self.send_to(client, output);
             }
             Effect::Reply { client, reply } => {
                 self.record(LogEvent::Reply {

@@ -21,12 +21,12 @@ use quorate_scenario::log::LogEvent;
 use super::configuration::{ConfigFile, RunningConfig};
 use super::cpg::CpgService;
 use super::output::OutputKind;
-use super::process::{Deferred, CorosyncProcess, timer_slot};
+use super::process::{CorosyncProcess, Deferred, timer_slot};
 use super::state::{Exit, NodeServices, Outbox, Services};
+use crate::event_queue::{Event, EventQueue};
 use crate::log_text;
 use crate::node::Node;
 use crate::synchrony::Checker;
-use crate::event_queue::{Event, EventQueue};
 
 /// The time from the beginning of a clean stop until corosync exits, which allows enough token
 /// rounds for the node's last messages.
@@ -93,13 +93,13 @@ impl Corosync<'_> {
         self.with_cpg(CpgService::disconnect_all);
         let number = self.events.new_number();
         self.state.process.stopping = Some(number);
-        let has_ring_races = self.events.has_ring_races;
-        let time = if has_ring_races {
+        let time = if self.events.has_ring_races {
             SEEDED_STOP_TIME
         } else {
             STOP_TIME
         };
-        self.events.schedule_in(time, Event::Stop(self.node, number));
+        self.events
+            .schedule_in(time, Event::Stop(self.node, number));
     }
 
     /// Returns whether the clean stop with this number is still under way. It is not if the node
@@ -143,18 +143,15 @@ impl Corosync<'_> {
         self.record(LogEvent::Resumed);
         self.publish(OutputKind::Paused(false));
         let deferred = self.state.process.paused.take().unwrap_or_default();
-        let (now, token) = (self.events.now(), self.state.config.config.timing().token);
+        let now = self.events.now();
+        let length = now - deferred.since;
         // corosync reports a pause that lasts longer than 80% of the token timeout.
-        if now - deferred.since > token * 4 / 5 {
-            self.state
-                .process
-                .scheduling_misses
-                .push((now, now - deferred.since));
+        if length > self.state.config.config.timing().token * 4 / 5 {
+            self.state.process.scheduling_misses.push((now, length));
         }
-        deferred
-            .inputs
-            .into_iter()
-            .for_each(|input| self.handle(input));
+        for input in deferred.inputs {
+            self.handle(input);
+        }
         for number in deferred.service_timers {
             self.publish(OutputKind::TimerExpired(number));
         }

@@ -12,10 +12,11 @@ use quorate_scenario::log::LogEvent;
 
 use super::Corosync;
 use crate::node::Node;
-use crate::services::message::{TotemMessage, Phase, Refusal};
+use crate::services::cpg::CpgService;
+use crate::services::message::{Phase, Refusal, TotemMessage};
 use crate::services::output::OutputKind;
+use crate::services::ring_id;
 use crate::services::state::Exit;
-use crate::services::{cpg::CpgService, ring_id};
 use crate::synchrony::{self, Checker};
 
 impl Corosync<'_> {
@@ -32,13 +33,8 @@ impl Corosync<'_> {
             stayed: stayed.clone(),
         });
         self.state.process.owes_barrier = false;
-        if self
-            .state
-            .process
-            .engine
-            .as_ref()
-            .is_some_and(Engine::is_syncing)
-        {
+        let engine = self.state.process.engine.as_ref();
+        if engine.is_some_and(Engine::is_syncing) {
             self.handle(Input::SyncAbort);
         }
         let ids: Vec<u32> = members.iter().map(|node| node.0).collect();
@@ -111,10 +107,9 @@ impl Corosync<'_> {
                     let batch = std::iter::once((from.id(), first)).chain(more);
                     let engine = self.state.process.engine.as_mut();
                     let effects = engine.map(|engine| engine.deliver_until_effect(batch));
-                    effects
-                        .into_iter()
-                        .flatten()
-                        .for_each(|effect| self.apply(effect));
+                    for effect in effects.into_iter().flatten() {
+                        self.apply(effect);
+                    }
                 }
                 TotemMessage::Cpg(message, number) => {
                     self.check(|checker, node| checker.message(node, from.id().0, *number));
@@ -132,17 +127,17 @@ impl Corosync<'_> {
                     self.with_cpg(|cpg, outbox| cpg.deliver(from.id().0, message, outbox));
                 }
                 TotemMessage::ConfigVersion(version) => self.on_config_version(from, *version),
-                TotemMessage::Reload { number, refusal } => self.reload(from, *number, refusal.as_ref()),
+                TotemMessage::Reload { number, refusal } => {
+                    self.reload(from, *number, refusal.as_ref())
+                }
                 TotemMessage::Kill { node, reason } if *node == self.node.id() => {
                     self.log("notice", format!("Killed by node {} : {reason}", from.id()));
                     self.outbox.exits.push((self.node, Exit::Killed));
                 }
                 TotemMessage::Kill { .. } | TotemMessage::Barrier => {}
                 TotemMessage::ShutDown => {
-                    self.log(
-                        "notice",
-                        format!("Node {} was shut down by sysadmin", from.id()),
-                    );
+                    let text = format!("Node {} was shut down by sysadmin", from.id());
+                    self.log("notice", text);
                     if from == self.node {
                         self.outbox.exits.push((from, Exit::Clean));
                     }
@@ -164,23 +159,17 @@ impl Corosync<'_> {
     /// Reloads corosync.conf on this node, as the node `from` has requested. `refusal` is given if
     /// the file is invalid. A node also refuses a file in which the address of a node has changed.
     fn reload(&mut self, from: Node, number: u64, refusal: Option<&Refusal>) {
-        self.log(
-            "notice",
-            format!("Config reload requested by node {}", from.id()),
-        );
+        let text = format!("Config reload requested by node {}", from.id());
+        self.log("notice", text);
         let (running, file) = (&self.state.config.config, &self.file.config);
         let has_moved = |node: &NodeId| running.moved_links(file, *node) != 0;
-        let moved = self
-            .file
-            .ids
-            .iter()
-            .copied()
-            .find(has_moved)
-            .map(|node| Refusal {
-                error: format!("the address of node {node} has changed, which requires a restart"),
-                keys: Some(Arc::clone(&self.file.keys)),
-            });
-        let (refusal, mut is_readable) = (refusal.or(moved.as_ref()), true);
+        let moved_node = self.file.ids.iter().copied().find(has_moved);
+        let moved = moved_node.map(|node| Refusal {
+            error: format!("the address of node {node} has changed, which requires a restart"),
+            keys: Some(Arc::clone(&self.file.keys)),
+        });
+        let refusal = refusal.or(moved.as_ref());
+        let mut is_readable = true;
         if let Some(Refusal { error, keys }) = refusal {
             self.log("error", format!("Unable to reload config file: {error}"));
             // As in corosync 3.1.7, even a refused reload removes the keys that the file lacks.

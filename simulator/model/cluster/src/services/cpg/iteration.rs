@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use quorate_proto::cpg::iter_kind;
 
-use super::service::{GroupName, GroupMember};
+use super::service::{GroupMember, GroupName};
 
 /// The maximum number of iterators that one connection may have open.
 pub(crate) const ITERATORS_MAX: usize = 16;
@@ -19,27 +19,27 @@ pub(super) type IterationEntry = (GroupName, u32, u32);
 #[derive(Clone, Debug, Default)]
 pub(super) struct Iterators {
     /// Each iterator's snapshot and the position of its next entry, by the iterator's handle.
-    open: BTreeMap<u64, (Arc<[IterationEntry]>, usize)>,
+    by_handle: BTreeMap<u64, (Arc<[IterationEntry]>, usize)>,
     last_handle: u64,
 }
 
 impl Iterators {
     /// Opens an iterator of this `kind` over a snapshot of the groups' members, and returns its
     /// handle. Returns `None` if the connection has too many iterators.
-    pub(super) fn create(&mut self, processes: &[GroupMember], kind: u32, group: &[u8]) -> Option<u64> {
-        if self.open.len() >= ITERATORS_MAX {
+    pub(super) fn open(&mut self, members: &[GroupMember], kind: u32, group: &[u8]) -> Option<u64> {
+        if self.by_handle.len() >= ITERATORS_MAX {
             return None;
         }
         self.last_handle += 1;
-        let entries = entries(processes, kind, group).into();
-        self.open.insert(self.last_handle, (entries, 0));
+        let entries = entries(members, kind, group).into();
+        self.by_handle.insert(self.last_handle, (entries, 0));
         Some(self.last_handle)
     }
 
     /// Returns an iterator's next entry, or `None` at the end, after which the iterator starts
     /// again. Fails if the handle is unknown.
     pub(super) fn next(&mut self, handle: u64) -> Result<Option<IterationEntry>, ()> {
-        let (entries, next) = self.open.get_mut(&handle).ok_or(())?;
+        let (entries, next) = self.by_handle.get_mut(&handle).ok_or(())?;
         let entry = entries.get(*next).cloned();
         *next = entry.as_ref().map_or(0, |_| *next + 1);
         Ok(entry)
@@ -47,7 +47,7 @@ impl Iterators {
 
     /// Closes an iterator. Returns false if the handle is unknown.
     pub(super) fn remove(&mut self, handle: u64) -> bool {
-        self.open.remove(&handle).is_some()
+        self.by_handle.remove(&handle).is_some()
     }
 }
 
@@ -102,7 +102,7 @@ mod tests {
         ];
         let mut iterators = Iterators::default();
         let mut listed = |kind, group: &[u8]| {
-            let handle = iterators.create(&processes, kind, group).unwrap();
+            let handle = iterators.open(&processes, kind, group).unwrap();
             let text = all(&mut iterators, handle);
             // It restarts after the end.
             assert_eq!(all(&mut iterators, handle), text);
@@ -123,10 +123,10 @@ mod tests {
     fn iterators_of_a_connection_are_limited() {
         let mut iterators = Iterators::default();
         for _ in 0..ITERATORS_MAX {
-            assert!(iterators.create(&[], iter_kind::ALL, b"").is_some());
+            assert!(iterators.open(&[], iter_kind::ALL, b"").is_some());
         }
-        assert_eq!(iterators.create(&[], iter_kind::ALL, b""), None);
+        assert_eq!(iterators.open(&[], iter_kind::ALL, b""), None);
         assert!(iterators.remove(1));
-        assert!(iterators.create(&[], iter_kind::ALL, b"").is_some());
+        assert!(iterators.open(&[], iter_kind::ALL, b"").is_some());
     }
 }

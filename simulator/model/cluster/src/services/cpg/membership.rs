@@ -9,17 +9,8 @@ use std::collections::BTreeMap;
 use quorate_proto::cpg::{Address, Event, MEMBERS_MAX};
 use quorate_scenario::log::KeptUntil;
 
-use super::service::{CpgClient, GroupName, CpgService, GroupMember, JoinState};
-use super::{Content, CpgMessage, CpgOutbox};
-
-/// `cpg_reason_t`.
-pub(super) mod reason {
-    pub(in crate::services::cpg) const JOIN: u32 = 1;
-    pub(in crate::services::cpg) const LEAVE: u32 = 2;
-    pub(in crate::services::cpg) const NODE_DOWN: u32 = 3;
-    pub(in crate::services::cpg) const NODE_UP: u32 = 4;
-    pub(in crate::services::cpg) const PROCESS_DOWN: u32 = 5;
-}
+use super::service::{CpgClient, CpgService, GroupMember, GroupName, JoinState};
+use super::{Content, CpgMessage, CpgOutbox, reason};
 
 /// The processes that have joined or left in one membership change, by the name of their group.
 type Changes = BTreeMap<GroupName, Vec<Address>>;
@@ -27,7 +18,7 @@ type Changes = BTreeMap<GroupName, Vec<Address>>;
 impl CpgService {
     /// Handles a delivered join: adds the process to the group and notifies the group, unless the
     /// process is a member already.
-    pub(super) fn add_process(&mut self, node: u32, pid: u32, group: &[u8], outbox: &mut CpgOutbox) {
+    pub(super) fn on_join(&mut self, node: u32, pid: u32, group: &[u8], outbox: &mut CpgOutbox) {
         if self.add(node, pid, group) {
             let joined = [Address::new(node, pid, reason::JOIN)];
             self.notify_change(group, &joined, &[], outbox);
@@ -36,7 +27,7 @@ impl CpgService {
 
     /// Handles a delivered leave: notifies the group and removes the process. As in corosync, the
     /// group is notified even if the process is not a member.
-    pub(super) fn remove_process(
+    pub(super) fn on_leave(
         &mut self,
         node: u32,
         pid: u32,
@@ -133,7 +124,7 @@ impl CpgService {
         let missing = |process: &&GroupMember| process.node != self.id && !listed.contains(process);
         let missing: Vec<_> = self.processes.iter().filter(missing).cloned().collect();
         for GroupMember { node, pid, group } in missing {
-            self.remove_process(node, pid, &group, reason::PROCESS_DOWN, outbox);
+            self.on_leave(node, pid, &group, reason::PROCESS_DOWN, outbox);
         }
     }
 

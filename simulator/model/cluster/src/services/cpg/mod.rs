@@ -30,16 +30,25 @@
 
 mod iteration;
 mod membership;
-mod service;
 mod requests;
+mod service;
 
 use quorate_engine::ClientId;
 use quorate_proto::cpg::Event;
 use quorate_scenario::log::KeptUntil;
 
-use service::GroupName;
-pub(crate) use service::CpgService;
 pub use requests::CpgReply;
+pub(crate) use service::CpgService;
+use service::GroupName;
+
+/// The reasons for which a process joins or leaves a group: the values of `cpg_reason_t`.
+mod reason {
+    pub(super) const JOIN: u32 = 1;
+    pub(super) const LEAVE: u32 = 2;
+    pub(super) const NODE_DOWN: u32 = 3;
+    pub(super) const NODE_UP: u32 = 4;
+    pub(super) const PROCESS_DOWN: u32 = 5;
+}
 
 /// The maximum number of processes that one node may have in all groups together.
 pub(crate) const PROCESSES_MAX: usize = 4096;
@@ -86,7 +95,7 @@ impl CpgMessage {
     /// Returns whether the message is the leave that cpg sends when a member's connection has
     /// ended.
     pub(crate) fn is_of_closed_connection(&self) -> bool {
-        let reason = membership::reason::PROCESS_DOWN;
+        let reason = reason::PROCESS_DOWN;
         self.content == Content::Leave { reason }
     }
 

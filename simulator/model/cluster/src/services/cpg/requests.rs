@@ -6,9 +6,11 @@ use quorate_proto::cpg::{MembershipReply, NextReply, Request, fragment_kind as k
 use quorate_proto::{HandleReply, WordReply, status};
 use zerocopy::IntoBytes;
 
-use super::membership::reason;
 use super::service::{CpgClient, CpgService, JoinState};
-use super::{Content, CpgOutbox, PROCESSES_MAX};
+use super::{Content, CpgOutbox, PROCESSES_MAX, reason};
+
+/// The flag of a join by which a client asks for an event with the current ring.
+const DELIVER_INITIAL_TOTEM_CONF: u32 = 1;
 
 /// The answer of a node's cpg service to one request of a client.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -84,7 +86,7 @@ impl CpgService {
             }
             Request::IterInit { group, kind } => {
                 let iterators = &mut self.clients.get_mut(&client)?.iterators;
-                let handle = iterators.create(&self.processes, kind, group);
+                let handle = iterators.open(&self.processes, kind, group);
                 let error = handle.map_or(CS_ERR_NO_MEMORY, |_| CS_OK);
                 let reply = HandleReply::new(reply_id::ITER_INIT, error, handle.unwrap_or(0));
                 CpgReply::with(error, reply.as_bytes())
@@ -153,7 +155,7 @@ impl CpgService {
         client.state = JoinState::Joining;
         client.group = group.into();
         client.pid = pid;
-        client.initial_ring_requested = flags & 1 != 0;
+        client.initial_ring_requested = flags & DELIVER_INITIAL_TOTEM_CONF != 0;
         outbox.multicast(&client.group, pid, Content::Join);
         CS_OK
     }

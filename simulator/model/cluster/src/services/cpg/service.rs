@@ -7,8 +7,7 @@ use quorate_engine::ClientId;
 use quorate_proto::cpg::{Event, RingId, fragment_kind as kind};
 
 use super::iteration::Iterators;
-use super::membership::reason;
-use super::{Content, CpgMessage, CpgOutbox};
+use super::{Content, CpgMessage, CpgOutbox, reason};
 
 /// The name of a cpg group, which may contain any bytes.
 pub(super) type GroupName = Arc<[u8]>;
@@ -170,8 +169,8 @@ impl CpgService {
         } = message;
         let (nodeid, pid) = (from, *pid);
         match content {
-            Content::Join => self.add_process(from, pid, group, outbox),
-            Content::Leave { reason } => self.remove_process(from, pid, group, *reason, outbox),
+            Content::Join => self.on_join(from, pid, group, outbox),
+            Content::Leave { reason } => self.on_leave(from, pid, group, *reason, outbox),
             Content::Process { ring } => {
                 // Ignore a list that is left over from an earlier ring.
                 if *ring == self.ring.seq {
