@@ -2,7 +2,7 @@
 
 use super::datagram::Datagrams;
 use super::file_ring::FileRing;
-use super::files::Removal;
+use super::connection_files::Removal;
 use super::mmap_ring::MmapRing;
 use super::shm::Rings;
 use crate::endpoint::Daemon;

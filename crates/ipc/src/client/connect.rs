@@ -2,7 +2,7 @@
 
 use super::call::{CHECK_INTERVAL, Call};
 use super::channel::Channel;
-use super::files::Removal;
+use super::connection_files::Removal;
 use super::kept_replies;
 use super::{Connection, Options, complete};
 use crate::endpoint::{Endpoint, Service};

@@ -2,9 +2,9 @@
 
 use super::check_size;
 use super::control_file::{Control, Count, FLOW_CONTROL};
-use super::files::{self, Cleanup, Removal};
+use super::connection_files::{self, Cleanup, Removal};
 use super::relaxed::add;
-use super::state::State;
+use super::shared_state::State;
 use super::transport::Transport;
 use crate::endpoint::{Daemon, joined};
 use crate::error::Error;
@@ -31,7 +31,7 @@ impl Datagrams {
         daemon: Daemon,
         removal: Removal,
     ) -> Result<Self, Error> {
-        let (file, path) = files::open(&response.request, "", daemon)?;
+        let (file, path) = connection_files::open(&response.request, "", daemon)?;
         // Check the file before unlinking it, because the daemon can name any file of the user.
         Control::check(&file)?;
         let mut cleanup = Cleanup::new(removal);

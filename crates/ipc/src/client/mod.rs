@@ -7,16 +7,16 @@
 mod call;
 mod channel;
 mod connect;
+mod connection_files;
 mod control_file;
 mod datagram;
 pub(crate) mod file_ring;
-mod files;
 mod kept_replies;
 pub(crate) mod mmap_ring;
 mod offer;
 mod relaxed;
+mod shared_state;
 pub(crate) mod shm;
-mod state;
 mod transport;
 
 use crate::endpoint::Daemon;
@@ -32,7 +32,7 @@ use call::{CHECK_INTERVAL, Exchange, OOM_RETRY_DELAY};
 use channel::{Channel, with_transport};
 pub use connect::Connecting;
 pub use offer::Offer;
-use state::State;
+use shared_state::State;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, Instant};

@@ -10,7 +10,7 @@
 //! [claim]: Offer::claim
 
 use super::channel::Channel;
-use super::state::State;
+use super::shared_state::State;
 use super::{Call, Connection, shm};
 use crate::claims::{self, OfferNumber};
 use crate::endpoint::Daemon;

@@ -14,9 +14,9 @@
 //! unread requests shows without a system call that there is room: see [`MAX_BACKLOG`].
 
 use super::check_size;
-use super::files::{self, Cleanup, Removal};
+use super::connection_files::{self, Cleanup, Removal};
 use super::relaxed::{add, get, set};
-use super::state::{State, Step};
+use super::shared_state::{State, Step};
 use super::transport::Transport;
 use crate::claims::{self, OfferNumber};
 use crate::endpoint::Daemon;
@@ -123,8 +123,8 @@ impl<R: Ring> Rings<R> {
         let max = response.max_msg_size as usize;
         let mut cleanup = Cleanup::new(removal);
         let mut attach = |field: &[u8]| -> Result<_, Error> {
-            let (header, header_path) = files::open(field, "-header", daemon)?;
-            let (data, data_path) = files::open(field, "-data", daemon)?;
+            let (header, header_path) = connection_files::open(field, "-header", daemon)?;
+            let (data, data_path) = connection_files::open(field, "-data", daemon)?;
             cleanup.add(&header, header_path)?;
             cleanup.add(&data, data_path)?;
             R::attach(header, data, max, daemon)

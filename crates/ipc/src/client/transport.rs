@@ -1,6 +1,6 @@
 //! What a connection needs from each of libqb's connection types.
 
-use super::state::State;
+use super::shared_state::State;
 use crate::error::Error;
 use crate::ring::Parts;
 use crate::sys::{Ready, RecvBuf, Until};
