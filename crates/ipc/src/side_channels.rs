@@ -3,7 +3,8 @@
 //! `docs/security.md` lists all side channels of the libraries, including those of other crates.
 //! Only a [`Hint`] and [`PROBE_MESSAGE_SIZE`] also occur with a real corosync.
 
-use crate::sys::pause::poll_nothing;
+use crate::sys::pause;
+use std::time::Duration;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The message size that libncssdk requests of a simulated node. By this size, the node tells
@@ -30,8 +31,13 @@ pub enum Hint {
 impl Hint {
     /// Gives the hint. Without the preload library, this does nothing.
     pub fn give(self) {
-        poll_nothing(self, 0);
+        pause::poll_nothing(self as usize, 0);
     }
+}
+
+/// Sleeps in `poll` with [`Hint::Sleep`].
+pub fn sleep(time: Duration) {
+    pause::sleep(time, Hint::Sleep as usize);
 }
 
 /// The callbacks that a C program has set for a connection. Only a simulated node is told them, so

@@ -16,7 +16,7 @@ pub(crate) use credentials::recv_with_credentials;
 pub(crate) use mapping::{FixedMapping, Mapping};
 pub use notifier::Notifier;
 pub(crate) use pause::{END, READ, Ready, Until, WRITE};
-pub use pause::{EventWait, Pause, PollResult, sleep};
+pub use pause::{EventWait, Pause, PollResult};
 pub use recv_buf::{RecvArray, RecvBuf};
 pub(crate) use shared_futex::SharedFutex;
 

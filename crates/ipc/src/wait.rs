@@ -5,7 +5,7 @@
 pub use crate::deprecated::has_room;
 pub use crate::sys::Notifier;
 #[doc(hidden)]
-pub use crate::{client::CLOSE_CHECK_INTERVAL, side_channels::Hint, sys::sleep};
+pub use crate::{client::CLOSE_CHECK_INTERVAL, side_channels::Hint, side_channels::sleep};
 
 use crate::error::Error;
 use crate::sys;

@@ -23,7 +23,7 @@ use crate::endpoint::Daemon;
 use crate::error::Error;
 use crate::process::{self, Forks};
 use crate::ring::parts_len;
-use crate::side_channels::Hint;
+use crate::side_channels::{self, Hint};
 use crate::sys;
 use crate::sys::lock::{ForkShared, Lock, Locked};
 pub use crate::sys::{EventWait, MAX_PARTS, Pause, PollResult, RecvArray, RecvBuf};
@@ -624,7 +624,7 @@ impl Drop for Connection {
             {
                 break;
             }
-            sys::sleep(Duration::from_millis(1));
+            side_channels::sleep(Duration::from_millis(1));
         }
         self.close();
     }

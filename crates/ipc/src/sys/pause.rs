@@ -1,6 +1,5 @@
 //! Waiting between the steps of a call.
 
-use crate::side_channels::Hint;
 use std::os::fd::{AsRawFd, BorrowedFd, RawFd};
 use std::ptr;
 use std::sync::atomic::AtomicU32;
@@ -188,14 +187,13 @@ impl EventWait {
 
 /// Sleeps in `poll`, which every sandbox of a client allows, and continues after signals. A thread
 /// can leave this like [`Pause::wait`]. Internal to Quorate.
-pub fn sleep(time: Duration) {
+pub(crate) fn sleep(time: Duration, hint: usize) {
     let end = now().saturating_add(time);
     let mut left = time;
     while !left.is_zero() {
         let ms = i32::try_from(left.as_nanos().div_ceil(1_000_000)).unwrap_or(i32::MAX);
         // SAFETY: the address of errno is valid in this thread.
-        if poll_nothing(Hint::Sleep, ms) < 0 && unsafe { *libc::__errno_location() } != libc::EINTR
-        {
+        if poll_nothing(hint, ms) < 0 && unsafe { *libc::__errno_location() } != libc::EINTR {
             return;
         }
         left = end.saturating_sub(now());
@@ -203,9 +201,9 @@ pub fn sleep(time: Duration) {
 }
 
 /// Polls no descriptor, and passes the hint as the address of the empty array.
-pub(crate) fn poll_nothing(hint: Hint, timeout_ms: i32) -> i32 {
+pub(crate) fn poll_nothing(hint: usize, timeout_ms: i32) -> i32 {
     // SAFETY: the kernel reads no entry.
-    unsafe { poll(ptr::without_provenance_mut(hint as usize), 0, timeout_ms) }
+    unsafe { poll(ptr::without_provenance_mut(hint), 0, timeout_ms) }
 }
 
 /// The monotonic time. Avoids `Instant::now`, during which a thread that exits in a signal handler
