@@ -58,7 +58,7 @@ impl BusyPoll {
             };
         }
         let found = sleep(limit)?;
-        self.blocked(start.elapsed(), found.is_some());
+        self.record_wait(start.elapsed(), found.is_some());
         Ok(found)
     }
 
@@ -96,7 +96,7 @@ impl BusyPoll {
     }
 
     /// Records a wait that blocked.
-    pub(crate) fn blocked(&mut self, time: Duration, found: bool) {
+    pub(crate) fn record_wait(&mut self, time: Duration, found: bool) {
         if found && time < QUICK_WAIT {
             self.streak += 1;
             self.longest = self.longest.max(time);
@@ -132,7 +132,7 @@ mod tests {
     use std::convert::Infallible;
 
     fn block_quickly(busy_poll: &mut BusyPoll, times: u32) {
-        (0..times).for_each(|_| busy_poll.blocked(QUICK_WAIT / 2, true));
+        (0..times).for_each(|_| busy_poll.record_wait(QUICK_WAIT / 2, true));
     }
 
     #[test]
@@ -141,7 +141,7 @@ mod tests {
         for (time, found) in [(QUICK_WAIT, true), (Duration::ZERO, false)] {
             block_quickly(&mut busy_poll, MIN_STREAK - 1);
             assert!(!busy_poll.is_worthwhile());
-            busy_poll.blocked(time, found);
+            busy_poll.record_wait(time, found);
             assert!(!busy_poll.is_worthwhile());
         }
         block_quickly(&mut busy_poll, MIN_STREAK);
@@ -179,7 +179,7 @@ mod tests {
     #[test]
     fn spin_takes_no_longer_than_the_waits_before() {
         let mut busy_poll = BusyPoll::default();
-        busy_poll.blocked(Duration::ZERO, true);
+        busy_poll.record_wait(Duration::ZERO, true);
         let mut polls = 0;
         let poll = || {
             polls += 1;

@@ -83,7 +83,7 @@ impl Endpoint {
     /// [`Self::from_environment`] with a value of `QUORATE_RUN_DIR` that the caller has read.
     pub fn with_run_dir(run_dir: Option<OsString>) -> Self {
         let run_dir = run_dir.filter(|dir| !dir.is_empty());
-        let filesystem = sys::status_at(FORCE_FILESYSTEM).is_some();
+        let filesystem = sys::stat(FORCE_FILESYSTEM).is_some();
         Self::choose(run_dir, sys::is_privileged(), filesystem)
     }
 
@@ -102,13 +102,13 @@ impl Endpoint {
 
     /// Classifies a daemon by its user and address. While corosync is down, any user can listen on
     /// its abstract socket. The user is unknown if a sandbox refuses `getsockopt`.
-    pub(crate) fn daemon(is_system: bool, uid: Option<u32>) -> Result<Daemon, Error> {
+    pub(crate) fn classify(is_system: bool, uid: Option<u32>) -> Result<Daemon, Error> {
         match (is_system, uid) {
             (true, None | Some(0)) => Ok(Daemon::System),
             (false, None) => Ok(Daemon::UnknownUser),
             // This comes first, because the program itself can have the id of all unmapped users.
             (_, Some(uid @ 1..)) if may_be_root(uid) => Ok(Daemon::UnknownUser),
-            (_, Some(uid)) if trusted_owner(uid) => Ok(Daemon::Simulated),
+            (_, Some(uid)) if is_trusted_owner(uid) => Ok(Daemon::Simulated),
             _ => Err(Error::Untrusted("the socket is served by another user")),
         }
     }
@@ -133,7 +133,7 @@ impl Endpoint {
                 last
             }
             Self::RunDir(dir) => {
-                let connected = trusted_dir(dir).and_then(|()| connect_in(dir, service));
+                let connected = check_run_dir(dir).and_then(|()| connect_in(dir, service));
                 connected.map_err(|error| match error.errno() {
                     // The daemon is down: the same error as for an abstract socket.
                     Some(libc::ENOENT) => {
@@ -149,7 +149,7 @@ impl Endpoint {
 
 fn connect_in(dir: &Path, service: Service) -> Result<OwnedFd, Error> {
     let socket = sys::unix_socket(libc::SOCK_STREAM)?;
-    let path = joined(&[dir.as_os_str().as_bytes(), b"/", service.name().as_bytes()])?;
+    let path = try_concat(&[dir.as_os_str().as_bytes(), b"/", service.name().as_bytes()])?;
     match Address::path(&path) {
         Ok(address) => sys::connect(socket.as_fd(), &address)?,
         // Too long for an address: use a descriptor of the directory.
@@ -166,7 +166,7 @@ fn connect_in(dir: &Path, service: Service) -> Result<OwnedFd, Error> {
 }
 
 /// Concatenates the parts, without aborting if memory is out.
-pub(crate) fn joined(parts: &[&[u8]]) -> Result<Vec<u8>, Error> {
+pub(crate) fn try_concat(parts: &[&[u8]]) -> Result<Vec<u8>, Error> {
     let mut whole = Vec::new();
     let len = parts.iter().map(|part| part.len()).sum();
     whole.try_reserve_exact(len).map_err(|_| Error::NoMemory)?;
@@ -175,12 +175,12 @@ pub(crate) fn joined(parts: &[&[u8]]) -> Result<Vec<u8>, Error> {
 }
 
 /// Checks that only the user or root can create a socket in the directory.
-fn trusted_dir(dir: &Path) -> Result<(), Error> {
+fn check_run_dir(dir: &Path) -> Result<(), Error> {
     let meta = fs::metadata(dir).map_err(|e| Error::system("stat", e))?;
     if !meta.is_dir() {
         return Err(Error::Untrusted("QUORATE_RUN_DIR is not a directory"));
     }
-    if !trusted_owner(meta.uid()) && !may_be_root(meta.uid()) {
+    if !is_trusted_owner(meta.uid()) && !may_be_root(meta.uid()) {
         return Err(Error::Untrusted("QUORATE_RUN_DIR belongs to another user"));
     }
     if meta.mode() & 0o022 != 0 {
@@ -190,7 +190,7 @@ fn trusted_dir(dir: &Path) -> Result<(), Error> {
 }
 
 /// Whether `uid` is root or the program's effective user.
-pub(crate) fn trusted_owner(uid: u32) -> bool {
+pub(crate) fn is_trusted_owner(uid: u32) -> bool {
     uid == 0 || uid == sys::effective_uid()
 }
 
@@ -201,7 +201,7 @@ pub(crate) fn trusted_owner(uid: u32) -> bool {
 /// help, because it describes only the innermost of nested namespaces. A sandbox may lack `/proc`,
 /// but it must have corosync's `/dev/shm`.
 fn may_be_root(uid: u32) -> bool {
-    let has_owner = |path| sys::status_at(path).is_some_and(|status| status.st_uid == uid);
+    let has_owner = |path| sys::stat(path).is_some_and(|status| status.st_uid == uid);
     [c"/proc", c"/dev/shm"].into_iter().any(has_owner)
 }
 
@@ -234,7 +234,7 @@ mod tests {
         let by = |uid| {
             let daemons = places
                 .each_ref()
-                .map(|place| Endpoint::daemon(place.is_system(), uid));
+                .map(|place| Endpoint::classify(place.is_system(), uid));
             daemons.map(Result::ok)
         };
         let [system, simulated, unknown] =

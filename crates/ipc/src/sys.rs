@@ -364,7 +364,7 @@ pub(crate) fn is_privileged() -> bool {
 }
 
 /// The status of an open file.
-pub(crate) fn status(file: &File) -> Result<libc::stat, Error> {
+pub(crate) fn fstat(file: &File) -> Result<libc::stat, Error> {
     let mut status = MaybeUninit::uninit();
     // SAFETY: `status` is writable, and initialized if the call succeeds.
     if unsafe { libc::fstat(file.as_raw_fd(), status.as_mut_ptr()) } != 0 {
@@ -396,13 +396,13 @@ pub(crate) fn is_at(file: &File, path: &Path) -> bool {
     }
     // SAFETY: the call succeeded.
     let found = unsafe { found.assume_init() };
-    status(file).is_ok_and(|file| (file.st_dev, file.st_ino) == (found.st_dev, found.st_ino))
+    fstat(file).is_ok_and(|file| (file.st_dev, file.st_ino) == (found.st_dev, found.st_ino))
 }
 
 /// [`Path::exists`] without `statx`, which corosync's libraries do not call.
 #[inline(never)]
 pub(crate) fn exists(path: &Path) -> bool {
-    with_c_path(path, status_at).flatten().is_some()
+    with_c_path(path, stat).flatten().is_some()
 }
 
 /// Removes a name with the system call `unlinkat`, and ignores a failure.
@@ -415,7 +415,7 @@ pub(crate) fn unlink_at(path: &Path, flags: libc::c_int) {
 }
 
 /// The status of a file, if it exists.
-pub(crate) fn status_at(path: &CStr) -> Option<libc::stat> {
+pub(crate) fn stat(path: &CStr) -> Option<libc::stat> {
     let mut status = MaybeUninit::<libc::stat>::uninit();
     // SAFETY: the path is a string; `status` is writable, and initialized if the call succeeds.
     unsafe { (libc::stat(path.as_ptr(), status.as_mut_ptr()) == 0).then(|| status.assume_init()) }
@@ -423,7 +423,7 @@ pub(crate) fn status_at(path: &CStr) -> Option<libc::stat> {
 
 /// Allocates the first `len` bytes of a file, because access to a mapped page without memory raises
 /// SIGBUS. Fails only if memory is out, not if a sandbox refuses the call.
-pub(crate) fn reserve(file: &File, len: usize) -> Result<(), Error> {
+pub(crate) fn preallocate(file: &File, len: usize) -> Result<(), Error> {
     // SAFETY: fallocate takes no pointers.
     if unsafe { libc::fallocate(file.as_raw_fd(), 0, 0, len as i64) } != 0 {
         let error = io::Error::last_os_error();

@@ -2,7 +2,7 @@
 
 use super::relaxed::{get, set};
 use super::transport::Transport;
-use super::{Connection, State};
+use super::{Connection, SharedState};
 use crate::endpoint::Daemon;
 use crate::error::Error;
 use crate::process;
@@ -129,7 +129,7 @@ impl Call {
     }
 
     /// [`Self::pause`] with increasing intervals.
-    fn pause_longer(&self, until: Until) -> Error {
+    fn pause_with_backoff(&self, until: Until) -> Error {
         let interval = self.interval.get();
         self.interval.set((interval * 2).min(MAX_CHECK_INTERVAL));
         self.pause(until, interval)
@@ -143,26 +143,26 @@ impl Default for Call {
 }
 
 /// The context of one step of a call. Holds the connection's lock.
-pub(super) struct Exchange<'a, T> {
+pub(super) struct CallStep<'a, T> {
     pub(super) conn: &'a Connection,
     pub(super) transport: &'a T,
-    pub(super) state: Locked<'a, State>,
+    pub(super) state: Locked<'a, SharedState>,
     pub(super) call: &'a Call,
 }
 
-impl<T: Transport> Exchange<'_, T> {
+impl<T: Transport> CallStep<'_, T> {
     /// Sends a request, once the replies to all earlier requests have been taken.
     #[inline(always)]
     pub(super) fn request(&mut self, request: &[u8]) -> Result<(), Error> {
-        if self.state.is_busy() {
+        if self.state.awaits_reply() {
             // The daemon does not read requests that were not announced.
             self.conn.notify(self.transport, &self.state, self.call)?;
             self.wait_for_turn()?;
         }
         self.send(&[request], true)?;
         set(&self.state.contended, self.call.contended.get().into());
-        let me = process::this_thread();
-        self.state.caller.store(me, Ordering::Relaxed);
+        let thread = process::this_thread();
+        self.state.caller.store(thread, Ordering::Relaxed);
         self.call.ticket.set(Some(get(&self.state.sent)));
         Ok(())
     }
@@ -192,7 +192,7 @@ impl<T: Transport> Exchange<'_, T> {
             Err(error) if error.errno() == Some(libc::EMSGSIZE) => Err(error),
             Err(error) => Err(self.conn.mark_broken(error)),
             Ok(true) => Ok(()),
-            Ok(false) => Err(self.conn.wait_for_room(self.transport, self.call)),
+            Ok(false) => Err(self.conn.pause_for_room(self.transport, self.call)),
         }
     }
 
@@ -233,14 +233,14 @@ impl<T: Transport> Exchange<'_, T> {
         self.call.waits.set(false);
         if let Some(start) = self.call.blocked.take() {
             let busy_poll = &self.state.reply_poll;
-            busy_poll.change(|busy_poll| busy_poll.blocked(start.elapsed(), found));
+            busy_poll.change(|busy_poll| busy_poll.record_wait(start.elapsed(), found));
         }
     }
 
     #[inline(never)]
     fn wait_or_receive(&mut self, reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
         if T::HAS_RINGS && self.conn.busy_poll && !self.call.waits.get() && !self.call.spins.get() {
-            let is_rare = self.record_wait();
+            let is_rare = self.record_wait_start();
             let spins = self.state.reply_poll.change(|busy_poll| {
                 if is_rare {
                     busy_poll.end_streak();
@@ -269,7 +269,7 @@ impl<T: Transport> Exchange<'_, T> {
 
     /// Records that a wait for a reply begins, and returns whether the previous wait was long ago.
     /// For infrequent calls, spinning would cost more CPU time than it saves.
-    fn record_wait(&self) -> bool {
+    fn record_wait_start(&self) -> bool {
         let now = self.conn.start.elapsed().as_micros() as u32;
         let last = self.state.last_wait.swap(now, Ordering::Relaxed);
         now.wrapping_sub(last) > MAX_SPIN_GAP.as_micros() as u32
@@ -296,7 +296,7 @@ impl<T: Transport> Exchange<'_, T> {
                 self.call.waits.set(true);
                 // On a simulated node, five virtual milliseconds can last for any real time.
                 let is_brief = is_first && T::HAS_RINGS && self.conn.daemon == Daemon::System;
-                Ok(Some(match self.call.pause_longer(until) {
+                Ok(Some(match self.call.pause_with_backoff(until) {
                     Error::Pending(pause) if is_brief => Error::Pending(pause.brief()),
                     other => other,
                 }))
@@ -308,14 +308,14 @@ impl<T: Transport> Exchange<'_, T> {
     /// an earlier call, or was killed, this call takes that call's reply.
     #[cold]
     fn wait_for_turn(&mut self) -> Result<(), Error> {
-        while self.state.is_busy() {
+        while self.state.awaits_reply() {
             let caller = self.state.caller.load(Ordering::Relaxed);
+            // Do not wait for a caller that has timed out (0) or that is this thread, which has
+            // then abandoned the earlier call or is in a signal handler.
+            let is_abandoned = caller == 0 || caller == process::this_thread();
             let has_reply = self.transport.has_reply();
             if has_reply.map_err(|error| self.conn.mark_broken(error))? {
                 let ticket = get(&self.state.received).wrapping_add(1);
-                // Do not wait for a caller that has timed out (0) or that is this thread, which has
-                // then abandoned the earlier call or is in a signal handler.
-                let is_abandoned = caller == 0 || caller == process::this_thread();
                 if is_abandoned || self.call.unread_ticket.get() == Some(ticket) {
                     self.keep_reply(ticket, caller != 0)?;
                     continue;
@@ -324,7 +324,7 @@ impl<T: Transport> Exchange<'_, T> {
                 let until = Until::changed(&self.state.received, get(&self.state.received));
                 return Err(self.call.pause(until, REPLY_GRACE));
             }
-            if caller == 0 || caller == process::this_thread() {
+            if is_abandoned {
                 if let Some(pause) = self.wait_for_reply()? {
                     return Err(pause);
                 }
@@ -336,7 +336,7 @@ impl<T: Transport> Exchange<'_, T> {
             self.call.contended.set(true);
             set(&self.state.contended, 1);
             let until = Until::changed(&self.state.received, get(&self.state.received));
-            return Err(self.call.pause_longer(until));
+            return Err(self.call.pause_with_backoff(until));
         }
         Ok(())
     }

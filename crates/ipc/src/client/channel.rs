@@ -1,8 +1,8 @@
 //! Selects the transport of a connection.
 
+use super::connection_files::Removal;
 use super::datagram::Datagrams;
 use super::file_ring::FileRing;
-use super::connection_files::Removal;
 use super::mmap_ring::MmapRing;
 use super::shm::Rings;
 use crate::endpoint::Daemon;

@@ -75,7 +75,7 @@ impl Connecting {
         if !is_filtered {
             // Check the daemon's user before the handshake, since an impostor may never answer.
             uid = sys::peer(setup.as_fd()).ok().map(|daemon| daemon.uid);
-            Endpoint::daemon(endpoint.is_system(), uid)?;
+            Endpoint::classify(endpoint.is_system(), uid)?;
         }
         // A sandbox may refuse this.
         let _ = sys::set_option(setup.as_fd(), sys::PASS_CREDENTIALS, 1);
@@ -108,7 +108,7 @@ impl Connecting {
             self.setup = Some(setup);
             return Err(error);
         }
-        let daemon = Endpoint::daemon(self.is_system, self.uid)?;
+        let daemon = Endpoint::classify(self.is_system, self.uid)?;
         let _ = sys::set_option(setup.as_fd(), sys::PASS_CREDENTIALS, 0);
         let response = &*self.response;
         check_header(&response.header)?;

@@ -1,6 +1,6 @@
 //! Files that the daemon creates for a connection and names in the handshake.
 
-use crate::endpoint::{Daemon, joined, trusted_owner};
+use crate::endpoint::{Daemon, is_trusted_owner, try_concat};
 use crate::error::Error;
 use crate::sys;
 use std::ffi::{CStr, OsString};
@@ -26,9 +26,9 @@ pub(super) fn open(field: &[u8], suffix: &str, daemon: Daemon) -> Result<(File, 
         .open(&path)
         .map_err(|e| Error::system("open", e))?;
     if daemon != Daemon::System {
-        let meta = sys::status(&file)?;
+        let meta = sys::fstat(&file)?;
         let is_file = meta.st_mode & libc::S_IFMT == libc::S_IFREG;
-        if !is_file || !trusted_owner(meta.st_uid) {
+        if !is_file || !is_trusted_owner(meta.st_uid) {
             return Err(Error::Untrusted("a connection's file is not this user's"));
         }
     }
@@ -130,7 +130,7 @@ fn shared_path(field: &[u8], suffix: &str) -> Result<PathBuf, Error> {
     } else {
         (SHM, "qb-")
     };
-    let path = joined(&[
+    let path = try_concat(&[
         directory.as_bytes(),
         prefix.as_bytes(),
         base,

@@ -13,7 +13,7 @@ pub(super) const FLOW_CONTROL: usize = 4;
 
 /// Selects a counter of messages in flight. The value is the counter's byte offset in the file.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Count {
+pub(super) enum Counter {
     Requests = 0,
     Responses = 8,
     Events = 16,
@@ -21,15 +21,15 @@ pub(super) enum Count {
 
 /// Only the file of the system's corosync is mapped. A simulated node never uses datagrams.
 #[derive(Debug)]
-pub(super) enum Control {
+pub(super) enum ControlFile {
     Mapped(FixedMapping<LEN>),
     Unmapped(Header),
 }
 
-impl Control {
+impl ControlFile {
     /// Checks that the file that the daemon has named can be a control file.
     pub(super) fn check(file: &File) -> Result<(), Error> {
-        if sys::status(file).is_ok_and(|file| file.st_size != LEN as i64) {
+        if sys::fstat(file).is_ok_and(|file| file.st_size != LEN as i64) {
             return Err(Error::Protocol("the control file has a wrong size"));
         }
         Ok(())
@@ -39,7 +39,7 @@ impl Control {
     pub(super) fn attach(file: File, daemon: Daemon) -> Result<Self, Error> {
         match daemon {
             Daemon::System => {
-                sys::reserve(&file, LEN)?;
+                sys::preallocate(&file, LEN)?;
                 FixedMapping::new(&file).map(Self::Mapped)
             }
             Daemon::Simulated | Daemon::UnknownUser => Header::new(file, LEN).map(Self::Unmapped),
@@ -55,14 +55,14 @@ impl Control {
     }
 
     /// Counts a message that was sent (1) or received (-1).
-    pub(super) fn count(&self, of: Count, delta: i8) -> Result<(), Error> {
+    pub(super) fn count(&self, counter: Counter, delta: i8) -> Result<(), Error> {
         match self {
             Self::Mapped(words) => {
-                let by = i32::from(delta) as u32;
-                words.u32_at(of as usize).fetch_add(by, Ordering::Relaxed);
+                let word = words.u32_at(counter as usize);
+                word.fetch_add(i32::from(delta) as u32, Ordering::Relaxed);
                 Ok(())
             }
-            Self::Unmapped(words) => words.add(of as usize, delta),
+            Self::Unmapped(words) => words.add(counter as usize, delta),
         }
     }
 }

@@ -1,12 +1,12 @@
 //! The datagram connection type: a pair of sockets, one message per datagram.
 
 use super::check_size;
-use super::control_file::{Control, Count, FLOW_CONTROL};
 use super::connection_files::{self, Cleanup, Removal};
+use super::control_file::{ControlFile, Counter, FLOW_CONTROL};
 use super::relaxed::add;
-use super::shared_state::State;
-use super::transport::Transport;
-use crate::endpoint::{Daemon, joined};
+use super::shared_state::SharedState;
+use super::transport::{FLOW_STOP, Transport};
+use crate::endpoint::{Daemon, try_concat};
 use crate::error::Error;
 use crate::handshake::ConnectionResponse;
 use crate::ring::Parts;
@@ -15,13 +15,11 @@ use std::ffi::CStr;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::time::Duration;
 
-const FLOW_STOP: u32 = 1;
-
 #[derive(Debug)]
 pub(super) struct Datagrams {
     calls: OwnedFd,
     events: OwnedFd,
-    control: Control,
+    control: ControlFile,
     cleanup: Cleanup,
 }
 
@@ -33,31 +31,31 @@ impl Datagrams {
     ) -> Result<Self, Error> {
         let (file, path) = connection_files::open(&response.request, "", daemon)?;
         // Check the file before unlinking it, because the daemon can name any file of the user.
-        Control::check(&file)?;
+        ControlFile::check(&file)?;
         let mut cleanup = Cleanup::new(removal);
         cleanup.add(&file, path)?;
-        let control = Control::attach(file, daemon)?;
+        let control = ControlFile::attach(file, daemon)?;
         let base = CStr::from_bytes_until_nul(&response.response)
             .map_err(|_| Error::Protocol("the sockets' name is not terminated"))?
             .to_bytes();
         let max = i32::try_from(response.max_msg_size).unwrap_or(i32::MAX);
         Ok(Self {
-            calls: pair(base, "-response", "-request", max)?,
-            events: pair(base, "-event", "-event-tx", max)?,
+            calls: connect_socket(base, "-response", "-request", max)?,
+            events: connect_socket(base, "-event", "-event-tx", max)?,
             control,
             cleanup,
         })
     }
 
-    /// Takes a datagram. The first `most` bytes of the buffer are cleared for it.
+    /// Takes a datagram. The first `max_len` bytes of the buffer are cleared for it.
     fn take(
         &self,
         socket: &OwnedFd,
-        of: Count,
-        most: usize,
+        counter: Counter,
+        max_len: usize,
         buf: &mut RecvBuf<'_>,
     ) -> Result<Option<usize>, Error> {
-        let len = buf.read(most, |bytes| {
+        let len = buf.read(max_len, |bytes| {
             Ok(match sys::recv_datagram(socket.as_fd(), bytes)? {
                 Transfer::Done(len) => len,
                 Transfer::WouldBlock => 0,
@@ -67,7 +65,7 @@ impl Datagrams {
             // libqb sends no empty datagrams, so nothing is queued or the socket was shut down.
             return Ok(None);
         }
-        self.control.count(of, -1)?;
+        self.control.count(counter, -1)?;
         Ok(Some(len))
     }
 }
@@ -89,7 +87,7 @@ impl Transport for Datagrams {
 
     fn send(
         &self,
-        state: &State,
+        state: &SharedState,
         _: BorrowedFd<'_>,
         request: Parts<'_>,
         has_reply: bool,
@@ -100,19 +98,19 @@ impl Transport for Datagrams {
         match sys::send_datagram(self.calls.as_fd(), request)? {
             Transfer::Done(_) => {
                 add(&state.sent, has_reply.into());
-                self.control.count(Count::Requests, 1)?;
+                self.control.count(Counter::Requests, 1)?;
                 Ok(true)
             }
             Transfer::WouldBlock => Ok(false),
         }
     }
 
-    fn notify(&self, _: &State, _: BorrowedFd<'_>) -> Result<bool, Error> {
+    fn notify(&self, _: &SharedState, _: BorrowedFd<'_>) -> Result<bool, Error> {
         Ok(true)
     }
 
     fn unread_requests(&self) -> Result<u32, Error> {
-        self.control.get(Count::Requests as usize)
+        self.control.get(Counter::Requests as usize)
     }
 
     fn has_reply(&self) -> Result<bool, Error> {
@@ -120,15 +118,19 @@ impl Transport for Datagrams {
         Ok(sys::wait_ready(fds, Some(Duration::ZERO))?[0].readable)
     }
 
-    fn peek(&self, _: &State, reply: &mut [u8]) -> Result<Option<usize>, Error> {
+    fn peek(&self, _: &SharedState, reply: &mut [u8]) -> Result<Option<usize>, Error> {
         Ok(match sys::peek_datagram(self.calls.as_fd(), reply)? {
             Transfer::Done(len @ 1..) => Some(len),
             _ => None,
         })
     }
 
-    fn receive(&self, state: &State, reply: &mut RecvBuf<'_>) -> Result<Option<usize>, Error> {
-        let len = self.take(&self.calls, Count::Responses, usize::MAX, reply)?;
+    fn receive(
+        &self,
+        state: &SharedState,
+        reply: &mut RecvBuf<'_>,
+    ) -> Result<Option<usize>, Error> {
+        let len = self.take(&self.calls, Counter::Responses, usize::MAX, reply)?;
         add(&state.received, len.is_some().into());
         Ok(len)
     }
@@ -139,7 +141,7 @@ impl Transport for Datagrams {
 
     fn take_event(
         &self,
-        _: &State,
+        _: &SharedState,
         _: BorrowedFd<'_>,
         event: &mut RecvBuf<'_>,
     ) -> Result<Option<usize>, Error> {
@@ -148,14 +150,19 @@ impl Transport for Datagrams {
             return Ok(None);
         };
         check_size(len, event.longest())?;
-        self.take(&self.events, Count::Events, len, event)
+        self.take(&self.events, Counter::Events, len, event)
     }
 
     fn has_event(&self) -> bool {
         false
     }
 
-    fn event_queued(&self, _: &State, _: BorrowedFd<'_>, ready: Ready) -> Result<bool, Error> {
+    fn event_queued(
+        &self,
+        _: &SharedState,
+        _: BorrowedFd<'_>,
+        ready: Ready,
+    ) -> Result<bool, Error> {
         if !ready.readable || !ready.hung_up {
             return Ok(ready.readable);
         }
@@ -177,9 +184,9 @@ impl Transport for Datagrams {
 }
 
 /// A socket bound to `base` + `ours`, connected to `base` + `theirs`.
-fn pair(base: &[u8], ours: &str, theirs: &str, max: i32) -> Result<OwnedFd, Error> {
+fn connect_socket(base: &[u8], ours: &str, theirs: &str, max: i32) -> Result<OwnedFd, Error> {
     let socket = sys::unix_socket(libc::SOCK_DGRAM)?;
-    let address = |suffix: &str| Address::abstract_name(&joined(&[base, suffix.as_bytes()])?);
+    let address = |suffix: &str| Address::abstract_name(&try_concat(&[base, suffix.as_bytes()])?);
     sys::bind(socket.as_fd(), &address(ours)?)?;
     sys::connect(socket.as_fd(), &address(theirs)?)?;
     sys::set_option(socket.as_fd(), sys::SEND_BUFFER, max)?;

@@ -1,7 +1,7 @@
 //! The ring of a daemon whose user is unknown. Such a daemon might truncate the ring's two files,
 //! so they are accessed by system calls: see `shared_file.rs`.
 
-use super::shm::{Ring, Status, check_words};
+use super::shm::{Ring, RingStatus, check_ring_size};
 use crate::endpoint::Daemon;
 use crate::error::Error;
 use crate::ring::{
@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 /// How many bytes at the start of a chunk are written with one system call, or read before the
 /// chunk's length is known. Most chunks are shorter, and every ring is longer.
 const HEAD_LEN: usize = 512;
-/// The part of the header that contains the words of a [`Status`].
+/// The part of the header that contains the words of a [`RingStatus`].
 const STATUS_LEN: usize = FLOW_CONTROL + 4 - REFERENCES;
 
 #[derive(Debug)]
@@ -35,7 +35,7 @@ impl Ring for FileRing {
 
     fn attach(header: File, data: File, max_msg_size: usize, _: Daemon) -> Result<Self, Error> {
         let data_len = data_len(max_msg_size);
-        if sys::status(&data)?.st_size < data_len as i64 {
+        if sys::fstat(&data)?.st_size < data_len as i64 {
             return Err(TRUNCATED);
         }
         // Unlike a store to a mapping, a write beyond the file size limit raises SIGXFSZ.
@@ -49,7 +49,7 @@ impl Ring for FileRing {
             read: AtomicUsize::new(0),
             waits: AtomicBool::new(false),
         };
-        check_words(ring.header.get(WORD_SIZE)?, data_len)?;
+        check_ring_size(ring.header.get(WORD_SIZE)?, data_len)?;
         ring.header.add(REFERENCES, 1)?;
         Ok(ring)
     }
@@ -62,13 +62,13 @@ impl Ring for FileRing {
         let _ = self.header.add(REFERENCES, -1);
     }
 
-    fn status(&self) -> Result<Status, Error> {
+    fn status(&self) -> Result<RingStatus, Error> {
         let bytes = self.header.read::<STATUS_LEN>(REFERENCES)?;
         let word = |at: usize| {
             let at = at - REFERENCES;
             u32::from_ne_bytes([bytes[at], bytes[at + 1], bytes[at + 2], bytes[at + 3]])
         };
-        Ok(Status {
+        Ok(RingStatus {
             references: word(REFERENCES),
             flow_control: word(FLOW_CONTROL),
             backlog: word(COUNT),

@@ -21,11 +21,11 @@ pub(super) fn buffer_len(max_msg_size: usize) -> usize {
 /// Where each reply is in the buffer. All methods require the connection's lock.
 #[derive(Debug, FromZeros)]
 #[repr(C)]
-pub(super) struct KeptReplies([Entry; CAPACITY]);
+pub(super) struct KeptReplies([Slot; CAPACITY]);
 
 #[derive(Debug, FromZeros)]
 #[repr(C)]
-struct Entry {
+struct Slot {
     /// The number of the request.
     ticket: AtomicU32,
     start: AtomicU32,
@@ -33,7 +33,7 @@ struct Entry {
     len: AtomicU32,
 }
 
-impl Entry {
+impl Slot {
     fn range(&self) -> Range<usize> {
         let start = get(&self.start) as usize;
         start..start + get(&self.len) as usize
@@ -54,19 +54,19 @@ impl KeptReplies {
         self.remove(ticket);
         loop {
             let start = self.first_gap(len);
-            let free = self.0.iter().find(|entry| get(&entry.len) == 0);
-            if let (Some(entry), Some(buf)) = (free, buffer.get_mut(start..start + len)) {
+            let free = self.0.iter().find(|slot| get(&slot.len) == 0);
+            if let (Some(slot), Some(buf)) = (free, buffer.get_mut(start..start + len)) {
                 // The entry is free while it changes, because the process can be killed at any
                 // instruction.
                 compiler_fence(Ordering::SeqCst);
                 write(buf)?;
-                set(&entry.ticket, ticket);
-                set(&entry.start, start as u32);
+                set(&slot.ticket, ticket);
+                set(&slot.start, start as u32);
                 compiler_fence(Ordering::SeqCst);
-                set(&entry.len, len as u32);
+                set(&slot.len, len as u32);
                 return Ok(());
             }
-            let age = |entry: &&Entry| ticket.wrapping_sub(get(&entry.ticket));
+            let age = |slot: &&Slot| ticket.wrapping_sub(get(&slot.ticket));
             match self.used().max_by_key(age) {
                 Some(oldest) => set(&oldest.len, 0),
                 None => return Ok(()),
@@ -76,14 +76,14 @@ impl KeptReplies {
 
     /// Forgets a reply, and returns its place in the buffer.
     pub(super) fn remove(&self, ticket: u32) -> Option<Range<usize>> {
-        let entry = self.used().find(|entry| get(&entry.ticket) == ticket)?;
-        let range = entry.range();
-        set(&entry.len, 0);
+        let slot = self.used().find(|slot| get(&slot.ticket) == ticket)?;
+        let range = slot.range();
+        set(&slot.len, 0);
         Some(range)
     }
 
-    fn used(&self) -> impl Iterator<Item = &Entry> {
-        self.0.iter().filter(|entry| get(&entry.len) != 0)
+    fn used(&self) -> impl Iterator<Item = &Slot> {
+        self.0.iter().filter(|slot| get(&slot.len) != 0)
     }
 
     /// The lowest offset of `len` unused bytes.
@@ -91,7 +91,7 @@ impl KeptReplies {
         let mut start = 0;
         loop {
             let before = start;
-            for used in self.used().map(Entry::range) {
+            for used in self.used().map(Slot::range) {
                 if used.start < start + len && start < used.end {
                     start = used.end;
                 }

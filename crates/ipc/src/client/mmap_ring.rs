@@ -1,6 +1,6 @@
 //! A ring in two mapped files, which is the usual kind.
 
-use super::shm::{Ring, Status};
+use super::shm::{Ring, RingStatus};
 use crate::endpoint::Daemon;
 use crate::error::Error;
 use crate::ring::{
@@ -42,11 +42,11 @@ impl Ring for MmapRing {
         // The rings of a simulated node stay sparse, so that many fit into a small /dev/shm.
         // Reserving comes after mapping, because it would extend a file that is too short.
         if daemon == Daemon::System {
-            sys::reserve(&header, HEADER_LEN)?;
-            sys::reserve(&data, data_len)?;
+            sys::preallocate(&header, HEADER_LEN)?;
+            sys::preallocate(&data, data_len)?;
         }
         let words = ring.header.u32_at(WORD_SIZE).load(Ordering::Relaxed);
-        super::shm::check_words(words, data_len)?;
+        super::shm::check_ring_size(words, data_len)?;
         ring.references().fetch_add(1, Ordering::AcqRel);
         Ok(ring)
     }
@@ -56,8 +56,8 @@ impl Ring for MmapRing {
     }
 
     #[inline(always)]
-    fn status(&self) -> Result<Status, Error> {
-        Ok(Status {
+    fn status(&self) -> Result<RingStatus, Error> {
+        Ok(RingStatus {
             references: self.references().load(Ordering::Relaxed),
             flow_control: self.header.u32_at(FLOW_CONTROL).load(Ordering::Relaxed),
             backlog: self.count()?,

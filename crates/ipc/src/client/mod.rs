@@ -25,14 +25,14 @@ use crate::process::{self, Forks};
 use crate::ring::parts_len;
 use crate::side_channels::{self, Hint};
 use crate::sys;
-use crate::sys::lock::{ForkShared, Lock, Locked};
+use crate::sys::lock::{ForkShared, LockResult, Locked};
 pub use crate::sys::{EventWait, MAX_PARTS, Pause, PollResult, RecvArray, RecvBuf};
 pub use call::Call;
-use call::{CHECK_INTERVAL, Exchange, OOM_RETRY_DELAY};
+use call::{CHECK_INTERVAL, CallStep, OOM_RETRY_DELAY};
 use channel::{Channel, with_transport};
 pub use connect::Connecting;
 pub use offer::Offer;
-use shared_state::State;
+use shared_state::SharedState;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, Instant};
@@ -73,7 +73,7 @@ pub struct Connection {
     setup: OwnedFd,
     channel: Channel,
     daemon: Daemon,
-    state: ForkShared<State>,
+    state: ForkShared<SharedState>,
     max_msg_size: usize,
     timeout: Option<Duration>,
     busy_poll: bool,
@@ -157,7 +157,7 @@ impl Connection {
         let mut received = self.step(call, request, reply);
         if call.spins() && !has_spun {
             // Spin between two steps, without the lock, so that other threads can take events.
-            self.poll_reply();
+            self.spin_for_reply();
             received = self.step(call, request, reply);
         }
         let len = received?;
@@ -206,7 +206,7 @@ impl Connection {
             let exchange = || {
                 let state = self.lock(call)?;
                 self.check_usable()?;
-                Ok::<_, Error>(Exchange { conn: self, transport, state, call })
+                Ok::<_, Error>(CallStep { conn: self, transport, state, call })
             };
             if call.ticket().is_none() {
                 exchange()?.request(request)?;
@@ -218,7 +218,7 @@ impl Connection {
 
     /// Busy-polls briefly for a reply.
     #[cold]
-    fn poll_reply(&self) {
+    fn spin_for_reply(&self) {
         let poll =
             || Ok::<_, Error>(with_transport!(&self.channel, t => t.has_reply())?.then_some(()));
         let busy_poll = &self.state.get().reply_poll;
@@ -307,7 +307,7 @@ impl Connection {
                 if transport.flow_control().map_err(|error| self.mark_broken(error))? != 0 {
                     return Err(self.flow_control_error());
                 }
-                Exchange { conn: self, transport, state, call }.send(request, false)?;
+                CallStep { conn: self, transport, state, call }.send(request, false)?;
                 call.sent_without_reply();
                 self.sender.store(process::generation(), Ordering::Relaxed);
             }
@@ -445,10 +445,15 @@ impl Connection {
     }
 
     #[inline(always)]
-    fn notify<T: Transport>(&self, transport: &T, state: &State, call: &Call) -> Result<(), Error> {
+    fn notify<T: Transport>(
+        &self,
+        transport: &T,
+        state: &SharedState,
+        call: &Call,
+    ) -> Result<(), Error> {
         match transport.notify(state, self.setup.as_fd()) {
             Ok(true) => Ok(()),
-            Ok(false) => Err(self.wait_to_notify(transport, state, call)),
+            Ok(false) => Err(self.pause_for_notify(transport, state, call)),
             Err(error) => Err(self.mark_broken(error)),
         }
     }
@@ -457,8 +462,13 @@ impl Connection {
     /// of memory or because the socket's buffer cannot be enlarged. If the call gives up, the
     /// daemon may be blocked on that byte, and only shutting down the socket unblocks the daemon.
     #[cold]
-    fn wait_to_notify<T: Transport>(&self, transport: &T, state: &State, call: &Call) -> Error {
-        let error = self.wait_for_room(transport, call);
+    fn pause_for_notify<T: Transport>(
+        &self,
+        transport: &T,
+        state: &SharedState,
+        call: &Call,
+    ) -> Error {
+        let error = self.pause_for_room(transport, call);
         if matches!(error, Error::Pending(_)) || !transport.can_block_daemon(state) {
             return error;
         }
@@ -468,7 +478,7 @@ impl Connection {
 
     /// Returns the wait that precedes a retry of a send that would have blocked, or else an error.
     #[cold]
-    fn wait_for_room<T: Transport>(&self, transport: &T, call: &Call) -> Error {
+    fn pause_for_room<T: Transport>(&self, transport: &T, call: &Call) -> Error {
         let fd = transport.send_fd(self.setup.as_fd());
         match sys::wait_ready([(fd, sys::WRITE)], Some(Duration::ZERO)) {
             Err(error) => error,
@@ -481,15 +491,15 @@ impl Connection {
 
     /// Locks the state, and recovers it if its last holder was killed.
     #[inline(always)]
-    fn lock(&self, call: &Call) -> Result<Locked<'_, State>, Error> {
+    fn lock(&self, call: &Call) -> Result<Locked<'_, SharedState>, Error> {
         match self.state.lock() {
-            Lock::Taken(state) if !state.is_interrupted() => Ok(state),
-            Lock::Taken(state) | Lock::Abandoned(state) => {
+            LockResult::Taken(state) if !state.is_interrupted() => Ok(state),
+            LockResult::Taken(state) | LockResult::Abandoned(state) => {
                 with_transport!(&self.channel, t => t.recover(&state))
                     .map_err(|error| self.mark_broken(error))?;
                 Ok(state)
             }
-            Lock::Busy => Err(call.pause(Until::Elapsed, Duration::ZERO)),
+            LockResult::Busy => Err(call.pause(Until::Elapsed, Duration::ZERO)),
         }
     }
 
@@ -522,7 +532,7 @@ impl Connection {
     fn has_unread_messages(&self) -> Result<bool, Error> {
         self.check_usable()?;
         let has_messages = with_transport!(&self.channel, transport => {
-            let has_unanswered_call = self.state.get().is_busy() && !transport.has_reply()?;
+            let has_unanswered_call = self.state.get().awaits_reply() && !transport.has_reply()?;
             transport.unread_requests()? > u32::from(has_unanswered_call)
         });
         let sender = self.sender.load(Ordering::Relaxed);

@@ -10,7 +10,7 @@
 //! [claim]: Offer::claim
 
 use super::channel::Channel;
-use super::shared_state::State;
+use super::shared_state::SharedState;
 use super::{Call, Connection, shm};
 use crate::claims::{self, OfferNumber};
 use crate::endpoint::Daemon;
@@ -20,7 +20,7 @@ use crate::sys::lock::ForkShared;
 /// The right to claim events that were copied. It may outlive its connection. Internal to Quorate.
 #[derive(Debug)]
 pub struct Offer {
-    state: ForkShared<State>,
+    state: ForkShared<SharedState>,
     number: OfferNumber,
 }
 

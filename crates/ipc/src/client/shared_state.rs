@@ -6,7 +6,7 @@
 //! leaves at most an unread reply.
 //!
 //! A process can be killed at any instruction. An operation with several steps is therefore
-//! recorded in `step` first, and finished or undone by the next holder of the lock: see
+//! recorded in `operation` first, and finished or undone by the next holder of the lock: see
 //! [`super::transport::Transport::recover`].
 
 use super::kept_replies::KeptReplies;
@@ -18,7 +18,7 @@ use zerocopy::FromZeros;
 /// All fields are zero in a new connection.
 #[derive(Debug, FromZeros)]
 #[repr(C)]
-pub(crate) struct State {
+pub(crate) struct SharedState {
     /// The number of replies taken. Also the futex on which calls wait for their turn.
     pub(super) received: AtomicU32,
     /// Whether a call waits for its turn, and must be woken.
@@ -28,9 +28,9 @@ pub(crate) struct State {
     /// The thread that waits for the reply; 0 if it has given up.
     pub(super) caller: AtomicUsize,
     /// Where the next request is written, and the next reply and event are read, in words.
-    pub(super) write: AtomicU32,
-    pub(super) read: AtomicU32,
-    pub(super) event_read: AtomicU32,
+    pub(super) write_index: AtomicU32,
+    pub(super) reply_index: AtomicU32,
+    pub(super) event_index: AtomicU32,
     /// The number of requests written to the ring.
     pub(super) posts: AtomicU32,
     /// The number of requests whose notification byte was sent, or is about to be. Changed without
@@ -46,9 +46,9 @@ pub(crate) struct State {
     pub(super) removed_before_offer: AtomicU32,
     /// See [`crate::claims`]. Changed without the lock.
     pub(super) claims: AtomicU64,
-    step: AtomicU32,
-    /// The new values of the index and of the counters that `step` changes.
-    next: AtomicU32,
+    operation: AtomicU32,
+    /// The new values of the index and of the counters that `operation` changes.
+    next_index: AtomicU32,
     counters: [AtomicU32; 2],
     pub(super) reply_poll: SharedBusyPoll,
     /// When a call last had to wait for its reply, in microseconds since the connection was made.
@@ -64,9 +64,9 @@ pub(crate) struct State {
 pub(super) struct SharedBusyPoll([AtomicU32; 3]);
 
 impl SharedBusyPoll {
-    pub(super) fn change<T>(&self, to: impl FnOnce(&mut BusyPoll) -> T) -> T {
+    pub(super) fn change<T>(&self, update: impl FnOnce(&mut BusyPoll) -> T) -> T {
         let mut busy_poll = BusyPoll::restore(self.0.each_ref().map(get));
-        let result = to(&mut busy_poll);
+        let result = update(&mut busy_poll);
         for (word, number) in self.0.iter().zip(busy_poll.save()) {
             set(word, number);
         }
@@ -76,7 +76,7 @@ impl SharedBusyPoll {
 
 /// An operation that may be interrupted by the death of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Step {
+pub(super) enum RingOp {
     None = 0,
     /// A request is being appended, which has no reply.
     Send = 1,
@@ -88,69 +88,69 @@ pub(super) enum Step {
     Event = 4,
 }
 
-impl State {
+impl SharedState {
     /// Records an operation that sets an index to `next`.
     #[inline(always)]
-    pub(super) fn begin(&self, step: Step, next: usize) {
-        set(&self.next, next as u32);
-        let counters = match step {
-            Step::None => [0; 2],
-            Step::Send | Step::Call => [
+    pub(super) fn begin(&self, operation: RingOp, next: usize) {
+        set(&self.next_index, next as u32);
+        let counters = match operation {
+            RingOp::None => [0; 2],
+            RingOp::Send | RingOp::Call => [
                 get(&self.posts).wrapping_add(1),
-                get(&self.sent).wrapping_add((step == Step::Call).into()),
+                get(&self.sent).wrapping_add((operation == RingOp::Call).into()),
             ],
-            Step::Reply => [get(&self.received).wrapping_add(1), 0],
-            Step::Event => [get(&self.removed_events).wrapping_add(1), 0],
+            RingOp::Reply => [get(&self.received).wrapping_add(1), 0],
+            RingOp::Event => [get(&self.removed_events).wrapping_add(1), 0],
         };
         for (next, value) in self.counters.iter().zip(counters) {
             set(next, value);
         }
         compiler_fence(Ordering::SeqCst);
-        set(&self.step, step as u32);
+        set(&self.operation, operation as u32);
         compiler_fence(Ordering::SeqCst);
     }
 
     /// Applies the recorded operation after the ring was changed. Idempotent, so that recovery can
     /// repeat a commit during which a process was killed.
     #[inline(always)]
-    pub(super) fn commit(&self, step: Step) {
+    pub(super) fn commit(&self, operation: RingOp) {
         compiler_fence(Ordering::SeqCst);
-        let next = get(&self.next);
+        let next = get(&self.next_index);
         let [first, second] = self.counters.each_ref().map(get);
-        match step {
-            Step::None => {}
-            Step::Send | Step::Call => {
-                set(&self.write, next);
+        match operation {
+            RingOp::None => {}
+            RingOp::Send | RingOp::Call => {
+                set(&self.write_index, next);
                 set(&self.sent, second);
                 // `unannounced` reads `posts` without the lock.
                 self.posts.store(first, Ordering::Release);
             }
-            Step::Reply => {
-                set(&self.read, next);
+            RingOp::Reply => {
+                set(&self.reply_index, next);
                 set(&self.received, first);
             }
-            Step::Event => {
-                set(&self.event_read, next);
+            RingOp::Event => {
+                set(&self.event_index, next);
                 set(&self.removed_events, first);
             }
         }
         compiler_fence(Ordering::SeqCst);
-        set(&self.step, Step::None as u32);
+        set(&self.operation, RingOp::None as u32);
     }
 
     /// Whether an operation was interrupted.
     #[inline(always)]
     pub(super) fn is_interrupted(&self) -> bool {
-        get(&self.step) != Step::None as u32
+        get(&self.operation) != RingOp::None as u32
     }
 
     /// The interrupted operation and its new index.
-    pub(super) fn interrupted(&self) -> (Step, usize) {
-        let steps = [Step::Send, Step::Call, Step::Reply, Step::Event];
-        let step = steps
-            .into_iter()
-            .find(|step| *step as u32 == get(&self.step));
-        (step.unwrap_or(Step::None), get(&self.next) as usize)
+    pub(super) fn interrupted(&self) -> (RingOp, usize) {
+        let operations = [RingOp::Send, RingOp::Call, RingOp::Reply, RingOp::Event];
+        let is_recorded = |operation: &RingOp| *operation as u32 == get(&self.operation);
+        let recorded = operations.into_iter().find(is_recorded);
+        let next = get(&self.next_index) as usize;
+        (recorded.unwrap_or(RingOp::None), next)
     }
 
     /// The number of requests written before the interrupted one.
@@ -160,7 +160,7 @@ impl State {
 
     /// Clears the recorded operation, if the ring was not changed.
     pub(super) fn undo(&self) {
-        set(&self.step, Step::None as u32);
+        set(&self.operation, RingOp::None as u32);
     }
 
     /// Returns how many requests have been announced, and how many still need a notification byte.
@@ -175,13 +175,10 @@ impl State {
     /// thread has changed the counter since `announced` was read.
     #[inline(always)]
     pub(super) fn announce(&self, announced: u32, count: u32) -> bool {
-        let (next, ok, fail) = (
-            announced.wrapping_add(count),
-            Ordering::AcqRel,
-            Ordering::Relaxed,
-        );
-        let exchanged = self.announced.compare_exchange(announced, next, ok, fail);
-        exchanged.is_ok()
+        let next = announced.wrapping_add(count);
+        self.announced
+            .compare_exchange(announced, next, Ordering::AcqRel, Ordering::Relaxed)
+            .is_ok()
     }
 
     /// The number of events in the ring whose notification byte was seen.
@@ -192,7 +189,7 @@ impl State {
 
     /// Whether a reply is outstanding.
     #[inline(always)]
-    pub(super) fn is_busy(&self) -> bool {
+    pub(super) fn awaits_reply(&self) -> bool {
         get(&self.sent) != get(&self.received)
     }
 }
@@ -205,12 +202,12 @@ mod tests {
     #[test]
     fn threads_announce_each_request_once() {
         const ROUNDS: u32 = 10_000;
-        let (state, lock, sent) = (State::new_zeroed(), Mutex::new(()), AtomicU32::new(0));
+        let (state, lock, sent) = (SharedState::new_zeroed(), Mutex::new(()), AtomicU32::new(0));
         let send = || {
             for _ in 0..ROUNDS {
                 let locked = lock.lock().unwrap();
-                state.begin(Step::Send, 8);
-                state.commit(Step::Send);
+                state.begin(RingOp::Send, 8);
+                state.commit(RingOp::Send);
                 drop(locked);
                 while let (announced, due @ 1..) = state.unannounced() {
                     if state.announce(announced, due) {
@@ -229,11 +226,11 @@ mod tests {
     /// The process may be killed at any moment before the operation is cleared.
     #[test]
     fn operation_that_is_applied_again_counts_once() {
-        let state = State::new_zeroed();
-        for step in [Step::Send, Step::Call, Step::Reply, Step::Event] {
-            state.begin(step, 8);
-            state.commit(step);
-            state.commit(step);
+        let state = SharedState::new_zeroed();
+        for operation in [RingOp::Send, RingOp::Call, RingOp::Reply, RingOp::Event] {
+            state.begin(operation, 8);
+            state.commit(operation);
+            state.commit(operation);
         }
         let counters = [
             &state.posts,
@@ -242,6 +239,6 @@ mod tests {
             &state.removed_events,
         ];
         assert_eq!(counters.map(get), [2, 1, 1, 1]);
-        assert!(!state.is_busy() && !state.is_interrupted());
+        assert!(!state.awaits_reply() && !state.is_interrupted());
     }
 }

@@ -16,8 +16,8 @@
 use super::check_size;
 use super::connection_files::{self, Cleanup, Removal};
 use super::relaxed::{add, get, set};
-use super::shared_state::{State, Step};
-use super::transport::Transport;
+use super::shared_state::{RingOp, SharedState};
+use super::transport::{FLOW_STOP, Transport};
 use crate::claims::{self, OfferNumber};
 use crate::endpoint::Daemon;
 use crate::error::Error;
@@ -32,8 +32,6 @@ use std::time::Duration;
 
 /// The ring's reference count while both sides use it.
 const CONNECTED: u32 = 2;
-/// The level of flow control at which the daemon accepts no requests.
-const FLOW_STOP: u32 = 1;
 /// The maximum number of notification bytes that one system call sends, peeks at or receives.
 pub(super) const MAX_NOTIFY_BYTES: usize = 64;
 /// From this number of unread requests on, the next request waits until the socket is writable.
@@ -53,7 +51,7 @@ pub(crate) trait Ring: SharedRing + Sized {
     /// Removes the reference. Not in the destructor: other processes may use the ring.
     fn detach(&self);
 
-    fn status(&self) -> Result<Status, Error>;
+    fn status(&self) -> Result<RingStatus, Error>;
 
     /// Decrements the semaphore if it is positive, like `sem_trywait`, and returns whether it was.
     fn try_wait(&self) -> Result<bool, Error>;
@@ -86,7 +84,7 @@ pub(crate) trait Ring: SharedRing + Sized {
 }
 
 /// The daemon's status in the request ring.
-pub(crate) struct Status {
+pub(crate) struct RingStatus {
     /// The ring's reference count, which the daemon changes when it ends.
     pub(super) references: u32,
     /// The daemon's level of flow control, or 0 if flow control is off.
@@ -96,7 +94,7 @@ pub(crate) struct Status {
 }
 
 /// Checks that the size in the ring's header, in words, matches the size that the client computed.
-pub(super) fn check_words(words: u32, data_len: usize) -> Result<(), Error> {
+pub(super) fn check_ring_size(words: u32, data_len: usize) -> Result<(), Error> {
     if words as usize == data_len / 4 {
         Ok(())
     } else {
@@ -141,15 +139,15 @@ impl<R: Ring> Rings<R> {
 
     /// Takes the next event out of the ring. The ring's semaphore must be positive.
     #[inline(always)]
-    fn take(&self, state: &State, event: &mut RecvBuf<'_>) -> Result<Option<usize>, Error> {
-        let at = get(&state.event_read) as usize;
+    fn take(&self, state: &SharedState, event: &mut RecvBuf<'_>) -> Result<Option<usize>, Error> {
+        let at = get(&state.event_index) as usize;
         let longest = event.longest();
         let chunk = self.event.read(at, self.max_msg_size, event)?;
         check_size(chunk.len, longest)?;
-        state.begin(Step::Event, chunk.next);
+        state.begin(RingOp::Event, chunk.next);
         self.event.try_wait()?;
         self.event.release(at, chunk.next)?;
-        state.commit(Step::Event);
+        state.commit(RingOp::Event);
         add(&state.used_bytes, 1);
         Ok(Some(chunk.len))
     }
@@ -157,13 +155,13 @@ impl<R: Ring> Rings<R> {
     /// See [`super::Connection::offer_events`].
     pub(super) fn offer<'a>(
         &self,
-        state: &State,
+        state: &SharedState,
         mut buf: &'a mut [u8],
         mut accept: impl FnMut(&'a mut [u8]) -> bool,
     ) -> Option<OfferNumber> {
         self.end_offer(state).ok()?;
         let announced = state.announced_events().min(self.event.count().ok()?);
-        let mut at = get(&state.event_read) as usize;
+        let mut at = get(&state.event_index) as usize;
         let mut count = 0;
         while u32::from(count) + 1 < announced {
             let copy = &mut RecvBuf::from(&mut *buf).without_truncation();
@@ -193,7 +191,7 @@ impl<R: Ring> Rings<R> {
 
     /// Withdraws the current offer, and removes its claimed events from the ring.
     #[inline(always)]
-    fn end_offer(&self, state: &State) -> Result<(), Error> {
+    fn end_offer(&self, state: &SharedState) -> Result<(), Error> {
         if !claims::is_settled(&state.claims) {
             claims::withdraw(&state.claims);
             self.remove_claimed(state)?;
@@ -205,7 +203,7 @@ impl<R: Ring> Rings<R> {
     /// Removes the events that have been claimed so far from the ring. If the process is killed
     /// meanwhile, the next call continues the work.
     #[inline(always)]
-    pub(super) fn remove_claimed(&self, state: &State) -> Result<(), Error> {
+    pub(super) fn remove_claimed(&self, state: &SharedState) -> Result<(), Error> {
         let removed = get(&state.removed_events).wrapping_sub(get(&state.removed_before_offer));
         for _ in removed..claims::claimed(&state.claims) {
             self.take(state, &mut RecvBuf::none())?;
@@ -215,7 +213,7 @@ impl<R: Ring> Rings<R> {
 
     /// Whether a killed process had already decremented the semaphore for the chunk at `at`, which
     /// may still be in the ring. Compares the semaphore with the number of chunks.
-    fn is_taken(&self, ring: &R, at: usize) -> Result<bool, Error> {
+    fn was_decremented(&self, ring: &R, at: usize) -> Result<bool, Error> {
         // Retry after a mismatch, because the daemon posts just after it has written a chunk.
         for _ in 0..10 {
             // Read the semaphore first. Otherwise the post for a chunk that is added meanwhile
@@ -239,7 +237,7 @@ impl<R: Ring> Rings<R> {
 
 /// Whether the socket has a notification byte whose event was not taken; `None` at the end of the
 /// stream.
-fn peek_notifications(state: &State, socket: BorrowedFd<'_>) -> Result<Option<bool>, Error> {
+fn peek_notifications(state: &SharedState, socket: BorrowedFd<'_>) -> Result<Option<bool>, Error> {
     if state.announced_events() > 0 {
         return Ok(Some(true));
     }
@@ -257,7 +255,7 @@ fn peek_notifications(state: &State, socket: BorrowedFd<'_>) -> Result<Option<bo
 }
 
 /// Removes the bytes that [`peek_notifications`] has seen.
-fn remove_notifications(state: &State, socket: BorrowedFd<'_>) -> Result<(), Error> {
+fn remove_notifications(state: &SharedState, socket: BorrowedFd<'_>) -> Result<(), Error> {
     let count = (get(&state.peeked_bytes) as usize).min(MAX_NOTIFY_BYTES);
     // Clear the counters first, because the process may be killed: an extra byte in the socket is
     // detected later, but a missing byte is not.
@@ -303,7 +301,7 @@ impl<R: Ring> Transport for Rings<R> {
     #[inline(always)]
     fn send(
         &self,
-        state: &State,
+        state: &SharedState,
         socket: BorrowedFd<'_>,
         request: Parts<'_>,
         has_reply: bool,
@@ -315,7 +313,7 @@ impl<R: Ring> Transport for Rings<R> {
         if status.flow_control == FLOW_STOP {
             return Err(Error::FlowControl);
         }
-        let at = get(&state.write) as usize;
+        let at = get(&state.write_index) as usize;
         let len = parts_len(request);
         if !self.request.has_room(at, len)? {
             return Err(Error::FlowControl);
@@ -325,15 +323,19 @@ impl<R: Ring> Transport for Rings<R> {
         }
         self.response.forget_waiters();
         let next = ring::next(at, len, self.request.size());
-        let step = if has_reply { Step::Call } else { Step::Send };
-        state.begin(step, next);
+        let operation = if has_reply {
+            RingOp::Call
+        } else {
+            RingOp::Send
+        };
+        state.begin(operation, next);
         self.request.append(at, request, next)?;
-        state.commit(step);
+        state.commit(operation);
         Ok(true)
     }
 
     #[inline(always)]
-    fn notify(&self, state: &State, socket: BorrowedFd<'_>) -> Result<bool, Error> {
+    fn notify(&self, state: &SharedState, socket: BorrowedFd<'_>) -> Result<bool, Error> {
         // An extra byte is harmless, but a missing byte blocks the daemon. In a single process, a
         // thread counts the bytes before it sends them, so that other threads need not wait. After
         // a fork it counts them afterwards, because its process could be killed in between.
@@ -360,7 +362,7 @@ impl<R: Ring> Transport for Rings<R> {
         Ok(true)
     }
 
-    fn can_block_daemon(&self, state: &State) -> bool {
+    fn can_block_daemon(&self, state: &SharedState) -> bool {
         // If the ring contains exactly the unannounced requests, no byte wakes the daemon to read
         // them, so the daemon cannot block.
         let (_, owed) = state.unannounced();
@@ -375,25 +377,29 @@ impl<R: Ring> Transport for Rings<R> {
         self.response.has_chunk()
     }
 
-    fn peek(&self, state: &State, reply: &mut [u8]) -> Result<Option<usize>, Error> {
+    fn peek(&self, state: &SharedState, reply: &mut [u8]) -> Result<Option<usize>, Error> {
         if !self.response.has_chunk()? {
             return Ok(None);
         }
-        let (at, reply) = (get(&state.read) as usize, &mut reply.into());
+        let (at, reply) = (get(&state.reply_index) as usize, &mut reply.into());
         Ok(Some(self.response.read(at, self.max_msg_size, reply)?.len))
     }
 
     #[inline(always)]
-    fn receive(&self, state: &State, reply: &mut RecvBuf<'_>) -> Result<Option<usize>, Error> {
+    fn receive(
+        &self,
+        state: &SharedState,
+        reply: &mut RecvBuf<'_>,
+    ) -> Result<Option<usize>, Error> {
         if !self.response.has_chunk()? {
             return Ok(None);
         }
-        let at = get(&state.read) as usize;
+        let at = get(&state.reply_index) as usize;
         let chunk = self.response.read(at, self.max_msg_size, reply)?;
-        state.begin(Step::Reply, chunk.next);
+        state.begin(RingOp::Reply, chunk.next);
         self.response.try_wait()?;
         self.response.release(at, chunk.next)?;
-        state.commit(Step::Reply);
+        state.commit(RingOp::Reply);
         Ok(Some(chunk.len))
     }
 
@@ -407,7 +413,7 @@ impl<R: Ring> Transport for Rings<R> {
 
     fn take_event(
         &self,
-        state: &State,
+        state: &SharedState,
         socket: BorrowedFd<'_>,
         event: &mut RecvBuf<'_>,
     ) -> Result<Option<usize>, Error> {
@@ -430,7 +436,7 @@ impl<R: Ring> Transport for Rings<R> {
     /// Removes notification bytes without an event, which would make the socket readable forever.
     fn event_queued(
         &self,
-        state: &State,
+        state: &SharedState,
         socket: BorrowedFd<'_>,
         ready: Ready,
     ) -> Result<bool, Error> {
@@ -446,31 +452,31 @@ impl<R: Ring> Transport for Rings<R> {
         announced.map(|_| false).ok_or(Error::Disconnected)
     }
 
-    fn recover(&self, state: &State) -> Result<(), Error> {
-        let (step, next) = state.interrupted();
-        match step {
-            Step::None => {}
-            Step::Send | Step::Call => {
+    fn recover(&self, state: &SharedState) -> Result<(), Error> {
+        let (operation, next) = state.interrupted();
+        match operation {
+            RingOp::None => {}
+            RingOp::Send | RingOp::Call => {
                 if self.request.is_posted(state.posts_before())? {
-                    state.commit(step);
+                    state.commit(operation);
                 } else {
                     state.undo();
                 }
             }
-            Step::Reply | Step::Event => {
-                let (ring, at) = match step {
-                    Step::Reply => (&self.response, get(&state.read) as usize),
-                    _ => (&self.event, get(&state.event_read) as usize),
+            RingOp::Reply | RingOp::Event => {
+                let (ring, at) = match operation {
+                    RingOp::Reply => (&self.response, get(&state.reply_index) as usize),
+                    _ => (&self.event, get(&state.event_index) as usize),
                 };
                 // If the index has advanced, the ring is up to date and only `commit` was
                 // interrupted.
                 if at != next {
-                    if !self.is_taken(ring, at)? {
+                    if !self.was_decremented(ring, at)? {
                         ring.try_wait()?;
                     }
                     ring.release(at, next)?;
                 }
-                state.commit(step);
+                state.commit(operation);
             }
         }
         Ok(())

@@ -1,10 +1,13 @@
 //! What a connection needs from each of libqb's connection types.
 
-use super::shared_state::State;
+use super::shared_state::SharedState;
 use crate::error::Error;
 use crate::ring::Parts;
 use crate::sys::{Ready, RecvBuf, Until};
 use std::os::fd::BorrowedFd;
+
+/// The level of flow control at which the daemon accepts no requests.
+pub(super) const FLOW_STOP: u32 = 1;
 
 /// Transfers messages without blocking. `setup` is the connection's stream socket. Functions that
 /// take `state` require the connection's lock, except that a process that has not forked may notify
@@ -26,17 +29,17 @@ pub(super) trait Transport {
     /// Sends a request. Returns false, and sends nothing, if the socket is full.
     fn send(
         &self,
-        state: &State,
+        state: &SharedState,
         setup: BorrowedFd<'_>,
         request: Parts<'_>,
         has_reply: bool,
     ) -> Result<bool, Error>;
 
     /// Sends the notification bytes of requests; false if the socket is full.
-    fn notify(&self, state: &State, setup: BorrowedFd<'_>) -> Result<bool, Error>;
+    fn notify(&self, state: &SharedState, setup: BorrowedFd<'_>) -> Result<bool, Error>;
 
     /// Whether the daemon will wait for a byte that [`Self::notify`] could not send.
-    fn can_block_daemon(&self, _: &State) -> bool {
+    fn can_block_daemon(&self, _: &SharedState) -> bool {
         false
     }
 
@@ -53,11 +56,12 @@ pub(super) trait Transport {
     fn has_reply(&self) -> Result<bool, Error>;
 
     /// Copies the reply, if it has arrived, without dequeuing it. Returns the reply's length.
-    fn peek(&self, state: &State, reply: &mut [u8]) -> Result<Option<usize>, Error>;
+    fn peek(&self, state: &SharedState, reply: &mut [u8]) -> Result<Option<usize>, Error>;
 
     /// Takes the reply, if it has arrived, and increments `state.received`. Returns the reply's
     /// length.
-    fn receive(&self, state: &State, reply: &mut RecvBuf<'_>) -> Result<Option<usize>, Error>;
+    fn receive(&self, state: &SharedState, reply: &mut RecvBuf<'_>)
+    -> Result<Option<usize>, Error>;
 
     /// Prepares a wait for a reply and returns what to wait for, or `None` if the reply has
     /// arrived.
@@ -69,7 +73,7 @@ pub(super) trait Transport {
     /// Takes the next event if there is one; returns its length.
     fn take_event(
         &self,
-        state: &State,
+        state: &SharedState,
         setup: BorrowedFd<'_>,
         event: &mut RecvBuf<'_>,
     ) -> Result<Option<usize>, Error>;
@@ -80,13 +84,13 @@ pub(super) trait Transport {
     /// Whether an event is queued after poll has reported `ready`.
     fn event_queued(
         &self,
-        state: &State,
+        state: &SharedState,
         setup: BorrowedFd<'_>,
         ready: Ready,
     ) -> Result<bool, Error>;
 
     /// Finishes or undoes the operation of a process that was killed.
-    fn recover(&self, _: &State) -> Result<(), Error> {
+    fn recover(&self, _: &SharedState) -> Result<(), Error> {
         Ok(())
     }
 

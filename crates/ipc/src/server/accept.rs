@@ -1,8 +1,8 @@
 //! Accepts clients: reads their handshake, authorizes them, evicts pending connections.
 
 use super::connection::Connection;
-use super::pending::{ConnectRequest, PendingConnection};
-use super::runtime_dir::Rings;
+use super::pending::{Handshake, PendingConnection};
+use super::runtime_dir::ServerRings;
 use super::{ClientInfo, ConnId, ListenerId, MAX_ACCEPTS, Server, ServerEvent};
 use std::collections::BTreeSet;
 use std::os::fd::AsFd;
@@ -37,7 +37,7 @@ impl Server {
     /// Accepts the next client of a listening socket.
     pub(super) fn accept(&mut self, listener: u64) -> Option<UnixStream> {
         let accepted = self.listeners.get_mut(&listener)?.accept();
-        accepted.map_err(|errno| self.note_errno(errno)).ok()
+        accepted.map_err(|errno| self.record_shortage(errno)).ok()
     }
 
     pub(super) fn add_pending(
@@ -106,9 +106,9 @@ impl Server {
         &mut self,
         id: u64,
         pending: &PendingConnection,
-        request: ConnectRequest,
+        request: Handshake,
         authorize: &mut impl FnMut(&ClientInfo) -> Result<(), i32>,
-    ) -> Result<(ClientInfo, Rings, u32), i32> {
+    ) -> Result<(ClientInfo, ServerRings, u32), i32> {
         let listener = self.listeners.get(&pending.listener).ok_or(libc::ENOSYS)?;
         if self.connections.len() >= self.limits.connections {
             return Err(libc::EMFILE);
@@ -127,7 +127,7 @@ impl Server {
             .runtime_dir
             .create_rings(id, client.service, &client.credentials, granted)
             .map_err(|error| error.errno().unwrap_or(libc::EIO))
-            .inspect_err(|errno| self.note_errno(*errno))?;
+            .inspect_err(|errno| self.record_shortage(*errno))?;
         Ok((client, rings, granted))
     }
 
@@ -136,7 +136,7 @@ impl Server {
         id: u64,
         stream: UnixStream,
         client: ClientInfo,
-        rings: Rings,
+        rings: ServerRings,
         events: &mut Vec<ServerEvent>,
     ) {
         let connection = Connection::new(stream, client, rings, self.limits.queued_bytes);

@@ -1,22 +1,21 @@
 //! An established connection: requests, replies, events, flow control.
 
 use super::ring::Producer;
-use super::runtime_dir::Rings;
-use super::sys;
+use super::runtime_dir::ServerRings;
+use super::sys::has_unread;
 use super::{ClientInfo, ConnId, Server};
 use crate::error::Error;
 use crate::header::DISCONNECT;
 use crate::ring::CHUNK_HEADER;
-use crate::sys as common;
-use crate::sys::Transfer;
+use crate::sys::{self, Transfer};
 use std::collections::VecDeque;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixStream;
 
 /// Reads of notification bytes in a row; each takes up to 4 KiB.
-const READS: usize = 16;
+const MAX_READS: usize = 16;
 /// Bytes of requests taken in a row.
-const BATCH_BYTES: usize = 1 << 20;
+const MAX_BATCH_BYTES: usize = 1 << 20;
 
 /// The [`Error::Protocol`] of a client whose queue exceeds its limit.
 pub const QUEUE_FULL: &str = "the client does not receive its messages";
@@ -26,7 +25,7 @@ pub(super) struct Connection {
     pub(super) listener: u64,
     client: ClientInfo,
     stream: UnixStream,
-    rings: Rings,
+    rings: ServerRings,
     replies: VecDeque<Vec<u8>>,
     events: VecDeque<Vec<u8>>,
     queued_bytes: usize,
@@ -63,7 +62,7 @@ impl Connection {
     pub(super) fn new(
         stream: UnixStream,
         client: ClientInfo,
-        rings: Rings,
+        rings: ServerRings,
         queue_limit: usize,
     ) -> Self {
         Self {
@@ -87,8 +86,8 @@ impl Connection {
     /// Returns false if the client has closed its socket.
     pub(super) fn drain_notifications(&self) -> Result<bool, Error> {
         let mut bytes = [0; 4096];
-        for _ in 0..READS {
-            match common::recv(self.stream.as_fd(), &mut bytes) {
+        for _ in 0..MAX_READS {
+            match sys::recv(self.stream.as_fd(), &mut bytes) {
                 Ok(Transfer::Done(0)) | Err(Error::Disconnected) => return Ok(false),
                 Ok(Transfer::Done(n)) if n == bytes.len() => {}
                 Ok(_) => break,
@@ -98,21 +97,14 @@ impl Connection {
         Ok(true)
     }
 
-    /// Takes up to `most` requests from the ring. An error may come with requests that preceded it.
-    pub(super) fn take_requests(&mut self, most: usize) -> (Batch, Option<Error>) {
-        let mut batch = Batch::default();
-        let error = self.fill_batch(&mut batch, most).err();
-        (batch, error)
-    }
-
-    fn fill_batch(&mut self, batch: &mut Batch, most: usize) -> Result<(), Error> {
+    pub(super) fn fill_batch(&mut self, batch: &mut Batch, limit: usize) -> Result<(), Error> {
         if self.flow_control {
             return Ok(());
         }
         // The client sends another notification for every later request.
         let waiting = self.rings.requests.waiting()?;
         while batch.requests.len() < waiting {
-            if batch.requests.len() == most || batch.bytes >= BATCH_BYTES {
+            if batch.requests.len() == limit || batch.bytes >= MAX_BATCH_BYTES {
                 batch.more = true;
                 break;
             }
@@ -197,7 +189,7 @@ impl Connection {
             // With one call if possible: the first byte wakes the client.
             let bytes = &[0; 32 << 10];
             let n = self.unsent_notifications.min(bytes.len());
-            match common::send(self.stream.as_fd(), &bytes[..n])? {
+            match sys::send(self.stream.as_fd(), &bytes[..n])? {
                 Transfer::Done(n) => self.unsent_notifications -= n,
                 Transfer::WouldBlock => break,
             }
@@ -245,7 +237,7 @@ impl Connection {
             && self.rings.replies.drained()?
             && self.rings.events.drained()?
             && self.rings.requests.waiting()? == 0
-            && !sys::has_unread(self.stream.as_fd()))
+            && !has_unread(self.stream.as_fd()))
     }
 
     fn set_flow_control(&mut self, value: u32) -> Result<(), Error> {
@@ -256,8 +248,8 @@ impl Connection {
     /// Marks the rings as closed, so that the client's next call fails at once.
     pub(super) fn shut_down(&self) {
         // Fails if the client has truncated its ring.
-        let _ = self.rings.requests.finish();
-        common::shutdown(self.stream.as_fd());
+        let _ = self.rings.requests.mark_closed();
+        sys::shutdown(self.stream.as_fd());
     }
 }
 

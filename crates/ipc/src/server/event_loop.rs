@@ -3,16 +3,20 @@
 //! A client must not delay others, however much it sends. Each call of `poll` therefore takes a limited number
 //! of requests, new clients and disconnects, from all connections in turn.
 
-use super::connection::{Connection, QUEUE_FULL};
-use super::sys::Ready;
-use super::{BATCH, ConnId, MAX_ACCEPTS, RETRY, ROUND, ROUND_BYTES, Server, ServerEvent};
+use super::connection::{Batch, Connection, QUEUE_FULL};
+use super::sys::Readiness;
+use super::{ConnId, MAX_ACCEPTS, RETRY_INTERVAL, Server, ServerEvent};
 use crate::error::Error;
 use std::os::fd::AsFd;
 use std::time::Instant;
 
+const MAX_BATCH: usize = 16;
+const MAX_REQUESTS: usize = 64;
+const MAX_REQUEST_BYTES: usize = 16 << 20;
+
 impl Server {
     /// Handles what the poller reports of a connection's socket.
-    pub(super) fn handle_ready(&mut self, ready: &Ready, events: &mut Vec<ServerEvent>) {
+    pub(super) fn handle_ready(&mut self, ready: &Readiness, events: &mut Vec<ServerEvent>) {
         let Some(connection) = self.connections.get_mut(&ready.token) else {
             return;
         };
@@ -40,17 +44,17 @@ impl Server {
     pub(super) fn poll_requests(&mut self, events: &mut Vec<ServerEvent>) {
         let mut before = std::mem::take(&mut self.readable);
         let after = before.split_off(&(self.request_cursor + 1));
-        let batch = (ROUND / (after.len() + before.len()).max(1)).clamp(1, BATCH);
+        let batch = (MAX_REQUESTS / (after.len() + before.len()).max(1)).clamp(1, MAX_BATCH);
         let mut waiting = after.into_iter().chain(before);
         let (mut requests, mut bytes) = (0, 0);
-        while requests < ROUND && bytes < ROUND_BYTES {
+        while requests < MAX_REQUESTS && bytes < MAX_REQUEST_BYTES {
             let Some(id) = waiting.next() else {
                 break;
             };
             self.request_cursor = id;
-            let taken = self.take_requests(id, batch, events);
-            requests += taken.0;
-            bytes += taken.1;
+            let (count, size) = self.take_requests(id, batch, events);
+            requests += count;
+            bytes += size;
         }
         self.readable.extend(waiting);
     }
@@ -59,7 +63,7 @@ impl Server {
     pub(super) fn take_requests(
         &mut self,
         id: u64,
-        most: usize,
+        limit: usize,
         events: &mut Vec<ServerEvent>,
     ) -> (usize, usize) {
         let Some(connection) = self.connections.get_mut(&id) else {
@@ -68,7 +72,8 @@ impl Server {
         if self.paused.contains(&connection.listener) {
             return (0, 0);
         }
-        let (batch, error) = connection.take_requests(most);
+        let mut batch = Batch::default();
+        let result = connection.fill_batch(&mut batch, limit);
         let taken = (batch.requests.len(), batch.bytes);
         let conn = ConnId(id);
         let requests = batch.requests.into_iter();
@@ -76,15 +81,15 @@ impl Server {
         if batch.more {
             self.readable.insert(id);
         }
-        if let Some(why) = error {
+        if let Err(why) = result {
             self.disconnect(id, why);
         }
         taken
     }
 
-    /// Retries to write into full rings, at most once per [`RETRY`].
+    /// Retries to write into full rings, at most once per [`RETRY_INTERVAL`].
     pub(super) fn retry_full_rings(&mut self) {
-        if self.blocked.is_empty() || self.last_retry.elapsed() < RETRY {
+        if self.blocked.is_empty() || self.last_retry.elapsed() < RETRY_INTERVAL {
             return;
         }
         self.last_retry = Instant::now();
@@ -111,10 +116,8 @@ impl Server {
             return;
         }
         // In lockstep, a socket that becomes writable must not be filled while its client runs.
-        let (unsent, in_lockstep) = (
-            connection.has_unsent_notifications(),
-            self.lockstep.is_some(),
-        );
+        let unsent = connection.has_unsent_notifications();
+        let in_lockstep = self.lockstep.is_some();
         if connection.is_blocked() || (unsent && in_lockstep) {
             self.blocked.insert(id);
         } else {
@@ -170,7 +173,7 @@ impl Server {
         }
         self.forget_held(id);
         let connection = self.connections.remove(&id)?;
-        self.note_full_file_system();
+        self.record_full_file_system();
         self.queued -= connection.queued_bytes();
         Some(connection)
     }

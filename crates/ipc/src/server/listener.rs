@@ -1,9 +1,9 @@
 //! Listening sockets. A paused one simulates a hung daemon.
 
 use super::{ListenerId, Server};
-use crate::endpoint::{Service, trusted_owner};
+use crate::endpoint::{Service, is_trusted_owner};
 use crate::error::Error;
-use crate::sys as common;
+use crate::sys;
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
@@ -26,7 +26,7 @@ pub(super) struct Listener {
 impl Listener {
     /// Binds the socket; with `open` for all users, in a directory of mode 0711.
     pub(super) fn bind(dir: &Path, service: Service, open: bool) -> Result<Self, Error> {
-        let handle = private_dir(dir, if open { 0o066 } else { 0o077 })?;
+        let handle = open_private_dir(dir, if open { 0o066 } else { 0o077 })?;
         let path = dir.join(service.name());
         remove_stale(&path)?;
         let socket = match UnixListener::bind(&path) {
@@ -47,14 +47,14 @@ impl Listener {
             socket,
             path,
             identity: (meta.dev(), meta.ino()),
-            spare: spare(),
+            spare: open_spare(),
         };
         listener
             .socket
             .set_nonblocking(true)
             .map_err(|e| Error::system("fcntl", e))?;
         // Accepted sockets inherit the option, so that data sent before accept carries credentials.
-        common::set_option(listener.socket.as_fd(), common::PASS_CREDENTIALS, 1)?;
+        sys::set_option(listener.socket.as_fd(), sys::PASS_CREDENTIALS, 1)?;
         Ok(listener)
     }
 
@@ -80,7 +80,7 @@ impl Listener {
         if self.spare.take().is_some() {
             let _ = self.socket.accept();
         }
-        self.spare = spare();
+        self.spare = open_spare();
     }
 }
 
@@ -100,24 +100,24 @@ impl Drop for Listener {
     }
 }
 
-fn spare() -> Option<File> {
+fn open_spare() -> Option<File> {
     File::open("/dev/null").ok()
 }
 
 /// Opens a directory that only this user can enter or change.
-fn private_dir(dir: &Path, closed: u32) -> Result<File, Error> {
+fn open_private_dir(dir: &Path, forbidden_mode: u32) -> Result<File, Error> {
     let handle = File::open(dir).map_err(|e| Error::system("open", e))?;
     let meta = handle.metadata().map_err(|e| Error::system("fstat", e))?;
     if !meta.is_dir() {
         return Err(Error::Untrusted("the run directory is not a directory"));
     }
     // Under fakeroot all files appear to belong to root. If the directory really does, bind fails.
-    if !trusted_owner(meta.uid()) {
+    if !is_trusted_owner(meta.uid()) {
         return Err(Error::Untrusted(
             "the run directory belongs to another user",
         ));
     }
-    if meta.mode() & closed != 0 {
+    if meta.mode() & forbidden_mode != 0 {
         return Err(Error::Untrusted("the run directory is open to other users"));
     }
     Ok(handle)
@@ -177,7 +177,7 @@ impl Server {
             self.poller.remove(socket.as_fd())?;
         }
         let poller = &self.poller;
-        self.pending.set_since(listener, None, |_, pending| {
+        self.pending.set_timers(listener, None, |_, pending| {
             poller.remove(pending.stream.as_fd())
         })?;
         for (id, connection) in &self.connections {
@@ -195,7 +195,7 @@ impl Server {
         }
         let poller = &self.poller;
         let now = Some(Instant::now());
-        self.pending.set_since(listener, now, |id, pending| {
+        self.pending.set_timers(listener, now, |id, pending| {
             poller.add(pending.stream.as_fd(), id)
         })?;
         for (id, connection) in &self.connections {

@@ -16,7 +16,7 @@ use crate::error::Error;
 #[derive(Debug, Default)]
 pub(super) struct Lockstep {
     /// Accepted sockets whose handshake has not been read, with their process and listening socket.
-    arrived: Vec<(u32, u64, UnixStream)>,
+    arrived: Vec<AcceptedClient>,
     /// The last requests of closed connections.
     last_requests: Vec<ServerEvent>,
     held: BTreeMap<u64, VecDeque<Output>>,
@@ -24,6 +24,16 @@ pub(super) struct Lockstep {
     new: Vec<Held>,
     /// The process that [`Server::poll`] has woken.
     woken: Option<u32>,
+}
+
+/// A client whose socket was accepted in lockstep, and whose handshake has not been read yet.
+#[derive(Debug)]
+struct AcceptedClient {
+    /// The id of the process that has connected.
+    pid: u32,
+    /// The id of the listening socket.
+    listener: u64,
+    stream: UnixStream,
 }
 
 /// An output that waits for [`Server::release`].
@@ -82,7 +92,7 @@ impl Server {
         let lockstep = self.lockstep.as_mut();
         let held = lockstep.and_then(|lockstep| lockstep.held.get_mut(&conn.0));
         if let Some(output) = held.and_then(VecDeque::pop_front) {
-            self.carry_out(conn, output);
+            self.apply_output(conn, output);
         }
     }
 
@@ -96,7 +106,7 @@ impl Server {
     pub fn has_input(&self) -> bool {
         self.lockstep.as_ref().is_some_and(|lockstep| {
             let mut arrived = lockstep.arrived.iter();
-            arrived.any(|(_, listener, _)| !self.is_listener_paused(*listener))
+            arrived.any(|client| !self.is_listener_paused(client.listener))
                 || !self.readable.is_empty()
                 || !self.ended.is_empty()
         })
@@ -113,7 +123,7 @@ impl Server {
         let (Some(lockstep), Some(connection)) =
             (&mut self.lockstep, self.connections.get(&conn.0))
         else {
-            return self.carry_out(conn, output);
+            return self.apply_output(conn, output);
         };
         let held = lockstep.held.entry(conn.0).or_default();
         let kind = match output {
@@ -122,7 +132,7 @@ impl Server {
             Output::Close => HeldKind::Close,
             // It wakes no process.
             _ if held.is_empty() && connection.queued_bytes() == 0 => {
-                return self.carry_out(conn, output);
+                return self.apply_output(conn, output);
             }
             Output::HoldReplies(_) | Output::HoldEvents(_) => HeldKind::Switch,
         };
@@ -135,17 +145,18 @@ impl Server {
         });
     }
 
-    fn carry_out(&mut self, conn: ConnId, output: Output) {
+    fn apply_output(&mut self, conn: ConnId, output: Output) {
         let id = conn.0;
         match output {
-            Output::Reply(bytes) => self.update_connection(id, |to| to.reply(bytes)),
-            Output::Event(bytes) => self.update_connection(id, |to| to.event(bytes)),
-            Output::HoldReplies(hold) => self.update_connection(id, |of| of.hold_replies(hold)),
-            Output::HoldEvents(hold) => self.update_connection(id, |of| of.hold_events(hold)),
-            Output::Close => self
-                .remove_connection(id)
-                .iter()
-                .for_each(Connection::shut_down),
+            Output::Reply(bytes) => self.update_connection(id, |conn| conn.reply(bytes)),
+            Output::Event(bytes) => self.update_connection(id, |conn| conn.event(bytes)),
+            Output::HoldReplies(hold) => self.update_connection(id, |conn| conn.hold_replies(hold)),
+            Output::HoldEvents(hold) => self.update_connection(id, |conn| conn.hold_events(hold)),
+            Output::Close => {
+                if let Some(connection) = self.remove_connection(id) {
+                    connection.shut_down();
+                }
+            }
         }
     }
 
@@ -163,10 +174,10 @@ impl Server {
     }
 
     /// Takes note of all that clients have done. Returns whether a watched descriptor is readable.
-    pub(super) fn collect_all(&mut self) -> Result<bool, Error> {
+    pub(super) fn collect_all_input(&mut self) -> Result<bool, Error> {
         loop {
             self.ready = self.poller.wait(Some(Duration::ZERO))?;
-            if !self.collect() {
+            if !self.collect_input() {
                 let mut tokens = self.ready.iter().map(|ready| ready.token);
                 return Ok(tokens.any(|token| matches!(token, WATCHED | UNREPORTED | SIDE_CHANNEL)));
             }
@@ -175,15 +186,20 @@ impl Server {
 
     /// Takes note of what the poller has reported of connections and listening sockets; returns whether there was
     /// anything. Notification bytes are read at once, because libqb spins on a full socket.
-    pub(super) fn collect(&mut self) -> bool {
+    pub(super) fn collect_input(&mut self) -> bool {
         let reported = std::mem::take(&mut self.ready);
         let (mut arrived, mut requests) = (Vec::new(), Vec::new());
         for ready in &reported {
             if self.listeners.contains_key(&ready.token) {
-                let accepted = std::iter::from_fn(|| self.accept(ready.token));
+                let listener = ready.token;
+                let accepted = std::iter::from_fn(|| self.accept(listener));
                 arrived.extend(accepted.filter_map(|stream| {
-                    let process = crate::sys::peer(stream.as_fd()).ok()?.pid as u32;
-                    Some((process, ready.token, stream))
+                    let pid = crate::sys::peer(stream.as_fd()).ok()?.pid as u32;
+                    Some(AcceptedClient {
+                        pid,
+                        listener,
+                        stream,
+                    })
                 }));
             } else if self.connections.contains_key(&ready.token) {
                 self.handle_ready(ready, &mut requests);
@@ -215,7 +231,7 @@ impl Server {
             | ServerEvent::Disconnected { conn, .. } => *conn,
         });
         if events.is_empty() {
-            let woken = self.shake_hands(authorize, &mut events);
+            let woken = self.answer_handshake(authorize, &mut events);
             let woken = woken.or_else(|| self.refill_ring());
             if let Some(lockstep) = &mut self.lockstep {
                 lockstep.woken = woken;
@@ -226,32 +242,33 @@ impl Server {
     }
 
     /// Answers one handshake, that of the oldest process at the first socket, and returns the process.
-    fn shake_hands(
+    fn answer_handshake(
         &mut self,
         authorize: &mut impl FnMut(&ClientInfo) -> Result<(), i32>,
         events: &mut Vec<ServerEvent>,
     ) -> Option<u32> {
         // The rest of a handshake that was incomplete.
         for ready in std::mem::take(&mut self.ready) {
-            let pending = self.pending.get(ready.token);
-            if let Some(pending) = pending.filter(|_| !self.is_paused(ready.token)) {
+            if self.is_paused(ready.token) {
+                continue;
+            }
+            if let Some(pending) = self.pending.get(ready.token) {
                 let process = pending.process as u32;
                 self.read_handshake(ready.token, authorize, events);
                 return Some(process);
             }
         }
         let arrived = self.lockstep.as_ref()?.arrived.iter().enumerate();
-        let open = arrived.filter(|(_, (_, listener, _))| !self.is_listener_paused(*listener));
+        let open = arrived.filter(|(_, client)| !self.is_listener_paused(client.listener));
         // Process ids wrap around.
-        let age = |process: u32| process.wrapping_sub(std::process::id());
-        let (first, _) =
-            open.min_by_key(|(_, (process, listener, _))| (*listener, age(*process)))?;
-        let (process, listener, stream) = self.lockstep.as_mut()?.arrived.remove(first);
-        if self.listeners.contains_key(&listener) {
-            self.add_pending(stream, listener, authorize, events);
+        let rank = |pid: u32| pid.wrapping_sub(std::process::id());
+        let (first, _) = open.min_by_key(|(_, client)| (client.listener, rank(client.pid)))?;
+        let client = self.lockstep.as_mut()?.arrived.remove(first);
+        if self.listeners.contains_key(&client.listener) {
+            self.add_pending(client.stream, client.listener, authorize, events);
             self.read_handshake(self.last_id, authorize, events);
         }
-        Some(process)
+        Some(client.pid)
     }
 
     fn is_listener_paused(&self, listener: u64) -> bool {

@@ -64,13 +64,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::Path;
 use std::time::{Duration, Instant};
-use sys::{Poller, Ready};
-
-/// Maximum number of requests taken from one connection in a row.
-const BATCH: usize = 16;
-/// Maximum number, and size in bytes, of requests that one [`Server::poll`] returns.
-const ROUND: usize = 64;
-const ROUND_BYTES: usize = 16 << 20;
+use sys::{Poller, Readiness};
 
 /// Accepts, finished handshakes and disconnects in one [`Server::poll`]. They create and remove files,
 /// which takes longer than most requests; the poller reports the rest again.
@@ -85,14 +79,14 @@ const SIDE_CHANNEL: u64 = u64::MAX - 1;
 
 /// Interval between attempts to write into a full ring: the client gives no notice when it makes
 /// room.
-const RETRY: Duration = Duration::from_millis(2);
+const RETRY_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Listening sockets and connections.
 #[derive(Debug)]
 pub struct Server {
     poller: Poller,
     /// Found by [`Server::wait`], handled by the next [`Server::poll`].
-    ready: Vec<Ready>,
+    ready: Vec<Readiness>,
     busy_poll: BusyPoll,
     limits: Limits,
     last_id: u64,
@@ -175,7 +169,7 @@ impl Server {
         self.shortage.as_ref()
     }
 
-    fn note_errno(&mut self, errno: i32) {
+    fn record_shortage(&mut self, errno: i32) {
         if self.shortage.is_none() {
             self.shortage = Shortage::of_errno(errno, self.runtime_dir.path());
         }
@@ -183,7 +177,7 @@ impl Server {
 
     /// The rings are sparse files, so a full file system can end a connection at any time: by an error of the server, or
     /// by SIGBUS in the client. Must be called before the connection's files are removed.
-    fn note_full_file_system(&mut self) {
+    fn record_full_file_system(&mut self) {
         if self.shortage.is_none() {
             self.shortage = Shortage::of_space(self.runtime_dir.path());
         }
@@ -251,7 +245,7 @@ impl Server {
             return Some(Duration::ZERO);
         }
         let handshake = self.pending.next_timeout(self.limits.half_open_time);
-        let retry = RETRY.saturating_sub(self.last_retry.elapsed());
+        let retry = RETRY_INTERVAL.saturating_sub(self.last_retry.elapsed());
         let retry = (!self.blocked.is_empty()).then_some(retry);
         handshake.into_iter().chain(retry).min()
     }
@@ -308,12 +302,12 @@ impl Server {
                 let ready = self.poller.wait(timeout)?;
                 Ok::<_, Error>((!ready.is_empty()).then_some(ready))
             };
-            let look = || block(Some(Duration::ZERO));
-            let found = self.busy_poll.wait(timeout, look, block)?;
+            let check = || block(Some(Duration::ZERO));
+            let found = self.busy_poll.wait(timeout, check, block)?;
             found.unwrap_or_default()
         };
         if self.is_in_lockstep() {
-            self.collect();
+            self.collect_input();
         }
         Ok(self.ready.iter().any(|ready| ready.token == WATCHED))
     }
@@ -326,7 +320,7 @@ impl Server {
     /// Only if epoll fails.
     pub fn receive_input(&mut self) -> Result<bool, Error> {
         if self.is_in_lockstep() {
-            return self.collect_all();
+            return self.collect_all_input();
         }
         // A client that has made room in its ring only seems idle: its next message waits here for a retry.
         if self.refill_ring().is_some() {

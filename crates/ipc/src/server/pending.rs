@@ -1,13 +1,12 @@
 //! Pending (half-open) connections: accepted, handshake not finished.
 
-use super::runtime_dir::Rings;
+use super::runtime_dir::ServerRings;
 use crate::Credentials;
 use crate::error::Error;
 use crate::handshake::{ConnectionRequest, ConnectionResponse, PATH_LEN, TYPE_SHM};
 use crate::header::{AUTHENTICATE, ResponseHeader};
 use crate::side_channels::CallbackSet;
-use crate::sys as common;
-use crate::sys::Transfer;
+use crate::sys::{self, Transfer};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::fd::AsFd;
@@ -33,7 +32,7 @@ pub(super) struct PendingConnection {
 
 /// A client's complete handshake.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct ConnectRequest {
+pub(super) struct Handshake {
     pub(super) credentials: Credentials,
     pub(super) max_msg_size: u32,
     pub(super) callbacks: CallbackSet,
@@ -41,7 +40,7 @@ pub(super) struct ConnectRequest {
 
 impl PendingConnection {
     pub(super) fn new(stream: UnixStream, listener: u64) -> Result<Self, Error> {
-        let process = common::peer(stream.as_fd())?.pid;
+        let process = sys::peer(stream.as_fd())?.pid;
         Ok(Self {
             process,
             stream,
@@ -54,9 +53,9 @@ impl PendingConnection {
     }
 
     /// Reads the handshake without blocking. Returns `None` while it is incomplete.
-    pub(super) fn read(&mut self) -> Result<Option<ConnectRequest>, Error> {
+    pub(super) fn read(&mut self) -> Result<Option<Handshake>, Error> {
         let buffer = &mut self.request[self.received..];
-        let (received, credentials) = common::recv_with_credentials(self.stream.as_fd(), buffer)?;
+        let (received, credentials) = sys::recv_with_credentials(self.stream.as_fd(), buffer)?;
         match received {
             Transfer::WouldBlock => return Ok(None),
             Transfer::Done(0) => return Err(Error::Disconnected),
@@ -75,8 +74,8 @@ impl PendingConnection {
         if request.header.id != AUTHENTICATE {
             return Err(Error::Protocol("the connection request has a wrong id"));
         }
-        common::set_option(self.stream.as_fd(), common::PASS_CREDENTIALS, 0)?;
-        Ok(Some(ConnectRequest {
+        sys::set_option(self.stream.as_fd(), sys::PASS_CREDENTIALS, 0)?;
+        Ok(Some(Handshake {
             credentials,
             max_msg_size: request.max_msg_size,
             callbacks: request.callbacks,
@@ -84,7 +83,12 @@ impl PendingConnection {
     }
 
     /// Accepts the client: sends the paths and the message size of its rings.
-    pub(super) fn send_accepted(&self, id: u64, granted: u32, rings: &Rings) -> Result<(), Error> {
+    pub(super) fn send_accepted(
+        &self,
+        id: u64,
+        granted: u32,
+        rings: &ServerRings,
+    ) -> Result<(), Error> {
         let mut response = empty_response();
         response.connection_type = TYPE_SHM;
         response.max_msg_size = granted;
@@ -106,7 +110,7 @@ impl PendingConnection {
 
     /// Sends the response in one piece: libqb's client gives up when it receives a part.
     fn send(&self, response: &ConnectionResponse) -> Result<(), Error> {
-        match common::send(self.stream.as_fd(), response.as_bytes())? {
+        match sys::send(self.stream.as_fd(), response.as_bytes())? {
             Transfer::Done(n) if n == size_of::<ConnectionResponse>() => Ok(()),
             _ => Err(Error::Disconnected),
         }
@@ -193,8 +197,8 @@ impl PendingConnections {
     }
 
     /// Drops connections whose handshake has timed out, at most `most` of them.
-    pub(super) fn expire(&mut self, timeout: Duration, most: usize) {
-        for _ in 0..most {
+    pub(super) fn expire(&mut self, timeout: Duration, limit: usize) {
+        for _ in 0..limit {
             match self.by_age.first().copied() {
                 Some((since, id)) if since.elapsed() >= timeout => drop(self.remove(id)),
                 _ => break,
@@ -210,7 +214,7 @@ impl PendingConnections {
     }
 
     /// Restarts the timeouts of a socket's connections at `since`, or stops them. Calls `update` for each.
-    pub(super) fn set_since(
+    pub(super) fn set_timers(
         &mut self,
         listener: u64,
         since: Option<Instant>,
@@ -285,11 +289,11 @@ mod tests {
         let mut all = PendingConnections::default();
         all.insert(7, pending(1, Some(long_ago)));
         assert_eq!(all.next_timeout(timeout), Some(Duration::ZERO));
-        all.set_since(1, None, |_, _| Ok(())).unwrap();
+        all.set_timers(1, None, |_, _| Ok(())).unwrap();
         assert_eq!(all.next_timeout(timeout), None);
         all.expire(timeout, 1);
         assert_eq!(all.len(), 1);
-        all.set_since(1, Some(Instant::now()), |_, _| Ok(()))
+        all.set_timers(1, Some(Instant::now()), |_, _| Ok(()))
             .unwrap();
         assert!(all.next_timeout(timeout).unwrap() > Duration::ZERO);
         all.remove_listener(1);

@@ -7,7 +7,7 @@
 use crate::error::Error;
 use crate::ring::{
     CHUNK_HEADER, CHUNK_MARGIN, COMMITTED, COUNT, FLOW_CONTROL, HEADER_LEN, READ_INDEX, REFERENCES,
-    SEMAPHORE, WORD_SIZE, advance, chunk_words, data_len,
+    SEMAPHORE, WORD_SIZE, advance, chunk_words, data_len, payload_len,
 };
 use crate::shared_file::{Data, Header};
 use std::collections::VecDeque;
@@ -23,13 +23,14 @@ const HEADER_PATH: usize = 12;
 const DATA_PATH: usize = 4108;
 const PATH_LEN: usize = 4096;
 /// Offset and value of glibc's flag for process-shared semaphores.
-const SHARED_MARK: (usize, u32) = (SEMAPHORE + 8, 0x80);
+const SEMAPHORE_FLAGS: usize = SEMAPHORE + 8;
+const PROCESS_SHARED: u32 = 0x80;
 
 /// Suffixes of a ring's two files.
-pub(super) const FILES: [&str; 2] = ["-header", "-data"];
+pub(super) const SUFFIXES: [&str; 2] = ["-header", "-data"];
 
 /// Requests taken before the read index is published.
-const MOST_LAG: u32 = 16;
+const MAX_LAG: u32 = 16;
 /// Bytes read together with a chunk's header. Most requests fit, and every ring is longer.
 const FIRST_READ: usize = 512;
 
@@ -37,15 +38,15 @@ const MISCOUNTED: Error = Error::Protocol("the count of chunks in the ring is im
 
 /// The two files of a ring.
 #[derive(Debug)]
-struct Files {
+struct RingFiles {
     header: Header,
     data: Data,
     max: usize,
 }
 
-impl Files {
+impl RingFiles {
     fn create(base: &Path, max: usize) -> Result<Self, Error> {
-        let [header_path, data_path] = FILES.map(|suffix| with_suffix(base, suffix));
+        let [header_path, data_path] = SUFFIXES.map(|suffix| with_suffix(base, suffix));
         let (header, data) = (create(&header_path)?, create(&data_path)?);
         let data_len = data_len(max);
         let mut image = vec![0; HEADER_FILE_LEN];
@@ -61,7 +62,7 @@ impl Files {
         }
         set(WORD_SIZE, &((data_len / 4) as u32).to_ne_bytes());
         set(REFERENCES, &1u32.to_ne_bytes());
-        set(SHARED_MARK.0, &SHARED_MARK.1.to_ne_bytes());
+        set(SEMAPHORE_FLAGS, &PROCESS_SHARED.to_ne_bytes());
         // Sparse, because most connections use a few pages of their 3 MiB.
         data.set_len(data_len as u64)
             .map_err(|e| Error::system("ftruncate", e))?;
@@ -95,15 +96,16 @@ fn create(path: &Path) -> Result<File, Error> {
 /// Consumer of the request ring.
 ///
 /// The client needs the published read index and semaphore only to compute free space. To save system
-/// calls they lag behind, by at most [`MOST_LAG`] chunks and always leaving room for the largest request
+/// calls they lag behind, by at most [`MAX_LAG`] chunks and always leaving room for the largest request
 /// of the service. Taken chunks are not marked. A client that increments the semaphore without writing
 /// makes the server read old requests again, at most one ring full.
 #[derive(Debug)]
 pub(super) struct Consumer {
-    files: Files,
+    files: RingFiles,
     at: usize,
     /// Chunks and words taken but not published.
-    lag: (u32, usize),
+    lag_chunks: u32,
+    lag_words: usize,
     /// Size of the service's largest request in bytes.
     largest: usize,
 }
@@ -111,9 +113,10 @@ pub(super) struct Consumer {
 impl Consumer {
     pub(super) fn create(base: &Path, max: usize, largest: usize) -> Result<Self, Error> {
         Ok(Self {
-            files: Files::create(base, max)?,
+            files: RingFiles::create(base, max)?,
             at: 0,
-            lag: (0, 0),
+            lag_chunks: 0,
+            lag_words: 0,
             largest: largest.min(max),
         })
     }
@@ -121,7 +124,7 @@ impl Consumer {
     /// Number of waiting chunks, by the semaphore.
     pub(super) fn waiting(&self) -> Result<usize, Error> {
         let counted = self.files.header.get(COUNT)?;
-        let waiting = counted.checked_sub(self.lag.0).ok_or(MISCOUNTED)? as usize;
+        let waiting = counted.checked_sub(self.lag_chunks).ok_or(MISCOUNTED)? as usize;
         if waiting > self.capacity() / CHUNK_HEADER {
             return Err(MISCOUNTED);
         }
@@ -139,13 +142,7 @@ impl Consumer {
         self.files.data.read(self.at, &mut first)?;
         let word =
             |i: usize| u32::from_ne_bytes([first[i], first[i + 1], first[i + 2], first[i + 3]]);
-        let (len, magic) = (word(0) as usize, word(4));
-        if magic != COMMITTED {
-            return Err(Error::Protocol("a chunk in the ring is not committed"));
-        }
-        if len > self.files.max {
-            return Err(Error::Protocol("a chunk in the ring is longer than agreed"));
-        }
+        let len = payload_len(word(0), word(4), self.files.max, self.files.data.words())?;
         let end = CHUNK_HEADER + len;
         let chunk = if end <= FIRST_READ {
             first[CHUNK_HEADER..end].to_vec()
@@ -157,16 +154,18 @@ impl Consumer {
         };
         let words = chunk_words(len);
         self.at = advance(self.at, words, self.files.data.words());
-        self.lag = (self.lag.0 + 1, self.lag.1 + words);
-        let room = self.capacity() - self.lag.1 * 4;
-        if self.lag.0 == MOST_LAG || room < self.largest + CHUNK_HEADER + CHUNK_MARGIN {
+        self.lag_chunks += 1;
+        self.lag_words += words;
+        let room = self.capacity() - self.lag_words * 4;
+        if self.lag_chunks == MAX_LAG || room < self.largest + CHUNK_HEADER + CHUNK_MARGIN {
             self.publish()?;
         }
         Ok(chunk)
     }
 
     fn publish(&mut self) -> Result<(), Error> {
-        let (chunks, _) = std::mem::take(&mut self.lag);
+        let chunks = std::mem::take(&mut self.lag_chunks);
+        self.lag_words = 0;
         self.files.header.add(COUNT, -(chunks as i8))?;
         self.files.header.set(READ_INDEX, self.at as u32)
     }
@@ -177,7 +176,7 @@ impl Consumer {
     }
 
     /// Marks the ring as closed: the client's next call fails at once.
-    pub(super) fn finish(&self) -> Result<(), Error> {
+    pub(super) fn mark_closed(&self) -> Result<(), Error> {
         self.files.header.set(REFERENCES, 0)
     }
 }
@@ -185,7 +184,7 @@ impl Consumer {
 /// Producer of the reply or event ring. It keeps its own write index.
 #[derive(Debug)]
 pub(super) struct Producer {
-    files: Files,
+    files: RingFiles,
     at: usize,
     /// Last known read index of the client.
     read: usize,
@@ -196,7 +195,7 @@ pub(super) struct Producer {
 impl Producer {
     pub(super) fn create(base: &Path, max: usize) -> Result<Self, Error> {
         Ok(Self {
-            files: Files::create(base, max)?,
+            files: RingFiles::create(base, max)?,
             at: 0,
             read: 0,
             ends: VecDeque::new(),

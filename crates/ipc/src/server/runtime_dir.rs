@@ -1,10 +1,10 @@
 //! The server's runtime directory and the ring files in it.
 
 use crate::Credentials;
-use crate::endpoint::{Service, trusted_owner};
+use crate::endpoint::{Service, is_trusted_owner};
 use crate::error::Error;
 use crate::server::limits::largest_request;
-use crate::server::ring::{Consumer, FILES, Producer, with_suffix};
+use crate::server::ring::{Consumer, Producer, SUFFIXES, with_suffix};
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{self, DirBuilder, File};
 use std::io;
@@ -16,7 +16,7 @@ const PREFIX: &str = "quorate-";
 
 /// The sticky bit, which means nothing in a directory that only its owner can write to. It shows
 /// that a server has made the directory. Unlike a file, it is there from `mkdir` to `rmdir`.
-const MARK: u32 = 0o1000;
+const STICKY_BIT: u32 = 0o1000;
 
 /// The control socket, which is the evidence in a directory of a release before 0.1.4.
 const CONTROL_SOCKET: &str = "control";
@@ -50,7 +50,7 @@ impl RuntimeDir {
         remove_abandoned(base);
         for n in 0..u32::MAX {
             let path = base.join(format!("{PREFIX}{}-{n}", std::process::id()));
-            match DirBuilder::new().mode(MARK | 0o700).create(&path) {
+            match DirBuilder::new().mode(STICKY_BIT | 0o700).create(&path) {
                 Ok(()) => {}
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => continue,
                 Err(error) => return Err(Error::system("mkdir", error)),
@@ -69,7 +69,7 @@ impl RuntimeDir {
         loop {
             remove_abandoned(base);
             DirBuilder::new()
-                .mode(MARK | 0o700)
+                .mode(STICKY_BIT | 0o700)
                 .create(&path)
                 .map_err(|error| Error::system("mkdir", error))?;
             if let Some(lock) = lock_if_abandoned(&path) {
@@ -84,7 +84,7 @@ impl RuntimeDir {
 
     /// Lets other users traverse the directory.
     pub(super) fn open(&mut self) -> Result<(), Error> {
-        passable(&self.path)?;
+        make_traversable(&self.path)?;
         self.open = true;
         Ok(())
     }
@@ -100,7 +100,7 @@ impl RuntimeDir {
         service: Service,
         client: &Credentials,
         max: u32,
-    ) -> Result<Rings, Error> {
+    ) -> Result<ServerRings, Error> {
         let path = self.path.join(id.to_string());
         DirBuilder::new()
             .mode(0o700)
@@ -109,25 +109,25 @@ impl RuntimeDir {
         let name = service.name();
         let bases = ["request", "response", "event"];
         let bases = bases.map(|kind| path.join(format!("qb-{kind}-{name}")));
-        let directory = Directory { path, bases };
+        let directory = ConnectionDir { path, bases };
         let max = max as usize;
-        let rings = Rings {
+        let rings = ServerRings {
             requests: Consumer::create(&directory.bases[0], max, largest_request(service))?,
             replies: Producer::create(&directory.bases[1], max)?,
             events: Producer::create(&directory.bases[2], max)?,
             directory,
         };
         if self.open {
-            rings.directory.hand_over(client)?;
+            rings.directory.give_to_client(client)?;
         }
         Ok(rings)
     }
 }
 
 /// Lets other users traverse a directory, but neither list nor change it.
-pub(super) fn passable(path: &Path) -> Result<(), Error> {
+pub(super) fn make_traversable(path: &Path) -> Result<(), Error> {
     // mkdir(2) would apply the umask.
-    let mode = fs::Permissions::from_mode(MARK | 0o711);
+    let mode = fs::Permissions::from_mode(STICKY_BIT | 0o711);
     fs::set_permissions(path, mode).map_err(|e| Error::system("chmod", e))
 }
 
@@ -139,36 +139,34 @@ impl Drop for RuntimeDir {
 
 /// A connection's directory and the files in it, removed with it.
 #[derive(Debug)]
-struct Directory {
+struct ConnectionDir {
     path: PathBuf,
     /// Paths of the rings without the suffixes of their files.
     bases: [PathBuf; 3],
 }
 
-impl Directory {
+impl ConnectionDir {
+    /// Returns the paths of the six files: the header file and the data file of each ring.
+    fn files(&self) -> impl Iterator<Item = PathBuf> {
+        let bases = self.bases.iter();
+        bases.flat_map(|base| SUFFIXES.map(|suffix| with_suffix(base, suffix)))
+    }
+
     /// Gives the files to the client. The directory stays the server's, so that their paths can be
     /// trusted.
-    fn hand_over(&self, client: &Credentials) -> Result<(), Error> {
-        for base in &self.bases {
-            for suffix in FILES {
-                lchown(
-                    with_suffix(base, suffix),
-                    Some(client.uid),
-                    Some(client.gid),
-                )
+    fn give_to_client(&self, client: &Credentials) -> Result<(), Error> {
+        for file in self.files() {
+            lchown(file, Some(client.uid), Some(client.gid))
                 .map_err(|e| Error::system("chown", e))?;
-            }
         }
-        passable(&self.path)
+        make_traversable(&self.path)
     }
 }
 
-impl Drop for Directory {
+impl Drop for ConnectionDir {
     fn drop(&mut self) {
-        for base in &self.bases {
-            for suffix in FILES {
-                let _ = fs::remove_file(with_suffix(base, suffix));
-            }
+        for file in self.files() {
+            let _ = fs::remove_file(file);
         }
         // Fails if the client has created files. They are removed with the server, because there may be
         // any number of them.
@@ -178,14 +176,14 @@ impl Drop for Directory {
 
 /// The rings of a connection.
 #[derive(Debug)]
-pub(super) struct Rings {
+pub(super) struct ServerRings {
     pub(super) requests: Consumer,
     pub(super) replies: Producer,
     pub(super) events: Producer,
-    directory: Directory,
+    directory: ConnectionDir,
 }
 
-impl Rings {
+impl ServerRings {
     /// Paths of the three rings, as sent to the client.
     pub(super) fn bases(&self) -> &[PathBuf; 3] {
         &self.directory.bases
@@ -198,21 +196,8 @@ pub fn remove_abandoned(base: &Path) {
         return;
     };
     for entry in entries.flatten() {
-        // Not every directory with the prefix is a server's: the archive of this project unpacks to one.
-        let name = entry.file_name();
-        let is_servers = |rest: &str| {
-            let is_number = |part: &str| part.parse::<u32>().is_ok();
-            rest.starts_with("served-")
-                || rest
-                    .split_once('-')
-                    .is_some_and(|(pid, n)| is_number(pid) && is_number(n))
-        };
-        if !name
-            .to_str()
-            .and_then(|name| name.strip_prefix(PREFIX))
-            .is_some_and(is_servers)
-            || !is_made_by_server(&entry.path())
-        {
+        let has_server_name = entry.file_name().to_str().is_some_and(is_server_name);
+        if !has_server_name || !is_made_by_server(&entry.path()) {
             continue;
         }
         // Keeps the lock until the directory is removed.
@@ -222,12 +207,23 @@ pub fn remove_abandoned(base: &Path) {
     }
 }
 
+/// Returns whether a directory's name is `quorate-served-*` or `quorate-PID-N`. The prefix alone
+/// does not identify a server's directory: this project's archive unpacks to `quorate-VERSION`.
+fn is_server_name(name: &str) -> bool {
+    let Some(rest) = name.strip_prefix(PREFIX) else {
+        return false;
+    };
+    let is_number = |part: &str| part.parse::<u32>().is_ok();
+    let are_numbers = |(pid, n)| is_number(pid) && is_number(n);
+    rest.starts_with("served-") || rest.split_once('-').is_some_and(are_numbers)
+}
+
 /// A user's directory can have a server's name too, such as `quorate-20270103-1200`.
 fn is_made_by_server(path: &Path) -> bool {
     let mode = fs::symlink_metadata(path).map_or(0, |meta| meta.mode() & 0o1777);
     let control = fs::symlink_metadata(path.join(CONTROL_SOCKET));
     let has_control_socket = control.is_ok_and(|meta| meta.file_type().is_socket());
-    matches!(mode & !MARK, 0o700 | 0o711) && (mode & MARK != 0 || has_control_socket)
+    matches!(mode & !STICKY_BIT, 0o700 | 0o711) && (mode & STICKY_BIT != 0 || has_control_socket)
 }
 
 /// Removes a directory if it exists, also if programs have made directories in it read-only.
@@ -247,7 +243,7 @@ pub fn remove_tree(directory: &Path) -> io::Result<()> {
 }
 
 fn make_writable(directory: &Path) -> io::Result<()> {
-    fs::set_permissions(directory, fs::Permissions::from_mode(MARK | 0o700))?;
+    fs::set_permissions(directory, fs::Permissions::from_mode(STICKY_BIT | 0o700))?;
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         if entry.file_type()?.is_dir() {
@@ -260,7 +256,7 @@ fn make_writable(directory: &Path) -> io::Result<()> {
 /// Locks a directory of this user unless another server has locked it.
 fn lock_if_abandoned(path: &Path) -> Option<File> {
     let before = fs::symlink_metadata(path).ok()?;
-    if !before.is_dir() || !trusted_owner(before.uid()) {
+    if !before.is_dir() || !is_trusted_owner(before.uid()) {
         return None;
     }
     let dir = File::open(path).ok()?;
@@ -284,7 +280,7 @@ mod tests {
             fs::create_dir_all(dir.join("7")).unwrap();
             fs::write(dir.join("7/qb-event-cmap-data"), b"x").unwrap();
         }
-        fs::set_permissions(&abandoned, fs::Permissions::from_mode(MARK | 0o700)).unwrap();
+        fs::set_permissions(&abandoned, fs::Permissions::from_mode(STICKY_BIT | 0o700)).unwrap();
         let [of_user, of_earlier_release] =
             ["quorate-20270103-1200", "quorate-3-0"].map(|name| base.join(name));
         for dir in [&of_user, &of_earlier_release] {
@@ -310,7 +306,7 @@ mod tests {
     fn named_replaces_only_abandoned_directory() {
         let base = crate::server::testing::private_dir("named");
         DirBuilder::new()
-            .mode(MARK | 0o700)
+            .mode(STICKY_BIT | 0o700)
             .create(base.join("quorate-served-one"))
             .unwrap();
         fs::write(base.join("quorate-served-one/socket"), b"x").unwrap();

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
 /// A file system with less space counts as full: a write has failed, and other files have been removed since.
-const LEAST_SPACE: u64 = 64 << 10;
+const MIN_FREE_SPACE: u64 = 64 << 10;
 
 /// A resource that has run out.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,7 +40,8 @@ impl Shortage {
         } else {
             state.f_bavail
         };
-        let lacks_blocks = state.f_blocks > 0 && free.saturating_mul(state.f_frsize) < LEAST_SPACE;
+        let lacks_blocks =
+            state.f_blocks > 0 && free.saturating_mul(state.f_frsize) < MIN_FREE_SPACE;
         let lacks_inodes = state.f_files > 0 && state.f_favail == 0;
         let is_writable = !state.f_flag.contains(StatVfsMountFlags::RDONLY);
         (is_writable && (lacks_blocks || lacks_inodes)).then(|| Self::Space(directory.to_owned()))

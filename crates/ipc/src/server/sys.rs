@@ -15,7 +15,7 @@ pub(super) struct Poller(OwnedFd);
 
 /// A descriptor's readiness.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Ready {
+pub(super) struct Readiness {
     pub(super) token: u64,
     pub(super) readable: bool,
     pub(super) writable: bool,
@@ -53,7 +53,7 @@ impl Poller {
     }
 
     /// Waits until a descriptor is ready or the timeout has passed. May return early.
-    pub(super) fn wait(&self, timeout: Option<Duration>) -> Result<Vec<Ready>, Error> {
+    pub(super) fn wait(&self, timeout: Option<Duration>) -> Result<Vec<Readiness>, Error> {
         let nothing = Event {
             flags: EventFlags::empty(),
             data: EventData::new_u64(0),
@@ -77,7 +77,7 @@ impl Poller {
         };
         let ready = |event: &Event| {
             let (flags, data) = (event.flags, event.data);
-            Ready {
+            Readiness {
                 token: data.u64(),
                 readable: flags.contains(EventFlags::IN),
                 writable: flags.contains(EventFlags::OUT),

@@ -25,14 +25,14 @@ use crate::error::Error;
 const CAPACITY: usize = 64;
 
 /// The sockets that a child must close. A zeroed table is empty.
-struct Table {
+struct SocketTable {
     /// The number of children that have begun to read `sockets`.
     children: AtomicU64,
     sockets: [AtomicU64; CAPACITY],
 }
 
 /// This process's table, which is never unmapped; NULL until a thread needs it.
-static TABLE: AtomicPtr<Table> = AtomicPtr::new(ptr::null_mut());
+static TABLE: AtomicPtr<SocketTable> = AtomicPtr::new(ptr::null_mut());
 
 thread_local! {
     static IS_ENABLED: Cell<bool> = const { Cell::new(false) };
@@ -40,9 +40,9 @@ thread_local! {
 
 /// The lower half of a socket's inode, followed by its descriptor.
 #[derive(Clone, Copy, PartialEq, Eq)]
-struct Entry(u64);
+struct SocketId(u64);
 
-impl Entry {
+impl SocketId {
     /// `None` unless the descriptor is an open socket.
     fn of(fd: RawFd) -> Option<Self> {
         let mut status = MaybeUninit::<libc::stat>::uninit();
@@ -62,12 +62,12 @@ impl Entry {
     }
 }
 
-impl Table {
+impl SocketTable {
     fn insert(&self, socket: &OwnedFd) -> Result<(), Error> {
-        let new = Entry::of(socket.as_raw_fd()).ok_or_else(|| Error::last_os("fstat"))?;
+        let new = SocketId::of(socket.as_raw_fd()).ok_or_else(|| Error::last_os("fstat"))?;
         for slot in &self.sockets {
             let replaced = slot.fetch_update(SeqCst, SeqCst, |old| {
-                (!Entry(old).is_open()).then_some(new.0)
+                (!SocketId(old).is_open()).then_some(new.0)
             });
             if replaced.is_ok() {
                 return Ok(());
@@ -80,7 +80,7 @@ impl Table {
 /// Enables close-on-fork for the connections that the calling thread opens from now on.
 pub(crate) fn enable_in_this_thread() -> Result<(), Error> {
     if TABLE.load(SeqCst).is_null() {
-        let table = map_shared_zeros(size_of::<Table>())?.cast().as_ptr();
+        let table = map_shared_zeros(size_of::<SocketTable>())?.cast().as_ptr();
         // Leaks a page if another thread was faster.
         let _ = TABLE.compare_exchange(ptr::null_mut(), table, SeqCst, SeqCst);
     }
@@ -88,7 +88,7 @@ pub(crate) fn enable_in_this_thread() -> Result<(), Error> {
     Ok(())
 }
 
-fn table_of_this_thread() -> Option<&'static Table> {
+fn table_of_this_thread() -> Option<&'static SocketTable> {
     // Check `TABLE` first, so that only libncssdk reaches the thread-local, whose first use can
     // abort for lack of memory.
     // SAFETY: the table stays mapped while `TABLE` points to it, and consists of atomics.
@@ -126,7 +126,7 @@ pub(crate) fn close_in_child() {
     };
     table.children.fetch_add(1, SeqCst);
     for slot in &table.sockets {
-        let entry = Entry(slot.load(SeqCst));
+        let entry = SocketId(slot.load(SeqCst));
         if entry.is_open() {
             // The C library's `close` is a cancellation point, and `fork` must not become one.
             // SAFETY: the socket's owner is a thread of the parent, which the child does not have.
@@ -134,7 +134,7 @@ pub(crate) fn close_in_child() {
         }
     }
     // SAFETY: this is the child's only thread, and `TABLE` no longer points to the mapping.
-    unsafe { libc::munmap(address.cast(), size_of::<Table>()) };
+    unsafe { libc::munmap(address.cast(), size_of::<SocketTable>()) };
 }
 
 #[cfg(test)]
@@ -155,14 +155,14 @@ mod tests {
         let result = socket(|| {
             let socket = unbound()?;
             if kept.get().is_none() {
-                let entry = Entry::of(socket.as_raw_fd()).unwrap();
+                let entry = SocketId::of(socket.as_raw_fd()).unwrap();
                 assert_eq!(in_child(|| entry.is_open().into()), 1);
                 kept.set(Some(entry));
             }
             Ok(socket)
         })
         .unwrap();
-        let entry = Entry::of(result.as_raw_fd()).unwrap();
+        let entry = SocketId::of(result.as_raw_fd()).unwrap();
         assert!(kept.get() != Some(entry));
         assert_eq!(in_child(|| entry.is_open().into()), 0);
     }

@@ -20,7 +20,7 @@ pub struct Credentials {
 /// A buffer for ancillary data. It fits only one set of credentials, so that the kernel drops
 /// descriptors that a client attaches.
 #[repr(C, align(8))]
-struct Control([u8; CONTROL_LEN]);
+struct ControlBuffer([u8; CONTROL_LEN]);
 
 // SAFETY: CMSG_SPACE only computes.
 const CONTROL_LEN: usize =
@@ -31,7 +31,7 @@ pub(crate) fn recv_with_credentials(
     fd: BorrowedFd<'_>,
     buffer: &mut [u8],
 ) -> Result<(Transfer, Option<Credentials>), Error> {
-    let mut control = Control([0; CONTROL_LEN]);
+    let mut control = ControlBuffer([0; CONTROL_LEN]);
     let mut part = libc::iovec {
         iov_base: buffer.as_mut_ptr().cast(),
         iov_len: buffer.len(),

@@ -10,7 +10,7 @@ use zerocopy::FromZeros;
 
 /// Limits a wait for the lock, because signals are blocked during the wait. The lock is held for
 /// microseconds, unless its holder is stopped.
-const LIMIT_NS: libc::c_long = 100_000_000;
+const LOCK_TIMEOUT_NS: libc::c_long = 100_000_000;
 
 /// A value and `len` bytes, protected by a lock, in memory that is shared with forked children.
 ///
@@ -46,12 +46,12 @@ pub(crate) struct Locked<'a, T> {
 }
 
 /// The result of locking.
-pub(crate) enum Lock<'a, T> {
+pub(crate) enum LockResult<'a, T> {
     Taken(Locked<'a, T>),
     /// The last holder was killed, or left by a jump where a sandbox does not allow blocking
     /// signals. Its changes may be incomplete.
     Abandoned(Locked<'a, T>),
-    /// Another thread or process still holds the lock after [`LIMIT_NS`].
+    /// Another thread or process still holds the lock after [`LOCK_TIMEOUT_NS`].
     Busy,
 }
 
@@ -89,17 +89,17 @@ impl<T: FromZeros + Sync> ForkShared<T> {
     }
 
     #[inline(always)]
-    pub(crate) fn lock(&self) -> Lock<'_, T> {
+    pub(crate) fn lock(&self) -> LockResult<'_, T> {
         // SAFETY: the mutex was initialized by `new`.
         match unsafe { libc::pthread_mutex_trylock(self.mutex()) } {
-            0 => Lock::Taken(self.locked()),
+            0 => LockResult::Taken(self.locked()),
             libc::EBUSY => self.wait(),
-            error => self.abandoned(error),
+            error => self.after_error(error),
         }
     }
 
     #[cold]
-    fn wait(&self) -> Lock<'_, T> {
+    fn wait(&self) -> LockResult<'_, T> {
         let mut end = libc::timespec {
             tv_sec: 0,
             tv_nsec: 0,
@@ -107,7 +107,7 @@ impl<T: FromZeros + Sync> ForkShared<T> {
         // SAFETY: `end` is writable, and the mutex was initialized by `new`.
         let error = unsafe {
             libc::clock_gettime(libc::CLOCK_REALTIME, &mut end);
-            end.tv_nsec += LIMIT_NS;
+            end.tv_nsec += LOCK_TIMEOUT_NS;
             if end.tv_nsec >= 1_000_000_000 {
                 end.tv_nsec -= 1_000_000_000;
                 end.tv_sec += 1;
@@ -115,22 +115,22 @@ impl<T: FromZeros + Sync> ForkShared<T> {
             libc::pthread_mutex_timedlock(self.mutex(), &end)
         };
         match error {
-            0 => Lock::Taken(self.locked()),
-            error => self.abandoned(error),
+            0 => LockResult::Taken(self.locked()),
+            error => self.after_error(error),
         }
     }
 
     #[cold]
-    fn abandoned(&self, error: libc::c_int) -> Lock<'_, T> {
+    fn after_error(&self, error: libc::c_int) -> LockResult<'_, T> {
         match error {
             libc::EOWNERDEAD => {
                 // SAFETY: this thread holds the mutex.
                 unsafe { libc::pthread_mutex_consistent(self.mutex()) };
-                Lock::Abandoned(self.locked())
+                LockResult::Abandoned(self.locked())
             }
             // This thread already holds the mutex.
-            libc::EDEADLK => Lock::Abandoned(self.locked()),
-            _ => Lock::Busy,
+            libc::EDEADLK => LockResult::Abandoned(self.locked()),
+            _ => LockResult::Busy,
         }
     }
 }
@@ -222,7 +222,7 @@ mod tests {
     use std::sync::atomic::AtomicU32;
 
     fn add(shared: &ForkShared<AtomicU32>) -> bool {
-        let (Lock::Taken(value) | Lock::Abandoned(value)) = shared.lock() else {
+        let (LockResult::Taken(value) | LockResult::Abandoned(value)) = shared.lock() else {
             return false;
         };
         let seen = value.load(Ordering::Relaxed);
@@ -265,7 +265,7 @@ mod tests {
             std::mem::forget(shared.lock());
             0
         });
-        assert!(matches!(shared.lock(), Lock::Abandoned(_)));
-        assert!(matches!(shared.lock(), Lock::Taken(_)));
+        assert!(matches!(shared.lock(), LockResult::Abandoned(_)));
+        assert!(matches!(shared.lock(), LockResult::Taken(_)));
     }
 }

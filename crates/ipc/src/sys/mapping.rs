@@ -25,7 +25,7 @@ impl Mapping {
     /// Maps the first `len` bytes, which must exist. The file's size is not checked if a sandbox
     /// refuses `fstat`.
     pub(crate) fn new(file: &File, len: usize) -> Result<Self, Error> {
-        if len == 0 || super::status(file).is_ok_and(|file| file.st_size < len as i64) {
+        if len == 0 || super::fstat(file).is_ok_and(|file| file.st_size < len as i64) {
             return Err(Error::Protocol("a shared file is smaller than announced"));
         }
         // SAFETY: a new mapping at an address of the kernel's choice touches no

@@ -54,20 +54,20 @@ impl<'a> RecvBuf<'a> {
         unsafe { self.advance(len) };
     }
 
-    /// Lets a system call append up to `most` bytes. `call` returns the length of the message. The
+    /// Lets a system call append up to `max_len` bytes. `call` returns the length of the message. The
     /// bytes are zeroed first, which costs little compared to the system call.
     pub(crate) fn read<E>(
         &mut self,
-        most: usize,
+        max_len: usize,
         call: impl FnOnce(&mut [u8]) -> Result<usize, E>,
     ) -> Result<usize, E> {
-        let most = most.min(self.left());
-        let room = &mut self.left[..most];
+        let max_len = max_len.min(self.left());
+        let room = &mut self.left[..max_len];
         room.fill(MaybeUninit::new(0));
         // SAFETY: the whole slice was just zeroed, and a `&mut [u8]` cannot make it uninitialized.
         let read = call(unsafe { &mut *(std::ptr::from_mut(room) as *mut [u8]) })?;
-        // SAFETY: `most` bytes were initialized above.
-        unsafe { self.advance(read.min(most)) };
+        // SAFETY: `max_len` bytes were initialized above.
+        unsafe { self.advance(read.min(max_len)) };
         Ok(read)
     }
 

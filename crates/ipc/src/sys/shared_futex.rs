@@ -63,12 +63,12 @@ impl SharedFutex {
     /// truncated and no longer contains the word.
     pub(crate) fn add_and_wake(&self, offset: usize, delta: i8) -> bool {
         let word = self.0.address(offset);
-        let lacking = if delta < 0 && !*EXTENDS_SIGN {
+        let missing_bits = if delta < 0 && !*EXTENDS_SIGN {
             OPERAND_BITS..32
         } else {
             0..0
         };
-        let mut operations = lacking
+        let mut operations = missing_bits
             .map(|bit| ADD_BIT | bit << OPERAND_BITS)
             .chain([add(delta)]);
         // SAFETY: the word is inside the mapping, which lives as long as `self`.
