@@ -4,7 +4,6 @@ use crate::process::Signals;
 use crate::{Connection, Endpoint, Error, sys};
 use std::ffi::OsString;
 use std::os::fd::BorrowedFd;
-use std::time::Duration;
 
 #[doc(hidden)]
 impl Endpoint {
@@ -34,6 +33,5 @@ impl Signals {
 /// Whether a socket is writable now, or has hung up.
 #[deprecated(note = "poll the descriptor")]
 pub fn has_room(fd: BorrowedFd<'_>) -> Result<bool, Error> {
-    let [socket] = sys::wait_ready([(fd, sys::WRITE)], Some(Duration::ZERO))?;
-    Ok(socket.writable || socket.hung_up)
+    sys::is_writable(fd)
 }

@@ -163,13 +163,6 @@ pub(crate) fn set_option(fd: BorrowedFd<'_>, option: libc::c_int, value: i32) ->
     })
 }
 
-/// The kernel attaches the sender's credentials to messages.
-pub(crate) const PASS_CREDENTIALS: libc::c_int = libc::SO_PASSCRED;
-/// Size of the send buffer in bytes.
-pub(crate) const SEND_BUFFER: libc::c_int = libc::SO_SNDBUF;
-/// Size of the receive buffer in bytes.
-pub(crate) const RECEIVE_BUFFER: libc::c_int = libc::SO_RCVBUF;
-
 /// The peer's process and effective ids when it connected or started to listen. The process id is 0
 /// if the peer is in another pid namespace.
 ///

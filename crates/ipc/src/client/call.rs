@@ -156,7 +156,7 @@ impl<T: Transport> CallStep<'_, T> {
     pub(super) fn request(&mut self, request: &[u8]) -> Result<(), Error> {
         if self.state.awaits_reply() {
             // The daemon does not read requests that were not announced.
-            self.conn.notify(self.transport, &self.state, self.call)?;
+            self.conn.notify(self.transport, self.call)?;
             self.wait_for_turn()?;
         }
         self.send(&[request], true)?;
@@ -349,15 +349,11 @@ impl<T: Transport> CallStep<'_, T> {
         // Copy the reply before dequeuing it, so that it survives if this process is killed.
         if let (true, Some(len)) = (for_caller, transport.peek(state, &mut []).map_err(broken)?) {
             let copy = |buf: &mut [u8]| transport.peek(state, buf).map(drop);
-            state
-                .kept
-                .insert(ticket, len, buffer, copy)
-                .map_err(broken)?;
+            let inserted = state.kept.insert(ticket, len, buffer, copy);
+            inserted.map_err(broken)?;
         }
-        let taken = transport
-            .receive(state, &mut RecvBuf::none())
-            .map_err(broken)?;
-        if taken.is_some() {
+        let taken = transport.receive(state, &mut RecvBuf::none());
+        if taken.map_err(broken)?.is_some() {
             self.end_turn(false);
         }
         Ok(())

@@ -78,7 +78,7 @@ impl Connecting {
             Endpoint::classify(endpoint.is_system(), uid)?;
         }
         // A sandbox may refuse this.
-        let _ = sys::set_option(setup.as_fd(), sys::PASS_CREDENTIALS, 1);
+        let _ = sys::set_option(setup.as_fd(), libc::SO_PASSCRED, 1);
         let mut request = ConnectionRequest::new(options.max_msg_size);
         if !endpoint.is_system() {
             request.callbacks = callbacks;
@@ -109,7 +109,7 @@ impl Connecting {
             return Err(error);
         }
         let daemon = Endpoint::classify(self.is_system, self.uid)?;
-        let _ = sys::set_option(setup.as_fd(), sys::PASS_CREDENTIALS, 0);
+        let _ = sys::set_option(setup.as_fd(), libc::SO_PASSCRED, 0);
         let response = &*self.response;
         check_header(&response.header)?;
         if response.max_msg_size < self.options.max_msg_size.min(min_msg_size(self.service)) {

@@ -76,11 +76,8 @@ impl Cleanup {
     pub(super) fn remove_rings(&self) {
         // A daemon that stops cleanly leaves no files, and a seccomp filter may not expect
         // `unlinkat` in that case.
-        if self
-            .named_files()
-            .last()
-            .is_some_and(|file| !sys::exists(file))
-        {
+        let last = self.named_files().last();
+        if last.is_some_and(|file| !sys::exists(file)) {
             return;
         }
         for file in self.named_files() {

@@ -125,12 +125,8 @@ impl Transport for Datagrams {
         })
     }
 
-    fn receive(
-        &self,
-        state: &SharedState,
-        reply: &mut RecvBuf<'_>,
-    ) -> Result<Option<usize>, Error> {
-        let len = self.take(&self.calls, Counter::Responses, usize::MAX, reply)?;
+    fn receive(&self, state: &SharedState, buf: &mut RecvBuf<'_>) -> Result<Option<usize>, Error> {
+        let len = self.take(&self.calls, Counter::Responses, usize::MAX, buf)?;
         add(&state.received, len.is_some().into());
         Ok(len)
     }
@@ -157,12 +153,7 @@ impl Transport for Datagrams {
         false
     }
 
-    fn event_queued(
-        &self,
-        _: &SharedState,
-        _: BorrowedFd<'_>,
-        ready: Ready,
-    ) -> Result<bool, Error> {
+    fn find_event(&self, _: &SharedState, _: BorrowedFd<'_>, ready: Ready) -> Result<bool, Error> {
         if !ready.readable || !ready.hung_up {
             return Ok(ready.readable);
         }
@@ -189,7 +180,7 @@ fn connect_socket(base: &[u8], ours: &str, theirs: &str, max: i32) -> Result<Own
     let address = |suffix: &str| Address::abstract_name(&try_concat(&[base, suffix.as_bytes()])?);
     sys::bind(socket.as_fd(), &address(ours)?)?;
     sys::connect(socket.as_fd(), &address(theirs)?)?;
-    sys::set_option(socket.as_fd(), sys::SEND_BUFFER, max)?;
-    sys::set_option(socket.as_fd(), sys::RECEIVE_BUFFER, max)?;
+    sys::set_option(socket.as_fd(), libc::SO_SNDBUF, max)?;
+    sys::set_option(socket.as_fd(), libc::SO_RCVBUF, max)?;
     Ok(socket)
 }

@@ -416,7 +416,7 @@ impl Connection {
         let queued = if ready.readable || ready.hung_up {
             let state = self.lock(&Call::new())?;
             let setup = self.setup.as_fd();
-            with_transport!(&self.channel, t => t.event_queued(&state, setup, ready))
+            with_transport!(&self.channel, t => t.find_event(&state, setup, ready))
                 .map_err(|error| self.mark_broken(error))?
         } else {
             false
@@ -441,19 +441,14 @@ impl Connection {
     fn announce<T: Transport>(&self, transport: &T, call: &Call) -> Result<(), Error> {
         let is_shared = !self.forks.is_unforked();
         let _lock = is_shared.then(|| self.lock(call)).transpose()?;
-        self.notify(transport, self.state.get(), call)
+        self.notify(transport, call)
     }
 
     #[inline(always)]
-    fn notify<T: Transport>(
-        &self,
-        transport: &T,
-        state: &SharedState,
-        call: &Call,
-    ) -> Result<(), Error> {
-        match transport.notify(state, self.setup.as_fd()) {
+    fn notify<T: Transport>(&self, transport: &T, call: &Call) -> Result<(), Error> {
+        match transport.notify(self.state.get(), self.setup.as_fd()) {
             Ok(true) => Ok(()),
-            Ok(false) => Err(self.pause_for_notify(transport, state, call)),
+            Ok(false) => Err(self.pause_for_notify(transport, call)),
             Err(error) => Err(self.mark_broken(error)),
         }
     }
@@ -462,14 +457,9 @@ impl Connection {
     /// of memory or because the socket's buffer cannot be enlarged. If the call gives up, the
     /// daemon may be blocked on that byte, and only shutting down the socket unblocks the daemon.
     #[cold]
-    fn pause_for_notify<T: Transport>(
-        &self,
-        transport: &T,
-        state: &SharedState,
-        call: &Call,
-    ) -> Error {
+    fn pause_for_notify<T: Transport>(&self, transport: &T, call: &Call) -> Error {
         let error = self.pause_for_room(transport, call);
-        if matches!(error, Error::Pending(_)) || !transport.can_block_daemon(state) {
+        if matches!(error, Error::Pending(_)) || !transport.can_block_daemon(self.state.get()) {
             return error;
         }
         sys::shutdown(self.setup.as_fd());

@@ -279,7 +279,7 @@ fn send_notifications(socket: BorrowedFd<'_>, count: usize) -> Result<Transfer, 
         return Ok(done);
     }
     // The kernel grants twice `net.core.wmem_max`. A sandbox may refuse the call.
-    let _ = sys::set_option(socket, sys::SEND_BUFFER, i32::MAX);
+    let _ = sys::set_option(socket, libc::SO_SNDBUF, i32::MAX);
     sys::send(socket, bytes)
 }
 
@@ -381,21 +381,18 @@ impl<R: Ring> Transport for Rings<R> {
         if !self.response.has_chunk()? {
             return Ok(None);
         }
-        let (at, reply) = (get(&state.reply_index) as usize, &mut reply.into());
-        Ok(Some(self.response.read(at, self.max_msg_size, reply)?.len))
+        let at = get(&state.reply_index) as usize;
+        let buf = &mut reply.into();
+        Ok(Some(self.response.read(at, self.max_msg_size, buf)?.len))
     }
 
     #[inline(always)]
-    fn receive(
-        &self,
-        state: &SharedState,
-        reply: &mut RecvBuf<'_>,
-    ) -> Result<Option<usize>, Error> {
+    fn receive(&self, state: &SharedState, buf: &mut RecvBuf<'_>) -> Result<Option<usize>, Error> {
         if !self.response.has_chunk()? {
             return Ok(None);
         }
         let at = get(&state.reply_index) as usize;
-        let chunk = self.response.read(at, self.max_msg_size, reply)?;
+        let chunk = self.response.read(at, self.max_msg_size, buf)?;
         state.begin(RingOp::Reply, chunk.next);
         self.response.try_wait()?;
         self.response.release(at, chunk.next)?;
@@ -434,7 +431,7 @@ impl<R: Ring> Transport for Rings<R> {
     }
 
     /// Removes notification bytes without an event, which would make the socket readable forever.
-    fn event_queued(
+    fn find_event(
         &self,
         state: &SharedState,
         socket: BorrowedFd<'_>,

@@ -60,8 +60,7 @@ pub(super) trait Transport {
 
     /// Takes the reply, if it has arrived, and increments `state.received`. Returns the reply's
     /// length.
-    fn receive(&self, state: &SharedState, reply: &mut RecvBuf<'_>)
-    -> Result<Option<usize>, Error>;
+    fn receive(&self, state: &SharedState, buf: &mut RecvBuf<'_>) -> Result<Option<usize>, Error>;
 
     /// Prepares a wait for a reply and returns what to wait for, or `None` if the reply has
     /// arrived.
@@ -82,7 +81,7 @@ pub(super) trait Transport {
     fn has_event(&self) -> bool;
 
     /// Whether an event is queued after poll has reported `ready`.
-    fn event_queued(
+    fn find_event(
         &self,
         state: &SharedState,
         setup: BorrowedFd<'_>,

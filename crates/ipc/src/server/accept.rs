@@ -2,7 +2,7 @@
 
 use super::connection::Connection;
 use super::pending::{Handshake, PendingConnection};
-use super::runtime_dir::ServerRings;
+use super::runtime_dir::RingSet;
 use super::{ClientInfo, ConnId, ListenerId, MAX_ACCEPTS, Server, ServerEvent};
 use std::collections::BTreeSet;
 use std::os::fd::AsFd;
@@ -108,7 +108,7 @@ impl Server {
         pending: &PendingConnection,
         request: Handshake,
         authorize: &mut impl FnMut(&ClientInfo) -> Result<(), i32>,
-    ) -> Result<(ClientInfo, ServerRings, u32), i32> {
+    ) -> Result<(ClientInfo, RingSet, u32), i32> {
         let listener = self.listeners.get(&pending.listener).ok_or(libc::ENOSYS)?;
         if self.connections.len() >= self.limits.connections {
             return Err(libc::EMFILE);
@@ -136,7 +136,7 @@ impl Server {
         id: u64,
         stream: UnixStream,
         client: ClientInfo,
-        rings: ServerRings,
+        rings: RingSet,
         events: &mut Vec<ServerEvent>,
     ) {
         let connection = Connection::new(stream, client, rings, self.limits.queued_bytes);

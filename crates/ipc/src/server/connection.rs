@@ -1,7 +1,7 @@
 //! An established connection: requests, replies, events, flow control.
 
 use super::ring::Producer;
-use super::runtime_dir::ServerRings;
+use super::runtime_dir::RingSet;
 use super::sys::has_unread;
 use super::{ClientInfo, ConnId, Server};
 use crate::error::Error;
@@ -25,7 +25,7 @@ pub(super) struct Connection {
     pub(super) listener: u64,
     client: ClientInfo,
     stream: UnixStream,
-    rings: ServerRings,
+    rings: RingSet,
     replies: VecDeque<Vec<u8>>,
     events: VecDeque<Vec<u8>>,
     queued_bytes: usize,
@@ -62,7 +62,7 @@ impl Connection {
     pub(super) fn new(
         stream: UnixStream,
         client: ClientInfo,
-        rings: ServerRings,
+        rings: RingSet,
         queue_limit: usize,
     ) -> Self {
         Self {

@@ -54,7 +54,7 @@ impl Listener {
             .set_nonblocking(true)
             .map_err(|e| Error::system("fcntl", e))?;
         // Accepted sockets inherit the option, so that data sent before accept carries credentials.
-        sys::set_option(listener.socket.as_fd(), sys::PASS_CREDENTIALS, 1)?;
+        sys::set_option(listener.socket.as_fd(), libc::SO_PASSCRED, 1)?;
         Ok(listener)
     }
 

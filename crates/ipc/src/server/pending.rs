@@ -1,6 +1,6 @@
 //! Pending (half-open) connections: accepted, handshake not finished.
 
-use super::runtime_dir::ServerRings;
+use super::runtime_dir::RingSet;
 use crate::Credentials;
 use crate::error::Error;
 use crate::handshake::{ConnectionRequest, ConnectionResponse, PATH_LEN, TYPE_SHM};
@@ -74,7 +74,7 @@ impl PendingConnection {
         if request.header.id != AUTHENTICATE {
             return Err(Error::Protocol("the connection request has a wrong id"));
         }
-        sys::set_option(self.stream.as_fd(), sys::PASS_CREDENTIALS, 0)?;
+        sys::set_option(self.stream.as_fd(), libc::SO_PASSCRED, 0)?;
         Ok(Some(Handshake {
             credentials,
             max_msg_size: request.max_msg_size,
@@ -83,15 +83,10 @@ impl PendingConnection {
     }
 
     /// Accepts the client: sends the paths and the message size of its rings.
-    pub(super) fn send_accepted(
-        &self,
-        id: u64,
-        granted: u32,
-        rings: &ServerRings,
-    ) -> Result<(), Error> {
+    pub(super) fn send_accepted(&self, id: u64, size: u32, rings: &RingSet) -> Result<(), Error> {
         let mut response = empty_response();
         response.connection_type = TYPE_SHM;
-        response.max_msg_size = granted;
+        response.max_msg_size = size;
         response.connection = id;
         let [request, reply, event] = rings.bases();
         set_path(&mut response.request, request)?;

@@ -100,7 +100,7 @@ impl RuntimeDir {
         service: Service,
         client: &Credentials,
         max: u32,
-    ) -> Result<ServerRings, Error> {
+    ) -> Result<RingSet, Error> {
         let path = self.path.join(id.to_string());
         DirBuilder::new()
             .mode(0o700)
@@ -111,7 +111,7 @@ impl RuntimeDir {
         let bases = bases.map(|kind| path.join(format!("qb-{kind}-{name}")));
         let directory = ConnectionDir { path, bases };
         let max = max as usize;
-        let rings = ServerRings {
+        let rings = RingSet {
             requests: Consumer::create(&directory.bases[0], max, largest_request(service))?,
             replies: Producer::create(&directory.bases[1], max)?,
             events: Producer::create(&directory.bases[2], max)?,
@@ -176,14 +176,14 @@ impl Drop for ConnectionDir {
 
 /// The rings of a connection.
 #[derive(Debug)]
-pub(super) struct ServerRings {
+pub(super) struct RingSet {
     pub(super) requests: Consumer,
     pub(super) replies: Producer,
     pub(super) events: Producer,
     directory: ConnectionDir,
 }
 
-impl ServerRings {
+impl RingSet {
     /// Paths of the three rings, as sent to the client.
     pub(super) fn bases(&self) -> &[PathBuf; 3] {
         &self.directory.bases

@@ -33,17 +33,16 @@ impl Shortage {
     /// The shortage of a directory whose file system is full.
     #[must_use]
     pub fn of_space(directory: &Path) -> Option<Self> {
-        let state = statvfs(directory).ok()?;
+        let fs = statvfs(directory).ok()?;
         // Only root can use the reserved blocks. A total of 0 means that there is no limit.
         let free = if crate::sys::effective_uid() == 0 {
-            state.f_bfree
+            fs.f_bfree
         } else {
-            state.f_bavail
+            fs.f_bavail
         };
-        let lacks_blocks =
-            state.f_blocks > 0 && free.saturating_mul(state.f_frsize) < MIN_FREE_SPACE;
-        let lacks_inodes = state.f_files > 0 && state.f_favail == 0;
-        let is_writable = !state.f_flag.contains(StatVfsMountFlags::RDONLY);
+        let lacks_blocks = fs.f_blocks > 0 && free.saturating_mul(fs.f_frsize) < MIN_FREE_SPACE;
+        let lacks_inodes = fs.f_files > 0 && fs.f_favail == 0;
+        let is_writable = !fs.f_flag.contains(StatVfsMountFlags::RDONLY);
         (is_writable && (lacks_blocks || lacks_inodes)).then(|| Self::Space(directory.to_owned()))
     }
 }
