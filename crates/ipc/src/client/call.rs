@@ -1,4 +1,25 @@
-//! A request, from its first step to its reply.
+//! Sends a request and finds its reply, on a connection that several threads and processes share.
+//!
+//! Replies have no sequence number, so only one request may be waiting for its reply at a time. The
+//! connection counts the requests that were sent and the replies that were taken. A call's *ticket*
+//! is the number of its request. A new call waits for its *turn*, that is, until both counts are
+//! equal.
+//!
+//! A caller may never take its reply, because it has timed out, was cancelled or was killed. The
+//! next call then takes that reply itself. Unless the caller has timed out, the reply goes to the
+//! *kept replies* (`kept_replies.rs`), in case the caller was only slow:
+//!
+//! ```text
+//!                                                   sent  received
+//! A sends its request, and gets ticket 8              8      7
+//! B finds A's reply in the ring, and waits 10 ms      8      7
+//! B moves that reply to the kept replies              8      8
+//! B sends its request, and gets ticket 9              9      8
+//! A continues, and finds reply 8 in the kept replies
+//! ```
+//!
+//! A [`Call`] is what a request remembers between its non-blocking steps, and a [`CallStep`] is the
+//! work that a step does under the connection's lock.
 
 use super::relaxed::{get, set};
 use super::transport::Transport;
@@ -18,8 +39,8 @@ use std::time::{Duration, Instant};
 /// because the daemon's death does not wake the waiters of a semaphore.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The limit up to which the interval doubles during a long wait. Frequent checks by a thousand
-/// clients would starve the daemon.
+/// The limit up to which the interval between checks of the connection doubles during a long wait.
+/// Frequent checks by a thousand clients would starve the daemon.
 const MAX_CHECK_INTERVAL: Duration = Duration::from_millis(160);
 
 /// How long a caller gets to take its reply, before another call moves the reply out of the way.
@@ -28,32 +49,38 @@ const REPLY_GRACE: Duration = Duration::from_millis(10);
 /// The delay before a retry if the system has no memory for a message.
 pub(super) const OOM_RETRY_DELAY: Duration = Duration::from_millis(5);
 
-/// A call does not spin if the previous wait for a reply began longer ago than this.
+/// A call does not busy-poll for its reply if the previous wait for a reply began longer ago than
+/// this.
 const MAX_SPIN_GAP: Duration = Duration::from_millis(1);
 
-/// The state of a request between its steps. It has no destructor, so that a thread can leave a
-/// call between two steps.
+/// The progress of a request between two attempts of a non-blocking function such as
+/// [`Connection::advance`]. A `Call` has no destructor, so that a thread can be cancelled between
+/// two attempts.
 #[derive(Debug)]
 pub struct Call {
+    /// Whether the timeout has yet to be started.
     is_new: Cell<bool>,
     deadline: Cell<Option<Instant>>,
+    /// The time limit of the next wait, which doubles with each wait.
     interval: Cell<Duration>,
-    /// The request's number after it was sent.
+    /// The request's number among the connection's requests, or `None` until the request is sent.
     ticket: Cell<Option<u32>>,
     /// Whether the call is registered as a waiter for a reply.
     waits: Cell<bool>,
     /// When the call began to block, so that busy polling can adapt to the length of the wait.
     blocked: Cell<Option<Instant>>,
-    /// Whether [`Connection::advance`] is to spin for the reply, or has done so.
+    /// Whether the call has decided to busy-poll for its reply, which [`Connection::advance`] then
+    /// does once.
     spins: Cell<bool>,
     /// Whether the call has had to wait for an earlier call.
     contended: Cell<bool>,
-    /// The ticket of another call's unread reply, for which this call has granted [`REPLY_GRACE`].
+    /// The ticket of another call whose reply this call has found unread. That other call gets
+    /// [`REPLY_GRACE`] to take the reply, before this call moves the reply away.
     unread_ticket: Cell<Option<u32>>,
 }
 
 impl Call {
-    /// A request that was not sent yet.
+    /// Creates the state of a request that was not sent yet.
     pub const fn new() -> Self {
         Self {
             is_new: Cell::new(true),
@@ -68,7 +95,7 @@ impl Call {
         }
     }
 
-    /// Starts the timeout at the first step.
+    /// Sets the deadline to `timeout` from now, unless an earlier step of the call has set it.
     #[inline(always)]
     pub(super) fn start(&self, timeout: Option<Duration>) {
         if self.is_new.replace(false) {
@@ -78,7 +105,7 @@ impl Call {
         }
     }
 
-    /// Lets the call wait until its reply or the daemon's end.
+    /// Lets the call wait until its reply arrives or the daemon ends.
     pub(super) fn remove_timeout(&self) {
         self.deadline.set(None);
     }
@@ -100,7 +127,7 @@ impl Call {
         }
     }
 
-    /// The request's number, if it was sent.
+    /// Returns the request's number, or `None` if the request was not sent yet.
     pub(super) fn ticket(&self) -> Option<u32> {
         self.ticket.get()
     }
@@ -123,12 +150,14 @@ impl Call {
         Error::Pending(Pause::new(until, limit))
     }
 
-    /// Whether the call has decided to spin for its reply, which it does at most once per request.
+    /// Returns whether the call has decided to busy-poll for its reply, which it does at most once
+    /// per request.
     pub(super) fn spins(&self) -> bool {
         self.spins.get()
     }
 
-    /// [`Self::pause`] with increasing intervals.
+    /// Returns a wait like [`Self::pause`], with a time limit that doubles each time, up to
+    /// [`MAX_CHECK_INTERVAL`].
     fn pause_with_backoff(&self, until: Until) -> Error {
         let interval = self.interval.get();
         self.interval.set((interval * 2).min(MAX_CHECK_INTERVAL));
@@ -142,7 +171,8 @@ impl Default for Call {
     }
 }
 
-/// The context of one step of a call. Holds the connection's lock.
+/// A call while it holds the connection's lock, which it needs to send its request or take a reply.
+/// Dropping the value releases the lock.
 pub(super) struct CallStep<'a, T> {
     pub(super) conn: &'a Connection,
     pub(super) transport: &'a T,
@@ -155,11 +185,14 @@ impl<T: Transport> CallStep<'_, T> {
     #[inline(always)]
     pub(super) fn request(&mut self, request: &[u8]) -> Result<(), Error> {
         if self.state.awaits_reply() {
-            // The daemon does not read requests that were not announced.
+            // The earlier call may have left before it sent its notification byte. Without that
+            // byte, the daemon would not read the earlier request.
             self.conn.notify(self.transport, self.call)?;
             self.wait_for_turn()?;
         }
         self.send(&[request], true)?;
+        // If this call had to wait, more calls may be waiting behind it. Only one call is woken at
+        // a time, so this call must wake the next.
         set(&self.state.contended, self.call.contended.get().into());
         let thread = process::this_thread();
         self.state.caller.store(thread, Ordering::Relaxed);
@@ -167,8 +200,9 @@ impl<T: Transport> CallStep<'_, T> {
         Ok(())
     }
 
-    /// Receives the reply for `ticket`, unless `announced`, the result of notifying the daemon, is
-    /// an error. After a timeout, lets the next call discard the late reply.
+    /// Takes the reply for `ticket`, unless `announced`, the result of notifying the daemon, is an
+    /// error. After a timeout, marks the call as given up, so that the next call discards the late
+    /// reply.
     #[inline(always)]
     pub(super) fn reply(
         &mut self,
@@ -183,6 +217,8 @@ impl<T: Transport> CallStep<'_, T> {
         answered
     }
 
+    /// Passes a request to the transport. Fails with [`Error::Pending`] if the socket is full, and
+    /// marks the connection as broken after an error that is not temporary.
     #[inline(always)]
     pub(super) fn send(&self, request: Parts<'_>, has_reply: bool) -> Result<(), Error> {
         let setup = self.conn.setup.as_fd();
@@ -214,8 +250,8 @@ impl<T: Transport> CallStep<'_, T> {
         }
     }
 
-    /// Ends this call's wait and wakes the next call, after a reply was taken. `found` is false if
-    /// the reply belongs to another call.
+    /// Ends this call's wait and wakes the next waiting call, after a reply was taken. `found` is
+    /// false if that reply belongs to another call.
     #[inline(always)]
     fn end_turn(&self, found: bool) {
         if self.call.waits.get() {
@@ -227,6 +263,8 @@ impl<T: Transport> CallStep<'_, T> {
         }
     }
 
+    /// Unregisters this call as a waiter for a reply, and records the wait's length for busy
+    /// polling. `found` says whether the call's own reply has arrived.
     #[cold]
     fn stop_waiting(&self, found: bool) {
         self.transport.end_wait();
@@ -237,6 +275,8 @@ impl<T: Transport> CallStep<'_, T> {
         }
     }
 
+    /// Continues a call whose reply was not there: returns [`Error::Pending`] to make the caller
+    /// busy-poll or block, or takes the reply if it has just arrived.
     #[inline(never)]
     fn wait_or_receive(&mut self, reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
         if T::HAS_RINGS && self.conn.busy_poll && !self.call.waits.get() && !self.call.spins.get() {
@@ -248,6 +288,7 @@ impl<T: Transport> CallStep<'_, T> {
                 busy_poll.is_worthwhile()
             });
             if spins {
+                // `Connection::advance` sees the flag, and spins after the lock is released.
                 self.call.spins.set(true);
                 return Err(self.call.pause(Until::Elapsed, Duration::ZERO));
             }
@@ -275,10 +316,11 @@ impl<T: Transport> CallStep<'_, T> {
         now.wrapping_sub(last) > MAX_SPIN_GAP.as_micros() as u32
     }
 
-    /// Starts or continues to wait for a reply. Returns the result of [`Call::pause`], or `None` if
-    /// the reply has arrived.
+    /// Starts or continues to wait for a reply. Returns `Some` with the [`Error::Pending`] or
+    /// [`Error::TimedOut`] that the step must fail with, or `None` if the reply has arrived.
     fn wait_for_reply(&self) -> Result<Option<Error>, Error> {
-        // The first wait does not check for the daemon's exit: it has just accepted the request.
+        // The first wait skips the check for the daemon's exit, because the daemon has just
+        // accepted the request.
         let is_first = self.call.ticket().is_some() && !self.call.waits.get();
         if self.call.waits.get() {
             self.stop_waiting(false);
@@ -320,10 +362,13 @@ impl<T: Transport> CallStep<'_, T> {
                     self.keep_reply(ticket, caller != 0)?;
                     continue;
                 }
+                // Give the earlier caller some time to take its own reply.
                 self.call.unread_ticket.set(Some(ticket));
                 let until = Until::changed(&self.state.received, get(&self.state.received));
                 return Err(self.call.pause(until, REPLY_GRACE));
             }
+            // The earlier reply has not arrived. If its caller does not wait for it, this call
+            // must.
             if is_abandoned {
                 if let Some(pause) = self.wait_for_reply()? {
                     return Err(pause);
@@ -333,6 +378,7 @@ impl<T: Transport> CallStep<'_, T> {
             if self.conn.has_daemon_ended()? {
                 return Err(self.conn.mark_broken(Error::Disconnected));
             }
+            // The earlier caller waits for its reply, and will wake this call in `end_turn`.
             self.call.contended.set(true);
             set(&self.state.contended, 1);
             let until = Until::changed(&self.state.received, get(&self.state.received));
@@ -341,7 +387,8 @@ impl<T: Transport> CallStep<'_, T> {
         Ok(())
     }
 
-    /// Takes another call's reply, and keeps it if that call may still continue.
+    /// Takes the reply to another call out of the transport. With `for_caller`, stores the reply
+    /// under `ticket`, because that call may still continue. Otherwise the reply is discarded.
     fn keep_reply(&mut self, ticket: u32, for_caller: bool) -> Result<(), Error> {
         let (transport, conn) = (self.transport, self.conn);
         let broken = |error| conn.mark_broken(error);

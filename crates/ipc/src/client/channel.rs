@@ -1,4 +1,5 @@
-//! Selects the transport of a connection.
+//! Selects the transport of a connection, from the daemon's response to the handshake and from how
+//! far the client trusts the daemon.
 
 use super::connection_files::Removal;
 use super::datagram::Datagrams;
@@ -9,15 +10,20 @@ use crate::endpoint::Daemon;
 use crate::error::Error;
 use crate::handshake::{ConnectionResponse, TYPE_SHM, TYPE_SOCKET};
 
+/// The transport that a connection uses. An enum instead of a trait object lets the compiler inline
+/// the transport's methods.
 #[derive(Debug)]
 pub(super) enum Channel {
+    /// Rings in mapped files, which is the usual case.
     Mmap(Rings<MmapRing>),
+    /// Rings that are accessed by system calls, because the daemon's user is unknown.
     File(Rings<FileRing>),
+    /// Datagram sockets, for a corosync that is configured to use them.
     Datagrams(Datagrams),
 }
 
 impl Channel {
-    /// Opens the files or sockets that the daemon has created.
+    /// Opens the files or sockets that the daemon's response to the handshake names.
     pub(super) fn attach(
         response: &ConnectionResponse,
         daemon: Daemon,

@@ -1,4 +1,5 @@
-//! Connecting: the socket, the handshake and the shared files.
+//! Opens a connection: connects the socket, performs libqb's handshake, and opens the shared files
+//! that the daemon's response names.
 
 use super::call::{CHECK_INTERVAL, Call};
 use super::channel::Channel;
@@ -20,7 +21,8 @@ use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 use zerocopy::{FromZeros, IntoBytes};
 
-/// The smallest message size limit that a daemon may grant for a service.
+/// Returns the smallest message size limit with which a service works. A daemon must grant at least
+/// this limit, unless the client has asked for less.
 fn min_msg_size(service: Service) -> u32 {
     match service {
         // Every member must be able to receive the largest multicast.
@@ -29,19 +31,26 @@ fn min_msg_size(service: Service) -> u32 {
     }
 }
 
-/// A connection before the daemon's reply to the handshake.
+/// A connection whose handshake is in progress. Call [`Self::advance`] until it returns the
+/// [`Connection`].
 #[derive(Debug)]
 pub struct Connecting {
+    /// The stream socket, or `None` after the daemon's response has been received.
     setup: Option<OwnedFd>,
     service: Service,
+    /// Whether the address is that of the system's corosync.
     is_system: bool,
     options: Options,
+    /// Holds the deadline of the handshake.
     call: Call,
-    /// On the heap, because a small stack has no room for the response.
+    /// The daemon's response as far as it has arrived. The 12 KiB are on the heap, because the
+    /// thread's stack may be small.
     response: Box<ConnectionResponse>,
+    /// The number of bytes of `response` that have arrived.
     received: usize,
     /// The user id of the daemon, if known.
     uid: Option<u32>,
+    /// Whether a seccomp filter may restrict this thread's system calls.
     is_filtered: bool,
 }
 
@@ -55,7 +64,8 @@ impl Connecting {
         Self::start_with_callbacks(service, endpoint, options, CallbackSet::UNKNOWN)
     }
 
-    /// As [`Self::start`], and tells a simulated node which callbacks the program has set.
+    /// Sends a connection request like [`Self::start`], and also tells a simulated node which
+    /// callbacks the program has set.
     #[doc(hidden)]
     pub fn start_with_callbacks(
         service: Service,
@@ -77,7 +87,7 @@ impl Connecting {
             uid = sys::peer(setup.as_fd()).ok().map(|daemon| daemon.uid);
             Endpoint::classify(endpoint.is_system(), uid)?;
         }
-        // A sandbox may refuse this.
+        // Ask for the daemon's credentials with its response. A sandbox may refuse the option.
         let _ = sys::set_option(setup.as_fd(), libc::SO_PASSCRED, 1);
         let mut request = ConnectionRequest::new(options.max_msg_size);
         if !endpoint.is_system() {
@@ -139,6 +149,8 @@ impl Connecting {
         })
     }
 
+    /// Reads the rest of the daemon's response, and notes the daemon's user id. Fails with
+    /// [`Error::Pending`] while the response is incomplete.
     fn receive(&mut self, socket: BorrowedFd<'_>) -> Result<(), Error> {
         let readable = Until::Readable(socket.as_raw_fd());
         while self.received < size_of::<ConnectionResponse>() {
@@ -169,6 +181,7 @@ impl Connection {
     }
 }
 
+/// Fails if the response to the handshake is malformed or refuses the connection.
 fn check_header(header: &ResponseHeader) -> Result<(), Error> {
     if header.id != AUTHENTICATE {
         return Err(Error::Protocol("the connection response has a wrong id"));

@@ -1,4 +1,8 @@
-//! Files that the daemon creates for a connection and names in the handshake.
+//! Opens and removes the shared files that the daemon creates for a connection.
+//!
+//! The daemon names the files in its response to the handshake. The client does not trust these
+//! names, so it checks each path and the file's owner. The client also unlinks the files, because a
+//! daemon that crashes would leave them in `/dev/shm`.
 
 use crate::endpoint::{Daemon, is_trusted_owner, try_concat};
 use crate::error::Error;
@@ -9,7 +13,8 @@ use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Component, Path, PathBuf};
 
-/// Where libqb creates its files: since 1.0.4 in a directory for each connection.
+/// The directory in which libqb creates its files. Since libqb 1.0.4, each connection has a
+/// subdirectory there.
 const SHM: &str = "/dev/shm/";
 
 /// Opens a file that the daemon named, and checks its path and owner. Returns the file and its
@@ -35,15 +40,15 @@ pub(super) fn open(field: &[u8], suffix: &str, daemon: Daemon) -> Result<(File, 
     Ok((file, path))
 }
 
-/// When the client removes the names of a connection's files. The daemon needs the names only to
-/// remove them, which it cannot do after a crash.
+/// When the client unlinks a connection's files. The daemon needs the files' names only to unlink
+/// them itself, which it cannot do after a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Removal {
-    /// Right after opening. No other process can then truncate a file, and no crash leaves a file
-    /// behind.
+    /// The client unlinks each file right after opening it. No other process can then open and
+    /// truncate the file, and no crash leaves the file behind.
     AtOnce,
-    /// When the connection closes. Used under a seccomp filter, which may allow only what
-    /// corosync's own libraries do.
+    /// The client unlinks the files when the connection closes. This is used under a seccomp
+    /// filter, which may allow only what corosync's own libraries do.
     AtClose,
 }
 
@@ -98,6 +103,7 @@ impl Cleanup {
         }
     }
 
+    /// Returns the paths of the files that the client has not unlinked yet.
     fn named_files(&self) -> &[PathBuf] {
         match self.removal {
             Removal::AtOnce => &[],
@@ -105,13 +111,16 @@ impl Cleanup {
         }
     }
 
-    /// The daemon's directory for the connection, if there is one.
+    /// Returns the directory that the daemon has created for the connection, or `None` if the files
+    /// are directly in `/dev/shm`.
     fn directory(&self) -> Option<&Path> {
         let directory = self.paths.last()?.parent()?;
         (directory != Path::new(SHM)).then_some(directory)
     }
 }
 
+/// Builds a file's path from a path field of the handshake and a suffix. Accepts only an absolute
+/// path without `..`.
 fn shared_path(field: &[u8], suffix: &str) -> Result<PathBuf, Error> {
     let base = CStr::from_bytes_until_nul(field)
         .map_err(|_| Error::Protocol("a path in the handshake is not terminated"))?

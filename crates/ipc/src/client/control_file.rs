@@ -1,5 +1,7 @@
-//! The shared file of a datagram connection: a count of messages in flight and a flow-control word
-//! for each of requests, responses and events.
+//! The control file, which is the only shared memory of a datagram connection.
+//!
+//! The file has a pair of 32-bit words for each of requests, responses and events: the number of
+//! messages that were sent and not yet received, and a level of flow control.
 
 use crate::endpoint::Daemon;
 use crate::error::Error;
@@ -8,10 +10,13 @@ use crate::sys::{self, FixedMapping};
 use std::fs::File;
 use std::sync::atomic::Ordering;
 
+/// The size of a control file in bytes.
 const LEN: usize = 24;
+/// The byte offset, in the control file, of the level at which the daemon throttles requests.
 pub(super) const FLOW_CONTROL: usize = 4;
 
-/// Selects a counter of messages in flight. The value is the counter's byte offset in the file.
+/// Selects one of the control file's counters of messages in flight. The value is the counter's
+/// byte offset in the file.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Counter {
     Requests = 0,
@@ -19,7 +24,8 @@ pub(super) enum Counter {
     Events = 16,
 }
 
-/// Only the file of the system's corosync is mapped. A simulated node never uses datagrams.
+/// The open control file of a datagram connection. Only the file of the system's corosync is
+/// mapped, because other daemons might truncate the file. A simulated node never uses datagrams.
 #[derive(Debug)]
 pub(super) enum ControlFile {
     Mapped(FixedMapping<LEN>),
@@ -27,7 +33,7 @@ pub(super) enum ControlFile {
 }
 
 impl ControlFile {
-    /// Checks that the file that the daemon has named can be a control file.
+    /// Checks that the file that the daemon has named has the size of a control file.
     pub(super) fn check(file: &File) -> Result<(), Error> {
         if sys::fstat(file).is_ok_and(|file| file.st_size != LEN as i64) {
             return Err(Error::Protocol("the control file has a wrong size"));
@@ -35,7 +41,7 @@ impl ControlFile {
         Ok(())
     }
 
-    /// Uses a file that has passed [`Self::check`].
+    /// Prepares access to a control file that has passed [`Self::check`].
     pub(super) fn attach(file: File, daemon: Daemon) -> Result<Self, Error> {
         match daemon {
             Daemon::System => {
@@ -54,7 +60,8 @@ impl ControlFile {
         }
     }
 
-    /// Counts a message that was sent (1) or received (-1).
+    /// Adds `delta` to a counter of messages in flight: 1 after sending a message, and -1 after
+    /// receiving a message.
     pub(super) fn count(&self, counter: Counter, delta: i8) -> Result<(), Error> {
         match self {
             Self::Mapped(words) => {

@@ -1,4 +1,7 @@
-//! The datagram connection type: a pair of sockets, one message per datagram.
+//! The transport for libqb's other connection type, in which each message is one datagram.
+//!
+//! Corosync uses this type only if it is configured to. The sockets can be polled themselves, so no
+//! notification bytes are needed.
 
 use super::check_size;
 use super::connection_files::{self, Cleanup, Removal};
@@ -15,9 +18,12 @@ use std::ffi::CStr;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::time::Duration;
 
+/// The two datagram sockets of a connection, and the control file that counts their messages.
 #[derive(Debug)]
 pub(super) struct Datagrams {
+    /// The socket that sends requests and receives replies.
     calls: OwnedFd,
+    /// The socket that receives events.
     events: OwnedFd,
     control: ControlFile,
     cleanup: Cleanup,
@@ -47,7 +53,8 @@ impl Datagrams {
         })
     }
 
-    /// Takes a datagram. The first `max_len` bytes of the buffer are cleared for it.
+    /// Receives a datagram into at most `max_len` bytes of `buf`, and decrements `counter` in the
+    /// control file. Returns the datagram's full length, or `None` if no datagram is queued.
     fn take(
         &self,
         socket: &OwnedFd,
@@ -168,13 +175,15 @@ impl Transport for Datagrams {
         self.clean_up();
     }
 
-    /// With this connection type, the client cleans up even if the daemon lives.
+    /// Removes the control file. With datagram sockets, that is the client's job even if the daemon
+    /// lives.
     fn clean_up(&self) {
         self.cleanup.remove_control_file();
     }
 }
 
-/// A socket bound to `base` + `ours`, connected to `base` + `theirs`.
+/// Creates a datagram socket with buffers of `max` bytes, which is bound to the abstract name
+/// `base` + `ours` and connected to `base` + `theirs`.
 fn connect_socket(base: &[u8], ours: &str, theirs: &str, max: i32) -> Result<OwnedFd, Error> {
     let socket = sys::unix_socket(libc::SOCK_DGRAM)?;
     let address = |suffix: &str| Address::abstract_name(&try_concat(&[base, suffix.as_bytes()])?);

@@ -1,5 +1,7 @@
-//! The ring of a daemon whose user is unknown. Such a daemon might truncate the ring's two files,
-//! so they are accessed by system calls: see `shared_file.rs`.
+//! The client's end of a ring that is accessed by system calls instead of a mapping.
+//!
+//! The client uses such rings if the daemon's user is unknown. That daemon might truncate the
+//! ring's two files, which would raise SIGBUS in a mapping: see `shared_file.rs`.
 
 use super::shm::{Ring, RingStatus, check_ring_size};
 use crate::endpoint::Daemon;
@@ -17,16 +19,18 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 /// How many bytes at the start of a chunk are written with one system call, or read before the
 /// chunk's length is known. Most chunks are shorter, and every ring is longer.
 const HEAD_LEN: usize = 512;
-/// The part of the header that contains the words of a [`RingStatus`].
+/// The length in bytes of the part of a ring's header that contains the words of a [`RingStatus`],
+/// so that one system call reads them all.
 const STATUS_LEN: usize = FLOW_CONTROL + 4 - REFERENCES;
 
+/// A ring whose header file and data file are read and written with `pread` and `pwrite`.
 #[derive(Debug)]
 pub(crate) struct FileRing {
     header: Header,
     data: Data,
     /// A cached copy of the daemon's read index, refreshed when the ring seems full.
     read: AtomicUsize,
-    /// Whether this side is registered as a waiter.
+    /// Whether the client is counted among the waiters of the ring's semaphore.
     waits: AtomicBool,
 }
 
@@ -75,8 +79,8 @@ impl Ring for FileRing {
         })
     }
 
-    /// Registers once, until the connection ends: this side mostly waits, and needless wake-ups by
-    /// the daemon cost less than registering for each wait.
+    /// Registers the client as a waiter only once, until the connection ends. The client waits most
+    /// of the time, and needless wake-ups by the daemon cost less than registering for each wait.
     fn start_wait(&self) -> Result<Option<Until>, Error> {
         if !self.waits.swap(true, Ordering::Relaxed) {
             self.header.add(WAITERS, 1)?;
@@ -88,15 +92,16 @@ impl Ring for FileRing {
 
     fn forget_waiters(&self) {}
 
-    /// Always fails: the daemon decrements the semaphore at some later time, so the value does not
-    /// show whether the post happened.
+    /// Always fails. The daemon decrements the semaphore at some later time, so the semaphore's
+    /// value does not show whether the killed process has posted.
     fn is_posted(&self, _: u32) -> Result<bool, Error> {
         Err(Error::Protocol(
             "a process was killed while it sent a request",
         ))
     }
 
-    /// The check and the decrement cannot race: only the client decrements, one thread at a time.
+    /// Checks and decrements the semaphore in two system calls. These cannot race, because only the
+    /// client decrements, one thread at a time.
     fn try_wait(&self) -> Result<bool, Error> {
         let has_chunk = self.has_chunk()?;
         if has_chunk {
@@ -131,12 +136,15 @@ impl SharedRing for FileRing {
         Ok(has_room)
     }
 
-    /// Does not publish the write index, which only the producer reads in libqb.
+    /// Writes a chunk and posts the semaphore. Does not publish the write index, which in libqb
+    /// only the producer reads.
     fn append(&self, at: usize, payload: Parts<'_>, _: usize) -> Result<(), Error> {
         let mut start = [0; HEAD_LEN];
         start[..4].copy_from_slice(&(parts_len(payload) as u32).to_ne_bytes());
         start[4..CHUNK_HEADER].copy_from_slice(&COMMITTED.to_ne_bytes());
         let mut len = CHUNK_HEADER;
+        // Gather the header and the first bytes in `start`, so that a short chunk takes one write.
+        // Whatever does not fit there is written to the file directly.
         for part in payload {
             let vacant = &mut start[len.min(HEAD_LEN)..];
             let (head, rest) = part.split_at(part.len().min(vacant.len()));
@@ -167,8 +175,8 @@ impl SharedRing for FileRing {
         Ok(Chunk { len, next })
     }
 
-    /// Publishes only the read index, because the producer overwrites the chunk's header without
-    /// reading it.
+    /// Frees a chunk by publishing only the read index. The chunk need not be marked as consumed,
+    /// because the producer overwrites the chunk's header without reading it.
     fn release(&self, _: usize, next: usize) -> Result<(), Error> {
         self.header.set(READ_INDEX, next as u32)
     }

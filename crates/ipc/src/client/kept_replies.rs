@@ -1,8 +1,8 @@
-//! Stores replies that were not taken in time, so that later calls can proceed.
+//! Stores replies that their callers have not taken in time, so that later calls can proceed.
 //!
 //! A caller that does not take its reply may be gone, or may only be waiting for a CPU. A later
-//! call cannot tell which, so it moves the reply here. A reply whose caller is gone stays until its
-//! space is needed.
+//! call cannot tell which, so it moves the reply here, under the *ticket* (the number) of the
+//! request. A reply whose caller is gone stays until its space is needed.
 
 use super::relaxed::{get, set};
 use std::ops::Range;
@@ -12,24 +12,27 @@ use zerocopy::FromZeros;
 /// The number of replies that can be kept.
 const CAPACITY: usize = 256;
 
-/// The size in bytes of a connection's buffer for kept replies. The buffer's pages take no memory
-/// until they are used or locked.
+/// Returns the size in bytes of a connection's buffer for kept replies. The buffer's pages take no
+/// memory until they are used or locked.
 pub(super) fn buffer_len(max_msg_size: usize) -> usize {
     max_msg_size.max(128 << 10)
 }
 
-/// Where each reply is in the buffer. All methods require the connection's lock.
+/// The index of the replies that were set aside for slow callers. The replies' bytes are in a
+/// separate buffer. All methods require the connection's lock.
 #[derive(Debug, FromZeros)]
 #[repr(C)]
 pub(super) struct KeptReplies([Slot; CAPACITY]);
 
+/// The place of one kept reply in the buffer.
 #[derive(Debug, FromZeros)]
 #[repr(C)]
 struct Slot {
-    /// The number of the request.
+    /// The number of the request that the reply answers.
     ticket: AtomicU32,
+    /// The reply's offset in the buffer.
     start: AtomicU32,
-    /// 0 if the entry is free.
+    /// The reply's length in bytes, or 0 if the slot is free.
     len: AtomicU32,
 }
 
@@ -50,14 +53,14 @@ impl KeptReplies {
         buffer: &mut [u8],
         write: impl FnOnce(&mut [u8]) -> Result<(), E>,
     ) -> Result<(), E> {
-        // Tickets wrap around, so a stale entry may have this ticket.
+        // Tickets wrap around, so a stale slot may have this ticket.
         self.remove(ticket);
         loop {
             let start = self.first_gap(len);
             let free = self.0.iter().find(|slot| get(&slot.len) == 0);
             if let (Some(slot), Some(buf)) = (free, buffer.get_mut(start..start + len)) {
-                // The entry is free while it changes, because the process can be killed at any
-                // instruction.
+                // The slot stays marked as free until it is complete, because the process can be
+                // killed at any instruction.
                 compiler_fence(Ordering::SeqCst);
                 write(buf)?;
                 set(&slot.ticket, ticket);
@@ -66,6 +69,7 @@ impl KeptReplies {
                 set(&slot.len, len as u32);
                 return Ok(());
             }
+            // No slot is free, or no gap is large enough.
             let age = |slot: &&Slot| ticket.wrapping_sub(get(&slot.ticket));
             match self.used().max_by_key(age) {
                 Some(oldest) => set(&oldest.len, 0),
@@ -74,7 +78,8 @@ impl KeptReplies {
         }
     }
 
-    /// Forgets a reply, and returns its place in the buffer.
+    /// Frees the slot of the reply for `ticket`, and returns the reply's place in the buffer. The
+    /// bytes stay valid until the next [`Self::insert`].
     pub(super) fn remove(&self, ticket: u32) -> Option<Range<usize>> {
         let slot = self.used().find(|slot| get(&slot.ticket) == ticket)?;
         let range = slot.range();
@@ -86,10 +91,12 @@ impl KeptReplies {
         self.0.iter().filter(|slot| get(&slot.len) != 0)
     }
 
-    /// The lowest offset of `len` unused bytes.
+    /// Returns the lowest offset at which `len` bytes overlap no kept reply. These bytes may extend
+    /// beyond the end of the buffer.
     fn first_gap(&self, len: usize) -> usize {
         let mut start = 0;
         loop {
+            // The slots are not sorted, so repeat until a pass finds no overlap.
             let before = start;
             for used in self.used().map(Slot::range) {
                 if used.start < start + len && start < used.end {

@@ -1,4 +1,4 @@
-//! A ring in two mapped files, which is the usual kind.
+//! The client's end of a ring whose two files are mapped into memory, which is the usual kind.
 
 use super::shm::{Ring, RingStatus};
 use crate::endpoint::Daemon;
@@ -12,7 +12,8 @@ use crate::sys::{self, FixedMapping, Mapping, Until};
 use std::fs::File;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
-/// Mapped for speed: a call through [`super::file_ring::FileRing`] takes 1.5 times as long.
+/// A ring that is accessed through mappings of its header file and data file. That is faster than
+/// system calls: a call through [`super::file_ring::FileRing`] takes 1.5 times as long.
 #[derive(Debug)]
 pub(crate) struct MmapRing {
     header: FixedMapping<HEADER_LEN>,
@@ -40,7 +41,7 @@ impl Ring for MmapRing {
             data: Mapping::new(&data, data_len)?,
         };
         // The rings of a simulated node stay sparse, so that many fit into a small /dev/shm.
-        // Reserving comes after mapping, because it would extend a file that is too short.
+        // Preallocation comes after mapping, because it would extend a file that is too short.
         if daemon == Daemon::System {
             sys::preallocate(&header, HEADER_LEN)?;
             sys::preallocate(&data, data_len)?;
@@ -79,6 +80,7 @@ impl Ring for MmapRing {
     }
 
     fn is_posted(&self, posts: u32) -> Result<bool, Error> {
+        // Each post toggles a bit, which the daemon's decrements leave alone.
         Ok(semaphore::posts_are_odd(self.semaphore()) != (posts % 2 == 1))
     }
 

@@ -1,8 +1,18 @@
-//! The client's half of a connection.
+//! The client's side of a connection to a daemon: sends requests, and receives replies and events.
+//!
+//! Threads, signal handlers and forked children may share a [`Connection`], and each of them can
+//! vanish in the middle of a call. So a call is a series of short, non-blocking *steps*. A step
+//! that cannot finish the call returns [`Error::Pending`], and the caller waits and runs the next
+//! step. Between two steps, a call holds no lock and no memory. `crates/ipc/README.md` has a
+//! diagram.
 //!
 //! Replies have no sequence number. A reply that arrives after its call has timed out would be
 //! mistaken for the reply to the next call. So the connection counts late replies, and discards
 //! them before it sends another request.
+//!
+//! `connect.rs` performs the handshake, and `call.rs` matches replies to calls. `transport.rs` is
+//! the interface to the two ways of carrying messages: rings in shared memory (`shm.rs`) and
+//! datagram sockets (`datagram.rs`).
 
 mod call;
 mod channel;
@@ -40,14 +50,15 @@ use sys::Until;
 use transport::Transport;
 
 /// How often a forked child that waits for events checks whether another of its threads has closed
-/// the connection. The child must not end that wait by shutting down the socket.
+/// the connection. The closing thread must not end that wait by shutting down the socket, which the
+/// parent still uses.
 pub const CLOSE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long a dropped connection waits for the daemon to read its messages. With the last sleep,
-/// this stays below the second that is promised.
+/// How long dropping a connection waits for the daemon to read the messages that were sent.
+/// Together with the last sleep, the wait stays below the documented limit of one second.
 const LINGER: Duration = Duration::from_millis(990);
 
-/// Options of a connection.
+/// The settings that a client chooses when it connects.
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
     /// The size of the largest message in bytes. Corosync allocates three rings of this size; a
@@ -71,21 +82,32 @@ pub struct Options {
 pub struct Connection {
     /// The stream socket of the handshake, which also carries the notification bytes.
     setup: OwnedFd,
+    /// The rings or datagram sockets that carry the messages.
     channel: Channel,
+    /// The kind of daemon at the other end.
     daemon: Daemon,
+    /// The counters and indexes that this process shares with its forked children, and their lock.
     state: ForkShared<SharedState>,
+    /// The size in bytes of the largest message, as the daemon has granted it.
     max_msg_size: usize,
     timeout: Option<Duration>,
     busy_poll: bool,
+    /// When the connection was made. Times in the shared state count from this moment.
     start: Instant,
+    /// The fork counters when the connection was made, which show whether other processes share it.
     forks: Forks,
     /// Whether to report multicasts that flow control refuses, so that a simulated node can log
     /// them. Set only for a program's own connections to such a node, not for libncssdk's.
     reports_refusals: bool,
-    /// The [`process::generation`] that has last sent a message, or 0. A child inherits a copy.
+    /// The [`process::generation`] of the process that has last sent a request without a reply, or
+    /// 0. A forked child inherits a copy of this value.
     sender: AtomicU32,
+    /// Whether this process has called [`Self::close`].
     closed: AtomicBool,
+    /// Whether an error has made the connection unusable.
     broken: AtomicBool,
+    /// Whether the connection is broken because the daemon has ended or hung up. Queued events can
+    /// then still be taken.
     daemon_gone: AtomicBool,
 }
 
@@ -99,7 +121,7 @@ pub enum Wait {
 }
 
 impl Connection {
-    /// The descriptor to poll for events. Do not read or close it.
+    /// Returns the descriptor to poll for events. Do not read or close the descriptor.
     ///
     /// If the descriptor is readable, [`Self::take_event`] returns an event or an error, unless
     /// another thread or process takes the event first or was killed while taking it.
@@ -108,8 +130,8 @@ impl Connection {
         with_transport!(&self.channel, t => t.event_fd(setup))
     }
 
-    /// The descriptors to poll for events and for the daemon's exit. A shared-memory connection
-    /// uses one descriptor for both.
+    /// Returns the descriptors to poll for events and for the daemon's exit. A shared-memory
+    /// connection uses one descriptor for both.
     pub fn descriptors(&self) -> [BorrowedFd<'_>; 2] {
         [self.fd(), self.setup.as_fd()]
     }
@@ -129,7 +151,8 @@ impl Connection {
         self.call_into(request, &mut reply.into())
     }
 
-    /// [`Self::call`] with the caller's receive buffer.
+    /// Sends a request and waits for its reply like [`Self::call`], but only borrows the receive
+    /// buffer.
     ///
     /// # Errors
     ///
@@ -139,7 +162,8 @@ impl Connection {
         complete(|| self.advance(&call, request, reply))
     }
 
-    /// The next step of [`Self::call`]. Must be called with the same request each time.
+    /// Does as much of [`Self::call`] as is possible without blocking, and records the progress in
+    /// `call`. Must be given the same request each time.
     ///
     /// # Errors
     ///
@@ -167,9 +191,12 @@ impl Connection {
         Ok(len)
     }
 
-    /// [`Self::call_into`] for a request that corosync must answer before the client disconnects.
-    /// The timeout no longer applies once the system's corosync would execute the request in spite
-    /// of a disconnection.
+    /// Sends a request that corosync must answer before the client disconnects, and waits for the
+    /// reply.
+    ///
+    /// The timeout applies only while a disconnection would still cancel the request. Once the
+    /// system's corosync would execute the request anyway, the call waits until the reply arrives
+    /// or the daemon ends.
     ///
     /// # Errors
     ///
@@ -179,7 +206,8 @@ impl Connection {
         complete(|| self.advance_patiently(&call, request, reply))
     }
 
-    /// The next step of [`Self::call_patiently`].
+    /// Does as much of [`Self::call_patiently`] as is possible without blocking, and records the
+    /// progress in `call`.
     ///
     /// # Errors
     ///
@@ -200,6 +228,8 @@ impl Connection {
         result
     }
 
+    /// Writes the request unless `call` has done so already, notifies the daemon, and tries to take
+    /// the reply. Releases the lock between these three parts.
     #[inline(always)]
     fn step(&self, call: &Call, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
         with_transport!(&self.channel, transport => {
@@ -216,7 +246,7 @@ impl Connection {
         })
     }
 
-    /// Busy-polls briefly for a reply.
+    /// Busy-polls for some microseconds, or until a reply has arrived. Does not take the reply.
     #[cold]
     fn spin_for_reply(&self) {
         let poll =
@@ -237,8 +267,9 @@ impl Connection {
         complete(|| self.advance_send(&call, request))
     }
 
-    /// Checks that the daemon reads requests now. While corosync's queue is full or its ring
-    /// synchronizes, [`Self::call`] sends its request anyway, and waits until that is over.
+    /// Checks that the daemon currently reads requests. Corosync stops doing so while its queue is
+    /// full or the cluster synchronizes. [`Self::call`] may then send its request anyway, and waits
+    /// until corosync resumes.
     ///
     /// # Errors
     ///
@@ -252,8 +283,9 @@ impl Connection {
         Err(self.flow_control_error())
     }
 
-    /// The error for a request that the daemon does not accept now. A daemon that has ended neither
-    /// lifts its flow control nor empties the ring, so the program must not be told to try again.
+    /// Returns the error for a request that the daemon does not accept now. A daemon that has ended
+    /// neither lifts its flow control nor empties the ring, so the program must then not be told to
+    /// try again.
     #[cold]
     fn flow_control_error(&self) -> Error {
         match self.has_daemon_ended() {
@@ -262,12 +294,14 @@ impl Connection {
         }
     }
 
+    /// Returns whether the stream socket has hung up, without waiting.
     fn has_daemon_ended(&self) -> Result<bool, Error> {
         let [setup] = sys::wait_ready([(self.setup.as_fd(), sys::END)], Some(Duration::ZERO))?;
         Ok(setup.hung_up)
     }
 
-    /// Whether [`Self::send_only`] would return without waiting for room in the daemon's socket.
+    /// Returns whether [`Self::send_only`] would return without waiting for room in the daemon's
+    /// socket.
     ///
     /// # Errors
     ///
@@ -277,7 +311,8 @@ impl Connection {
         sys::is_writable(fd)
     }
 
-    /// The next step of [`Self::send_only`]. Must be called with the same request each time.
+    /// Does as much of [`Self::send_only`] as is possible without blocking, and records the
+    /// progress in `call`. Must be given the same request each time.
     ///
     /// # Errors
     ///
@@ -286,7 +321,7 @@ impl Connection {
         self.advance_send_parts(call, &request)
     }
 
-    /// [`Self::advance_send`] for at most [`MAX_PARTS`] parts. Internal to Quorate.
+    /// Sends like [`Self::advance_send`], but from up to [`MAX_PARTS`] slices. Internal to Quorate.
     #[doc(hidden)]
     pub fn advance_send_parts(&self, call: &Call, request: &[&[u8]]) -> Result<(), Error> {
         let sent = self.try_send(call, request);
@@ -296,6 +331,8 @@ impl Connection {
         sent
     }
 
+    /// Writes a request that has no reply, unless `call` has done so already, and notifies the
+    /// daemon.
     #[inline]
     fn try_send(&self, call: &Call, request: &[&[u8]]) -> Result<(), Error> {
         check_size(parts_len(request), self.max_msg_size)?;
@@ -327,8 +364,9 @@ impl Connection {
         complete(|| self.try_take_event_or_end(&mut event))
     }
 
-    /// The non-blocking form of [`Self::take_event`]. Fails with [`Error::Pending`] while another
-    /// process is stopped in the middle of a call.
+    /// Takes the next queued event like [`Self::take_event`], or detects that the daemon has ended,
+    /// but never blocks. Fails with [`Error::Pending`] while another process is stopped in the
+    /// middle of a call.
     ///
     /// # Errors
     ///
@@ -343,9 +381,9 @@ impl Connection {
         }
     }
 
-    /// Takes the next event for a caller that polls the descriptor itself. Unlike
-    /// [`Self::try_take_event_or_end`], this leaves it to [`Self::examine`] to detect that the
-    /// daemon has ended.
+    /// Takes the next queued event, for a caller that polls the descriptor itself. Unlike
+    /// [`Self::try_take_event_or_end`], this function does not check whether the daemon has ended:
+    /// [`Self::examine`] does that after the poll.
     ///
     /// # Errors
     ///
@@ -376,6 +414,8 @@ impl Connection {
             complete(|| self.examine(polled))
         };
         let mut left = limit.unwrap_or(Duration::MAX);
+        // In a forked child, `close` may leave the socket open and so not end the wait. Wait in
+        // slices there, and check the connection before each slice.
         while left > CLOSE_CHECK_INTERVAL && process::generation() != self.forks.generation() {
             let start = Instant::now();
             let result = wait(CLOSE_CHECK_INTERVAL)?;
@@ -387,14 +427,14 @@ impl Connection {
         wait(left)
     }
 
-    /// Whether an event is known to be queued, without a system call. The event can be taken once
-    /// its notification byte has arrived.
+    /// Returns whether an event is known to be queued, without a system call. The event can be
+    /// taken once the daemon's notification byte for it has arrived on the socket.
     pub fn has_event(&self) -> bool {
         with_transport!(&self.channel, t => t.has_event())
     }
 
-    /// A wait for events that a thread can leave by cancellation or a jump; call [`Self::examine`]
-    /// afterwards.
+    /// Returns a wait for events that a thread can leave by cancellation or `longjmp`. Pass the
+    /// result of [`EventWait::wait`] to [`Self::examine`].
     pub fn event_pause(&self) -> EventWait {
         EventWait::new(self.fd(), self.setup.as_fd())
     }
@@ -432,11 +472,11 @@ impl Connection {
         Ok(Wait::Nothing)
     }
 
-    /// Sends the notification bytes of all written requests.
+    /// Wakes the daemon: sends a notification byte for each request in the ring that has none yet.
     ///
-    /// This avoids the lock, because the woken daemon preempts a client on the same CPU, and other
-    /// threads would then wait for the lock. Processes that share the connection do need the lock:
-    /// see [`Transport::notify`] in `shm.rs`.
+    /// A process that has not forked does this without the lock. The woken daemon preempts a client
+    /// on the same CPU, and other threads would then wait for the lock. Processes that share the
+    /// connection do need the lock: see [`Transport::notify`] in `shm.rs`.
     #[inline(always)]
     fn announce<T: Transport>(&self, transport: &T, call: &Call) -> Result<(), Error> {
         let is_shared = !self.forks.is_unforked();
@@ -444,6 +484,7 @@ impl Connection {
         self.notify(transport, call)
     }
 
+    /// Sends the notification bytes that are due, and turns a full socket into a wait or an error.
     #[inline(always)]
     fn notify<T: Transport>(&self, transport: &T, call: &Call) -> Result<(), Error> {
         match transport.notify(self.state.get(), self.setup.as_fd()) {
@@ -466,7 +507,8 @@ impl Connection {
         self.mark_broken(error)
     }
 
-    /// Returns the wait that precedes a retry of a send that would have blocked, or else an error.
+    /// Returns the [`Error::Pending`] with which to wait after a send would have blocked, or the
+    /// error that ends the call instead.
     #[cold]
     fn pause_for_room<T: Transport>(&self, transport: &T, call: &Call) -> Error {
         let fd = transport.send_fd(self.setup.as_fd());
@@ -479,7 +521,8 @@ impl Connection {
         }
     }
 
-    /// Locks the state, and recovers it if its last holder was killed.
+    /// Locks the shared state, and first repairs the state if the lock's last holder was killed.
+    /// Fails with [`Error::Pending`] if another holder keeps the lock for too long.
     #[inline(always)]
     fn lock(&self, call: &Call) -> Result<Locked<'_, SharedState>, Error> {
         match self.state.lock() {
@@ -510,15 +553,18 @@ impl Connection {
         if self.is_own() {
             sys::shutdown(self.setup.as_fd());
             with_transport!(&self.channel, t => t.close());
+            // Wake the calls that wait for an earlier call to finish.
             sys::futex_wake(&self.state.get().received, i32::MAX);
         }
+        // A daemon that has crashed cannot remove the connection's files.
         if daemon_gone {
             with_transport!(&self.channel, t => t.clean_up());
         }
     }
 
-    /// Whether the daemon has yet to read a request without a reply, and can still do so. Only the
-    /// sender cares, or its successor after `daemon(3)`.
+    /// Returns whether this process should wait before it closes the connection, because a living
+    /// daemon has yet to read a request without a reply. That applies only to the process that has
+    /// sent such a request, or to its successor after `daemon(3)`.
     fn has_unread_messages(&self) -> Result<bool, Error> {
         self.check_usable()?;
         let has_messages = with_transport!(&self.channel, transport => {
@@ -530,7 +576,8 @@ impl Connection {
         Ok(has_messages && is_sender && !self.has_daemon_ended()?)
     }
 
-    /// Closes the connection after a malformed message, because later messages cannot be trusted.
+    /// Makes the connection unusable after a malformed message, because later messages cannot be
+    /// trusted. Returns the error to report, with `why` as its reason.
     pub fn distrust(&self, why: &'static str) -> Error {
         self.mark_broken(Error::Protocol(why))
     }
@@ -574,22 +621,22 @@ impl Connection {
         error
     }
 
-    /// Whether this process may shut the connection down for all processes that share it, which
-    /// wakes the program's polls. True in the process that connected, and in a descendant whose
-    /// ancestors with the connection have all ended, as after `daemon(3)`.
+    /// Returns whether this process may shut the connection down for all processes that share it,
+    /// which ends the program's polls. That is true in the process that connected, and in a
+    /// descendant whose ancestors with the connection have all ended, as after `daemon(3)`.
     pub fn is_own(&self) -> bool {
         process::generation() == self.forks.generation() || self.forks.have_ancestors_ended()
     }
 
-    /// Whether this process may undo what process `pid` did with the connection. True if `pid` is
-    /// this process, or if `pid` is known to have ended and no living ancestor of this process has
-    /// taken over from `pid`.
+    /// Returns whether this process may undo what process `pid` did with the connection, such as
+    /// joining a group. That is true if `pid` is this process, or if `pid` is known to have ended
+    /// and no living ancestor of this process has taken over from `pid`.
     pub fn acts_for(&self, pid: u32) -> bool {
         pid == std::process::id() || self.forks.is_heir_of(pid)
     }
 
-    /// A word in which a service's client can keep state for all processes that share the
-    /// connection. The initial value is 0.
+    /// Returns a word in which a service's client can keep state for all processes that share the
+    /// connection. The word's initial value is 0.
     pub fn shared_word(&self) -> &AtomicU32 {
         &self.state.get().service_word
     }
@@ -602,7 +649,8 @@ fn check_size(size: usize, limit: usize) -> Result<(), Error> {
     Ok(())
 }
 
-/// Repeats a step until it is done, and waits in between.
+/// Turns a non-blocking function into a blocking one: repeats `step`, and waits in between, until
+/// it returns anything but [`Error::Pending`].
 fn complete<T>(mut step: impl FnMut() -> Result<T, Error>) -> Result<T, Error> {
     loop {
         match step() {
@@ -612,8 +660,8 @@ fn complete<T>(mut step: impl FnMut() -> Result<T, Error>) -> Result<T, Error> {
     }
 }
 
-/// Corosync discards the messages of a closed connection that it has not read. So unless the
-/// connection was closed before, this gives corosync a second to read them.
+/// When a connection closes, corosync discards the messages that it has not read yet. So unless the
+/// connection was closed before, dropping it gives corosync up to a second to read these messages.
 impl Drop for Connection {
     fn drop(&mut self) {
         let mut start = None;

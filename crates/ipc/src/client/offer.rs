@@ -1,11 +1,20 @@
-//! Offers the events of a backlog, so that each can be taken without a lock or a system call.
+//! Lets a dispatch take each event of a backlog without a lock or a system call.
 //!
-//! An offer copies events and leaves them in the ring. Whoever has the copies can [claim] them, in
-//! order. The next thread or process that takes an event in the usual way first withdraws the offer
-//! and removes the claimed events, so every event is taken once.
+//! Taking an event in the usual way needs the connection's lock, and hence system calls that block
+//! signals. That costs more than a small event does. An *offer* therefore copies several events at
+//! once, and leaves them in the ring. Whoever has the copies can [claim] them, in order, by one
+//! atomic operation each. The next thread or process that takes an event in the usual way first
+//! withdraws the offer and removes the claimed events, so every event is taken once.
 //!
-//! The last announced event is never offered. Taking that event removes the notification bytes,
-//! which keeps the descriptor readable exactly while an event is queued.
+//! The last event whose notification byte was seen is never offered. Taking that event removes the
+//! notification bytes from the socket, which keeps the descriptor readable exactly while an event
+//! is queued.
+//!
+//! ```text
+//! ring: a b c d     offer_events copies a, b and c
+//! ring: a b c d     two claims take a and b
+//! ring:       d     take_event withdraws the offer, removes a and b, and returns c
+//! ```
 //!
 //! [claim]: Offer::claim
 
@@ -17,7 +26,8 @@ use crate::endpoint::Daemon;
 use crate::error::Error;
 use crate::sys::lock::ForkShared;
 
-/// The right to claim events that were copied. It may outlive its connection. Internal to Quorate.
+/// The right to deliver the events that were copied from a connection's queue, by claiming them one
+/// by one. An offer may outlive its connection. Internal to Quorate.
 #[derive(Debug)]
 pub struct Offer {
     state: ForkShared<SharedState>,
@@ -28,31 +38,32 @@ impl Offer {
     /// The maximum number of events in an offer.
     pub const MAX_EVENTS: usize = shm::MAX_NOTIFY_BYTES - 1;
 
-    /// Takes the next event, and returns its index in the offer. A thread can leave this function
-    /// at any instruction.
+    /// Marks the next offered event as taken, and returns its index in the offer. Returns `None` if
+    /// the offer is used up or withdrawn. A thread can leave this function at any instruction.
     #[inline(always)]
     pub fn claim(&self) -> Option<usize> {
         claims::claim(&self.state.get().claims, self.number)
     }
 
-    /// Whether an event can still be claimed.
+    /// Returns whether an event of this offer can still be claimed.
     pub fn is_open(&self) -> bool {
         claims::is_open(&self.state.get().claims, self.number)
     }
 }
 
 impl Connection {
-    /// Whether [`Self::offer_events`] is likely to find events.
+    /// Returns whether several events are queued, so that [`Self::offer_events`] is likely to
+    /// succeed.
     #[doc(hidden)]
     #[inline(always)]
     pub fn has_backlog(&self) -> bool {
         matches!(self.channel, Channel::Mmap(_)) && self.state.get().announced_events() > 1
     }
 
-    /// Copies queued events into `buf` and offers them, up to the first one that does not fit or
-    /// that `accept` rejects. Each copy starts at a multiple of eight bytes in `buf`.
+    /// Copies queued events into `buf` and offers them. Stops at the first event that does not fit
+    /// or that `accept` rejects. Each copy starts at a multiple of eight bytes in `buf`.
     ///
-    /// A damaged event is not offered, so that the call which takes it reports the error.
+    /// A damaged event is not offered, so that the call which takes that event reports the error.
     #[doc(hidden)]
     pub fn offer_events<'a>(
         &self,
@@ -73,14 +84,15 @@ impl Connection {
         Some(Offer { state, number })
     }
 
-    /// Whether the daemon may be a simulated node, which regards all events in the ring as unread.
-    /// [`Self::remove_claimed_events`] must then follow each claim.
+    /// Returns whether the daemon may be a simulated node. Such a node regards all events in the
+    /// ring as unread, so [`Self::remove_claimed_events`] must then follow each claim.
     #[doc(hidden)]
     pub fn is_simulated(&self) -> bool {
         self.daemon == Daemon::Simulated
     }
 
-    /// Removes claimed events from the ring now, and leaves the offer open.
+    /// Removes the events that were claimed from an [`Offer`] from the ring now, and leaves the
+    /// offer open.
     #[doc(hidden)]
     pub fn remove_claimed_events(&self) -> Result<(), Error> {
         let Channel::Mmap(rings) = &self.channel else {
@@ -89,7 +101,8 @@ impl Connection {
         rings.remove_claimed(&*self.lock(&Call::new())?)
     }
 
-    /// Makes further claims fail. Events that were not claimed stay queued.
+    /// Makes further claims on the connection's current [`Offer`] fail. Events that were not
+    /// claimed stay queued.
     #[doc(hidden)]
     pub fn withdraw_offer(&self) {
         claims::withdraw(&self.state.get().claims);

@@ -1,5 +1,5 @@
-//! Accesses words of the shared state with relaxed order, because the connection's lock orders
-//! them.
+//! Accesses words of a connection's shared state with relaxed ordering, which suffices because the
+//! connection's lock orders the accesses.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -13,6 +13,7 @@ pub(super) fn set(word: &AtomicU32, value: u32) {
     word.store(value, Ordering::Relaxed);
 }
 
+/// Adds to a word by a separate load and store, so the caller must hold the connection's lock.
 #[inline(always)]
 pub(super) fn add(word: &AtomicU32, value: u32) {
     set(word, get(word).wrapping_add(value));

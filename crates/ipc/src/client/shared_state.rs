@@ -1,12 +1,20 @@
-//! The shared state of a connection.
+//! The state of a connection that a process shares with its forked children.
 //!
-//! A process shares the state with its forked children, like the rings and the socket, so that all
-//! of them can use the connection. Changes require the lock, which a call holds for microseconds
-//! and never while it waits. A thread that abandons a call, or a process that is killed, therefore
-//! leaves at most an unread reply.
+//! The children inherit the rings and the socket, so they must also share the indexes and counters
+//! that describe them. Changes require the lock, which a call holds for microseconds and never
+//! while it waits. A thread that abandons a call, or a process that is killed, therefore leaves at
+//! most an unread reply.
 //!
-//! A process can be killed at any instruction. An operation with several steps is therefore
-//! recorded in `operation` first, and finished or undone by the next holder of the lock: see
+//! A process can be killed at any instruction, also after it has changed a ring but not yet the
+//! counters. So each operation on a ring is first recorded, as in a write-ahead log:
+//!
+//! ```text
+//! begin     records the RingOp, with the new values of the index and the counters
+//!           the caller changes the ring
+//! commit    stores the new values, and clears the record
+//! ```
+//!
+//! If the next holder of the lock finds a record, it finishes or undoes the operation: see
 //! [`super::transport::Transport::recover`].
 
 use super::kept_replies::KeptReplies;
@@ -15,21 +23,25 @@ use crate::busy_poll::BusyPoll;
 use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering, compiler_fence};
 use zerocopy::FromZeros;
 
-/// All fields are zero in a new connection.
+/// The indexes and counters of a connection, in memory that is shared with forked children. All
+/// fields are zero in a new connection.
 #[derive(Debug, FromZeros)]
 #[repr(C)]
 pub(crate) struct SharedState {
-    /// The number of replies taken. Also the futex on which calls wait for their turn.
+    /// The number of replies taken. Also the futex on which a call waits until the previous call
+    /// has its reply.
     pub(super) received: AtomicU32,
-    /// Whether a call waits for its turn, and must be woken.
+    /// 1 if a call may be waiting for the previous call to finish, and must then be woken.
     pub(super) contended: AtomicU32,
     /// The number of sent requests that expect a reply.
     pub(super) sent: AtomicU32,
-    /// The thread that waits for the reply; 0 if it has given up.
+    /// The thread that waits for the outstanding reply, or 0 if that thread has timed out.
     pub(super) caller: AtomicUsize,
-    /// Where the next request is written, and the next reply and event are read, in words.
+    /// The index, in words, at which the next request is written to the request ring.
     pub(super) write_index: AtomicU32,
+    /// The index, in words, of the next reply in the response ring.
     pub(super) reply_index: AtomicU32,
+    /// The index, in words, of the next event in the event ring.
     pub(super) event_index: AtomicU32,
     /// The number of requests written to the ring.
     pub(super) posts: AtomicU32,
@@ -42,28 +54,37 @@ pub(crate) struct SharedState {
     pub(super) used_bytes: AtomicU32,
     /// The number of events removed from the ring.
     pub(super) removed_events: AtomicU32,
-    /// The value of `removed_events` when the current offer was made.
+    /// The value of `removed_events` when the current [`super::Offer`] was made. The difference
+    /// between the two is the number of claimed events that have left the ring.
     pub(super) removed_before_offer: AtomicU32,
-    /// See [`crate::claims`]. Changed without the lock.
+    /// The word in which threads claim offered events: see [`crate::claims`]. Changed without the
+    /// lock.
     pub(super) claims: AtomicU64,
+    /// The [`RingOp`] that has begun and is not committed yet.
     operation: AtomicU32,
-    /// The new values of the index and of the counters that `operation` changes.
+    /// The value that the recorded operation gives to its ring's index.
     next_index: AtomicU32,
+    /// The values that the recorded operation gives to its counters: `posts` and `sent` for a
+    /// request, `received` for a reply, and `removed_events` for an event.
     counters: [AtomicU32; 2],
+    /// The history of waits for replies, which decides whether the next wait busy-polls.
     pub(super) reply_poll: SharedBusyPoll,
     /// When a call last had to wait for its reply, in microseconds since the connection was made.
     pub(super) last_wait: AtomicU32,
-    /// See [`super::Connection::shared_word`].
+    /// The word that [`super::Connection::shared_word`] lends to a service's client.
     pub(super) service_word: AtomicU32,
+    /// The replies that were moved out of the ring before their callers took them.
     pub(super) kept: KeptReplies,
 }
 
-/// A [`BusyPoll`] in shared memory. Two threads that change it at once do no harm.
+/// A [`BusyPoll`] in shared memory. Two threads may change the value at once, which at worst
+/// misjudges whether to spin.
 #[derive(Debug, FromZeros)]
 #[repr(C)]
 pub(super) struct SharedBusyPoll([AtomicU32; 3]);
 
 impl SharedBusyPoll {
+    /// Decodes the [`BusyPoll`], applies `update` to it, and stores it again.
     pub(super) fn change<T>(&self, update: impl FnOnce(&mut BusyPoll) -> T) -> T {
         let mut busy_poll = BusyPoll::restore(self.0.each_ref().map(get));
         let result = update(&mut busy_poll);
@@ -74,13 +95,14 @@ impl SharedBusyPoll {
     }
 }
 
-/// An operation that may be interrupted by the death of the process.
+/// An operation on a ring that needs recovery if its process is killed halfway.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RingOp {
+    /// No operation is in progress.
     None = 0,
-    /// A request is being appended, which has no reply.
+    /// A request that has no reply is being appended.
     Send = 1,
-    /// A request is being appended, which has a reply.
+    /// A request that has a reply is being appended.
     Call = 2,
     /// A reply is being taken.
     Reply = 3,
@@ -89,7 +111,8 @@ pub(super) enum RingOp {
 }
 
 impl SharedState {
-    /// Records an operation that sets an index to `next`.
+    /// Records an operation before the caller changes the ring. `next` is the ring's index after
+    /// the operation.
     #[inline(always)]
     pub(super) fn begin(&self, operation: RingOp, next: usize) {
         set(&self.next_index, next as u32);
@@ -105,6 +128,7 @@ impl SharedState {
         for (next, value) in self.counters.iter().zip(counters) {
             set(next, value);
         }
+        // The record must be complete before it becomes valid, and valid before the ring changes.
         compiler_fence(Ordering::SeqCst);
         set(&self.operation, operation as u32);
         compiler_fence(Ordering::SeqCst);
@@ -138,13 +162,14 @@ impl SharedState {
         set(&self.operation, RingOp::None as u32);
     }
 
-    /// Whether an operation was interrupted.
+    /// Returns whether an operation has begun and was neither committed nor undone.
     #[inline(always)]
     pub(super) fn is_interrupted(&self) -> bool {
         get(&self.operation) != RingOp::None as u32
     }
 
-    /// The interrupted operation and its new index.
+    /// Returns the operation that a killed process has left unfinished, and the index that the ring
+    /// has after that operation.
     pub(super) fn interrupted(&self) -> (RingOp, usize) {
         let operations = [RingOp::Send, RingOp::Call, RingOp::Reply, RingOp::Event];
         let is_recorded = |operation: &RingOp| *operation as u32 == get(&self.operation);
@@ -153,17 +178,20 @@ impl SharedState {
         (recorded.unwrap_or(RingOp::None), next)
     }
 
-    /// The number of requests written before the interrupted one.
+    /// Returns the number of requests that were written before the request whose operation was
+    /// interrupted.
     pub(super) fn posts_before(&self) -> u32 {
         get(&self.counters[0]).wrapping_sub(1)
     }
 
-    /// Clears the recorded operation, if the ring was not changed.
+    /// Discards the recorded operation. The caller has found that the operation did not change the
+    /// ring.
     pub(super) fn undo(&self) {
         set(&self.operation, RingOp::None as u32);
     }
 
-    /// Returns how many requests have been announced, and how many still need a notification byte.
+    /// Returns how many requests have had their notification byte sent, and how many more requests
+    /// still need that byte.
     #[inline(always)]
     pub(super) fn unannounced(&self) -> (u32, u32) {
         let announced = self.announced.load(Ordering::Acquire);
@@ -171,8 +199,8 @@ impl SharedState {
         (announced, posts.wrapping_sub(announced))
     }
 
-    /// Counts `count` more requests as announced. Returns false, and changes nothing, if another
-    /// thread has changed the counter since `announced` was read.
+    /// Records that `count` more requests get their notification byte. Returns false, and changes
+    /// nothing, if another thread has changed the counter since `announced` was read.
     #[inline(always)]
     pub(super) fn announce(&self, announced: u32, count: u32) -> bool {
         let next = announced.wrapping_add(count);
@@ -181,13 +209,13 @@ impl SharedState {
             .is_ok()
     }
 
-    /// The number of events in the ring whose notification byte was seen.
+    /// Returns the number of events in the ring whose notification byte was seen on the socket.
     #[inline(always)]
     pub(super) fn announced_events(&self) -> u32 {
         get(&self.peeked_bytes).saturating_sub(get(&self.used_bytes))
     }
 
-    /// Whether a reply is outstanding.
+    /// Returns whether a request was sent whose reply has not been taken yet.
     #[inline(always)]
     pub(super) fn awaits_reply(&self) -> bool {
         get(&self.sent) != get(&self.received)

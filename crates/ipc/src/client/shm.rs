@@ -1,17 +1,34 @@
-//! The three rings of a shared-memory connection.
+//! The transport that passes requests, replies and events through three rings in shared memory.
 //!
-//! The daemon writes an event to its ring and then sends a notification byte on the socket that
-//! programs poll. If the event were taken before its byte arrived, that byte would wake an event
-//! loop whose blocking dispatch then finds nothing. So an event is taken only after its byte was
-//! seen. To save system calls, bytes are peeked at in batches, and a batch is removed when its last
-//! event is taken: the socket is readable exactly while an announced event is queued. A single byte
-//! is peeked at too: receiving it at once would leave stray bytes behind, or take those of later
-//! events.
+//! A ring cannot be polled. So for each request and each event, the sender also writes a
+//! *notification byte* to the connection's stream socket. A message whose byte was sent is
+//! *announced*. The hard part is to keep the bytes and the messages in step.
 //!
-//! Each request needs a byte too. Corosync waits for the bytes of the requests that it has read,
-//! and serves nobody meanwhile. A call can time out or be left by a jump whenever it waits, so it
-//! must wait for room in the socket before it writes its request, never afterwards. The number of
-//! unread requests shows without a system call that there is room: see [`MAX_BACKLOG`].
+//! # Events
+//!
+//! The daemon writes an event to its ring and then sends the byte on the socket that programs poll.
+//! If the event were taken before its byte arrived, that byte would wake an event loop whose
+//! blocking dispatch then finds nothing. So an event is taken only after its byte was seen. To save
+//! system calls, bytes are peeked at in batches, and a batch is removed when its last event is
+//! taken. The socket is thus readable exactly while an announced event is queued:
+//!
+//! ```text
+//!                                           events   bytes   peeked_bytes   used_bytes
+//! the daemon sends three events                3       3          0             0
+//! take_event peeks, and takes the first        2       3          3             1
+//! take_event takes the second                  1       3          3             2
+//! take_event takes the third, and receives     0       0          0             0
+//! ```
+//!
+//! A single byte is peeked at too: receiving it at once would leave stray bytes behind, or take the
+//! bytes of later events.
+//!
+//! # Requests
+//!
+//! Corosync waits for the bytes of the requests that it has read, and serves nobody meanwhile. A
+//! call can time out or be left by `longjmp` whenever it waits, so the call must wait for room in
+//! the socket before it writes its request, never afterwards. The number of unread requests shows
+//! without a system call that there is room: see [`MAX_BACKLOG`].
 
 use super::check_size;
 use super::connection_files::{self, Cleanup, Removal};
@@ -30,7 +47,7 @@ use std::os::fd::BorrowedFd;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// The ring's reference count while both sides use it.
+/// A ring's reference count while both the daemon and the client use the ring.
 const CONNECTED: u32 = 2;
 /// The maximum number of notification bytes that one system call sends, peeks at or receives.
 pub(super) const MAX_NOTIFY_BYTES: usize = 64;
@@ -39,27 +56,31 @@ pub(super) const MAX_NOTIFY_BYTES: usize = 64;
 /// requests before it takes their bytes. [`send_notifications`] enlarges a smaller socket.
 const MAX_BACKLOG: u32 = 224;
 
-/// The client's end of a ring in two files.
+/// The client's end of a ring, which consists of a header file and a data file. The header contains
+/// a semaphore that counts the unread chunks (messages).
 pub(crate) trait Ring: SharedRing + Sized {
     /// Whether the ring is mapped, so that reading its indexes requires no system call.
     const IS_MAPPED: bool;
 
-    /// Opens a ring that carries messages of up to `max_msg_size` bytes, and adds a reference.
+    /// Opens a ring that carries messages of up to `max_msg_size` bytes, and increments the ring's
+    /// reference count.
     fn attach(header: File, data: File, max_msg_size: usize, daemon: Daemon)
     -> Result<Self, Error>;
 
-    /// Removes the reference. Not in the destructor: other processes may use the ring.
+    /// Decrements the ring's reference count. Dropping the value does not do so, because other
+    /// processes may still use the ring.
     fn detach(&self);
 
+    /// Reads what the daemon publishes in the ring's header.
     fn status(&self) -> Result<RingStatus, Error>;
 
     /// Decrements the semaphore if it is positive, like `sem_trywait`, and returns whether it was.
     fn try_wait(&self) -> Result<bool, Error>;
 
-    /// The semaphore's value.
+    /// Returns the semaphore's value, which is the number of unread chunks.
     fn count(&self) -> Result<u32, Error>;
 
-    /// Whether the semaphore is positive, which means that the ring contains an unread chunk.
+    /// Returns whether the ring contains an unread chunk, according to the semaphore.
     #[inline(always)]
     fn has_chunk(&self) -> Result<bool, Error> {
         Ok(self.count()? > 0)
@@ -69,21 +90,22 @@ pub(crate) trait Ring: SharedRing + Sized {
     /// semaphore is already positive.
     fn start_wait(&self) -> Result<Option<Until>, Error>;
 
-    /// Ends a wait after [`Self::start_wait`].
+    /// Unregisters the waiter that [`Self::start_wait`] has registered.
     fn end_wait(&self);
 
-    /// Removes waiters that left without [`Self::end_wait`].
+    /// Resets the semaphore's count of waiters, which includes threads that were cancelled or
+    /// killed before they could call [`Self::end_wait`].
     fn forget_waiters(&self);
 
-    /// Whether a process that was killed while appending a chunk had posted the semaphore. `posts`
-    /// is the number of posts before that chunk.
+    /// Returns whether a process that was killed while appending a chunk had posted the semaphore.
+    /// `posts` is the number of posts before that chunk.
     fn is_posted(&self, posts: u32) -> Result<bool, Error>;
 
-    /// Wakes all waiters without adding a chunk.
+    /// Wakes all threads that wait for the ring's semaphore, without adding a chunk.
     fn interrupt(&self);
 }
 
-/// The daemon's status in the request ring.
+/// The words in the request ring's header that tell whether the daemon can accept a request.
 pub(crate) struct RingStatus {
     /// The ring's reference count, which the daemon changes when it ends.
     pub(super) references: u32,
@@ -102,17 +124,20 @@ pub(super) fn check_ring_size(words: u32, data_len: usize) -> Result<(), Error> 
     }
 }
 
+/// The transport of a shared-memory connection: one ring each for requests, replies and events.
 #[derive(Debug)]
 pub(super) struct Rings<R> {
     request: R,
     response: R,
     event: R,
     max_msg_size: usize,
+    /// The fork counters when the rings were opened, which show whether other processes share them.
     forks: Forks,
     cleanup: Cleanup,
 }
 
 impl<R: Ring> Rings<R> {
+    /// Opens the three rings that the daemon's response to the handshake names.
     pub(super) fn attach(
         response: &ConnectionResponse,
         daemon: Daemon,
@@ -152,7 +177,8 @@ impl<R: Ring> Rings<R> {
         Ok(Some(chunk.len))
     }
 
-    /// See [`super::Connection::offer_events`].
+    /// Copies the announced events, except the last, into `buf`, and opens an offer for them.
+    /// Returns `None` if no event was copied. See [`super::Connection::offer_events`].
     pub(super) fn offer<'a>(
         &self,
         state: &SharedState,
@@ -200,8 +226,8 @@ impl<R: Ring> Rings<R> {
         Ok(())
     }
 
-    /// Removes the events that have been claimed so far from the ring. If the process is killed
-    /// meanwhile, the next call continues the work.
+    /// Removes the events that have been claimed so far from the event ring. If the process is
+    /// killed meanwhile, the next call of this function continues the work.
     #[inline(always)]
     pub(super) fn remove_claimed(&self, state: &SharedState) -> Result<(), Error> {
         let removed = get(&state.removed_events).wrapping_sub(get(&state.removed_before_offer));
@@ -211,8 +237,9 @@ impl<R: Ring> Rings<R> {
         Ok(())
     }
 
-    /// Whether a killed process had already decremented the semaphore for the chunk at `at`, which
-    /// may still be in the ring. Compares the semaphore with the number of chunks.
+    /// Returns whether a killed process had already decremented the semaphore for the chunk at
+    /// `at`, which may still be in the ring. If so, the semaphore is lower than the number of
+    /// committed chunks, or the ring is empty.
     fn was_decremented(&self, ring: &R, at: usize) -> Result<bool, Error> {
         // Retry after a mismatch, because the daemon posts just after it has written a chunk.
         for _ in 0..10 {
@@ -235,8 +262,8 @@ impl<R: Ring> Rings<R> {
     }
 }
 
-/// Whether the socket has a notification byte whose event was not taken; `None` at the end of the
-/// stream.
+/// Looks for a notification byte whose event was not taken yet, and leaves the bytes in the socket.
+/// Returns whether there is such a byte, or `None` at the end of the stream.
 fn peek_notifications(state: &SharedState, socket: BorrowedFd<'_>) -> Result<Option<bool>, Error> {
     if state.announced_events() > 0 {
         return Ok(Some(true));
@@ -254,7 +281,7 @@ fn peek_notifications(state: &SharedState, socket: BorrowedFd<'_>) -> Result<Opt
     }
 }
 
-/// Removes the bytes that [`peek_notifications`] has seen.
+/// Reads and discards the notification bytes that [`peek_notifications`] has seen in the socket.
 fn remove_notifications(state: &SharedState, socket: BorrowedFd<'_>) -> Result<(), Error> {
     let count = (get(&state.peeked_bytes) as usize).min(MAX_NOTIFY_BYTES);
     // Clear the counters first, because the process may be killed: an extra byte in the socket is
@@ -271,7 +298,8 @@ fn remove_notifications(state: &SharedState, socket: BorrowedFd<'_>) -> Result<(
     }
 }
 
-/// Sends the bytes of requests that are in the ring, and enlarges the socket's buffer if necessary.
+/// Sends `count` notification bytes for requests that are in the ring. If the socket is full,
+/// enlarges its buffer and tries once more.
 #[inline(always)]
 fn send_notifications(socket: BorrowedFd<'_>, count: usize) -> Result<Transfer, Error> {
     let bytes = &[0; MAX_NOTIFY_BYTES][..count];
@@ -337,8 +365,9 @@ impl<R: Ring> Transport for Rings<R> {
     #[inline(always)]
     fn notify(&self, state: &SharedState, socket: BorrowedFd<'_>) -> Result<bool, Error> {
         // An extra byte is harmless, but a missing byte blocks the daemon. In a single process, a
-        // thread counts the bytes before it sends them, so that other threads need not wait. After
-        // a fork it counts them afterwards, because its process could be killed in between.
+        // thread counts the bytes as sent before it sends them, so that other threads need not
+        // wait. After a fork, the thread counts them afterwards, because its process could be
+        // killed in between.
         let counts_first = self.forks.is_unforked();
         while let (announced, due @ 1..) = state.unannounced() {
             let due = due.min(MAX_NOTIFY_BYTES as u32);
@@ -351,6 +380,7 @@ impl<R: Ring> Transport for Rings<R> {
                 _ => 0,
             };
             if counts_first {
+                // The bytes that the socket has refused are due again.
                 state.announced.fetch_sub(due - sent, Ordering::AcqRel);
             } else {
                 state.announce(announced, sent);
@@ -430,7 +460,8 @@ impl<R: Ring> Transport for Rings<R> {
         R::IS_MAPPED && self.event.has_chunk().unwrap_or(true)
     }
 
-    /// Removes notification bytes without an event, which would make the socket readable forever.
+    /// Also removes notification bytes that have no event, which would keep the socket readable
+    /// forever.
     fn find_event(
         &self,
         state: &SharedState,
@@ -454,6 +485,7 @@ impl<R: Ring> Transport for Rings<R> {
         match operation {
             RingOp::None => {}
             RingOp::Send | RingOp::Call => {
+                // The daemon can see a request only after the semaphore was posted.
                 if self.request.is_posted(state.posts_before())? {
                     state.commit(operation);
                 } else {

@@ -1,4 +1,5 @@
-//! What a connection needs from each of libqb's connection types.
+//! The interface between a connection and the two ways in which libqb carries messages: rings in
+//! shared memory, and datagram sockets.
 
 use super::shared_state::SharedState;
 use crate::error::Error;
@@ -9,21 +10,22 @@ use std::os::fd::BorrowedFd;
 /// The level of flow control at which the daemon accepts no requests.
 pub(super) const FLOW_STOP: u32 = 1;
 
-/// Transfers messages without blocking. `setup` is the connection's stream socket. Functions that
-/// take `state` require the connection's lock, except that a process that has not forked may notify
-/// without the lock.
+/// Carries a connection's messages without blocking, through rings or datagram sockets.
+///
+/// `setup` is the connection's stream socket. Functions that take `state` require the connection's
+/// lock, except that a process that has not forked may call [`Self::notify`] without the lock.
 pub(super) trait Transport {
     /// Whether messages pass through shared memory, where a reply often arrives within
     /// microseconds.
     const HAS_RINGS: bool;
 
-    /// The descriptor that is readable while an event is queued.
+    /// Returns the descriptor that is readable while an event is queued.
     fn event_fd<'a>(&'a self, setup: BorrowedFd<'a>) -> BorrowedFd<'a>;
 
-    /// The descriptor that is writable when a request can be sent.
+    /// Returns the descriptor that is writable when a request can be sent.
     fn send_fd<'a>(&'a self, setup: BorrowedFd<'a>) -> BorrowedFd<'a>;
 
-    /// The daemon's level of flow control, or 0 if flow control is off.
+    /// Returns the level at which the daemon throttles requests, or 0 if flow control is off.
     fn flow_control(&self) -> Result<u32, Error>;
 
     /// Sends a request. Returns false, and sends nothing, if the socket is full.
@@ -35,24 +37,26 @@ pub(super) trait Transport {
         has_reply: bool,
     ) -> Result<bool, Error>;
 
-    /// Sends the notification bytes of requests; false if the socket is full.
+    /// Wakes the daemon by one byte on `setup` for each request that has had no such byte. Returns
+    /// false if the socket is full.
     fn notify(&self, state: &SharedState, setup: BorrowedFd<'_>) -> Result<bool, Error>;
 
-    /// Whether the daemon will wait for a byte that [`Self::notify`] could not send.
+    /// Returns whether the daemon will wait for a byte that [`Self::notify`] could not send.
     fn can_block_daemon(&self, _: &SharedState) -> bool {
         false
     }
 
-    /// Whether corosync would execute the last request even if the client disconnected now.
-    /// Corosync reads queued datagrams before it notices that their sender has left.
+    /// Returns whether corosync would execute the last request even if the client disconnected now.
+    /// That is so once corosync has read the request from the ring, and always with datagrams,
+    /// because corosync reads queued datagrams before it notices that their sender has left.
     fn is_irrevocable(&self) -> Result<bool, Error> {
         Ok(!Self::HAS_RINGS || self.unread_requests()? == 0)
     }
 
-    /// The number of requests that the daemon has not read.
+    /// Returns the number of requests that the daemon has not read.
     fn unread_requests(&self) -> Result<u32, Error>;
 
-    /// Whether a reply has arrived.
+    /// Returns whether a reply has arrived and was not taken yet.
     fn has_reply(&self) -> Result<bool, Error>;
 
     /// Copies the reply, if it has arrived, without dequeuing it. Returns the reply's length.
@@ -66,10 +70,10 @@ pub(super) trait Transport {
     /// arrived.
     fn start_wait(&self) -> Result<Option<Until>, Error>;
 
-    /// Ends a wait after [`Self::start_wait`].
+    /// Ends the wait for a reply that [`Self::start_wait`] has prepared.
     fn end_wait(&self) {}
 
-    /// Takes the next event if there is one; returns its length.
+    /// Takes the next event if one is queued, and returns the event's length.
     fn take_event(
         &self,
         state: &SharedState,
@@ -77,10 +81,10 @@ pub(super) trait Transport {
         event: &mut RecvBuf<'_>,
     ) -> Result<Option<usize>, Error>;
 
-    /// Whether an event is known to be queued, without a system call or the lock.
+    /// Returns whether an event is known to be queued, without a system call or the lock.
     fn has_event(&self) -> bool;
 
-    /// Whether an event is queued after poll has reported `ready`.
+    /// Checks whether an event can be taken, after `poll` has reported `ready` for the connection.
     fn find_event(
         &self,
         state: &SharedState,
@@ -88,14 +92,15 @@ pub(super) trait Transport {
         ready: Ready,
     ) -> Result<bool, Error>;
 
-    /// Finishes or undoes the operation of a process that was killed.
+    /// Finishes or undoes the change of a ring that a killed process has left incomplete.
     fn recover(&self, _: &SharedState) -> Result<(), Error> {
         Ok(())
     }
 
-    /// Closes the connection, which no other process uses.
+    /// Closes the transport, and wakes the threads that wait for a reply. No other process may
+    /// still be using the connection.
     fn close(&self);
 
-    /// Removes the files of a daemon that has ended.
+    /// Removes the connection's files from `/dev/shm` after the daemon has ended.
     fn clean_up(&self);
 }
