@@ -1,4 +1,9 @@
-//! Accepts clients: reads their handshake, authorizes them, evicts pending connections.
+//! Takes a client from a listening socket to an established connection.
+//!
+//! The server accepts the client's socket, and keeps it as a *pending* connection until the
+//! handshake has arrived. The server's owner then authorizes the client, and the server creates the
+//! rings and sends their paths. The number of pending connections is limited, so a client that
+//! never sends its handshake may be evicted.
 
 use super::connection::Connection;
 use super::pending::{Handshake, PendingConnection};
@@ -9,7 +14,8 @@ use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
 
 impl Server {
-    /// Accepts up to [`MAX_ACCEPTS`] clients, one from each of the `ready` sockets in turn.
+    /// Accepts up to [`MAX_ACCEPTS`] clients, round-robin from the listening sockets whose ids are
+    /// in `ready`.
     pub(super) fn accept_clients(
         &mut self,
         mut ready: BTreeSet<u64>,
@@ -27,6 +33,7 @@ impl Server {
                 if let Some(stream) = self.accept(id) {
                     self.accept_cursor = id;
                     accepted += 1;
+                    // The socket may have more clients, so the next pass tries it again.
                     ready.insert(id);
                     self.add_pending(stream, id, authorize, events);
                 }
@@ -34,12 +41,15 @@ impl Server {
         }
     }
 
-    /// Accepts the next client of a listening socket.
+    /// Accepts the next client of a listening socket. Returns `None` if no client waits or the call
+    /// fails.
     pub(super) fn accept(&mut self, listener: u64) -> Option<UnixStream> {
         let accepted = self.listeners.get_mut(&listener)?.accept();
         accepted.map_err(|errno| self.record_shortage(errno)).ok()
     }
 
+    /// Starts to wait for the handshake of an accepted client, under a new id. If too many
+    /// handshakes are outstanding, first evicts another client.
     pub(super) fn add_pending(
         &mut self,
         stream: UnixStream,
@@ -60,8 +70,9 @@ impl Server {
         self.pending.insert(id, pending);
     }
 
-    /// Evicts the oldest half-open connection of the process that has most of them, unless its
-    /// handshake has arrived meanwhile.
+    /// Makes room for a pending connection: closes the oldest pending connection of the process
+    /// that has the most. If the handshake of that connection has arrived meanwhile, the handshake
+    /// is answered instead.
     fn evict_pending(
         &mut self,
         authorize: &mut impl FnMut(&ClientInfo) -> Result<(), i32>,
@@ -75,7 +86,8 @@ impl Server {
         }
     }
 
-    /// Reads a pending connection's request. Once it is complete, accepts or refuses the client.
+    /// Reads what has arrived of a pending connection's handshake. Once the handshake is complete,
+    /// accepts or refuses the client.
     pub(super) fn read_handshake(
         &mut self,
         id: u64,
@@ -100,8 +112,8 @@ impl Server {
         }
     }
 
-    /// Returns the client, its rings and their message size, or the errno to refuse it with. Files
-    /// are created only after the client is authorized.
+    /// Decides whether to admit a client, and creates its rings only if so. Returns the client, its
+    /// rings and the granted message size, or the errno with which to refuse the client.
     fn authorize(
         &mut self,
         id: u64,

@@ -1,4 +1,11 @@
-//! An established connection: requests, replies, events, flow control.
+//! The server's side of an established connection, and the methods of [`Server`] that act on one.
+//!
+//! The server must never block on a client. So a reply or event first enters a queue, and moves
+//! into its ring when there is room. For each event in the ring, the server then sends a
+//! *notification byte* on the socket, which wakes the client's `poll`.
+//!
+//! To simulate a slow daemon, the server's owner can *hold* a connection's replies or events, which
+//! then stay in their queue, or can turn on flow control, which stops the reading of requests.
 
 use super::ring::Producer;
 use super::runtime_dir::RingSet;
@@ -12,39 +19,52 @@ use std::collections::VecDeque;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixStream;
 
-/// Reads of notification bytes in a row; each takes up to 4 KiB.
+/// The most reads in a row, of up to 4 KiB each, that discard a client's notification bytes. The
+/// limit keeps a client that sends without pause from stalling the server.
 const MAX_READS: usize = 16;
-/// Bytes of requests taken in a row.
+/// Once the requests taken from one connection in a row reach this size in bytes, the server turns
+/// to the next connection.
 const MAX_BATCH_BYTES: usize = 1 << 20;
 
-/// The [`Error::Protocol`] of a client whose queue exceeds its limit.
+/// The text of the [`Error::Protocol`] with which a client is disconnected if too many of its
+/// replies and events are queued.
 pub const QUEUE_FULL: &str = "the client does not receive its messages";
 
+/// The server's state for one client: the socket, the rings, and the messages that are not in the
+/// rings yet.
 #[derive(Debug)]
 pub(super) struct Connection {
+    /// The id of the listening socket that the client has connected to.
     pub(super) listener: u64,
     client: ClientInfo,
     stream: UnixStream,
     rings: RingSet,
+    /// The replies that are not in their ring yet, because the ring is full or replies are held.
     replies: VecDeque<Vec<u8>>,
+    /// The events that are not in their ring yet, because the ring is full or events are held.
     events: VecDeque<Vec<u8>>,
+    /// The total size of `replies` and `events`, which must not exceed `queue_limit`.
     queued_bytes: usize,
     queue_limit: usize,
-    /// Events in the ring whose notification byte did not fit into the socket.
+    /// The number of events in the ring whose notification byte did not fit into the socket.
     unsent_notifications: usize,
-    /// Requests taken and not replied to.
+    /// The number of requests that were taken from the ring and have not been replied to.
     unanswered: usize,
+    /// Whether flow control is on, so that no requests are read.
     flow_control: bool,
     replies_held: bool,
     events_held: bool,
 }
 
-/// An action on a connection that can wake its client.
+/// An action of the server on a connection that can wake the client. In lockstep, such actions are
+/// deferred.
 #[derive(Debug)]
 pub(super) enum Output {
     Reply(Vec<u8>),
     Event(Vec<u8>),
+    /// Starts (true) or stops (false) keeping replies out of their ring.
     HoldReplies(bool),
+    /// Starts (true) or stops (false) keeping events out of their ring.
     HoldEvents(bool),
     Close,
 }
@@ -53,8 +73,9 @@ pub(super) enum Output {
 #[derive(Debug, Default)]
 pub(super) struct Batch {
     pub(super) requests: Vec<Vec<u8>>,
+    /// The total size of `requests`.
     pub(super) bytes: usize,
-    /// Whether the ring may hold more.
+    /// Whether a limit has ended the batch, so that the ring may contain more requests.
     pub(super) more: bool,
 }
 
@@ -82,8 +103,8 @@ impl Connection {
         }
     }
 
-    /// Discards notification bytes, which are only a wake-up: the ring knows the number of requests.
-    /// Returns false if the client has closed its socket.
+    /// Discards the client's notification bytes. They only wake the server, because the ring itself
+    /// counts the requests. Returns false if the client has closed its socket.
     pub(super) fn drain_notifications(&self) -> Result<bool, Error> {
         let mut bytes = [0; 4096];
         for _ in 0..MAX_READS {
@@ -97,11 +118,14 @@ impl Connection {
         Ok(true)
     }
 
+    /// Moves up to `limit` requests from the ring into `batch`, or none during flow control. After
+    /// an error, `batch` contains the requests that preceded the error.
     pub(super) fn fill_batch(&mut self, batch: &mut Batch, limit: usize) -> Result<(), Error> {
         if self.flow_control {
             return Ok(());
         }
-        // The client sends another notification for every later request.
+        // Reading the count once is enough: each later request comes with its own notification
+        // byte.
         let waiting = self.rings.requests.waiting()?;
         while batch.requests.len() < waiting {
             if batch.requests.len() == limit || batch.bytes >= MAX_BATCH_BYTES {
@@ -119,8 +143,8 @@ impl Connection {
         Ok(())
     }
 
-    /// Takes the requests that a disconnected client has left, at most one ring full of them: the
-    /// client can still write into the ring.
+    /// Takes the requests that a disconnected client has left in the ring. Takes no more bytes than
+    /// the ring holds, because the client can still write into the ring.
     pub(super) fn take_last_requests(&mut self) -> Vec<Vec<u8>> {
         let (mut requests, mut room) = (Vec::new(), self.rings.requests.capacity());
         for _ in 0..self.rings.requests.waiting().unwrap_or(0) {
@@ -161,6 +185,8 @@ impl Connection {
         self.flush()
     }
 
+    /// Appends a message to the queue that `queue` selects. Fails if the connection's queues would
+    /// exceed their limit.
     fn enqueue(
         &mut self,
         bytes: Vec<u8>,
@@ -186,7 +212,7 @@ impl Connection {
         self.queued_bytes -= reply_bytes + event_bytes;
         self.unsent_notifications += events;
         while self.unsent_notifications > 0 {
-            // With one call if possible: the first byte wakes the client.
+            // Send all bytes with one call if possible, because the first byte wakes the client.
             let bytes = &[0; 32 << 10];
             let n = self.unsent_notifications.min(bytes.len());
             match sys::send(self.stream.as_fd(), &bytes[..n])? {
@@ -197,7 +223,8 @@ impl Connection {
         Ok(())
     }
 
-    /// Whether a message waits for room in a ring. The client gives no notice when it makes room.
+    /// Returns whether a message waits for room in a ring. The server must then retry, because the
+    /// client gives no notice when it makes room.
     pub(super) fn is_blocked(&self) -> bool {
         let replies = !self.replies_held && !self.replies.is_empty();
         replies || (!self.events_held && !self.events.is_empty())
@@ -211,17 +238,18 @@ impl Connection {
         Ok(self.events.len() + self.rings.events.untaken()?)
     }
 
-    /// Size of the queued messages in bytes.
+    /// Returns the size in bytes of the replies and events that are not in their rings yet.
     pub(super) fn queued_bytes(&self) -> usize {
         self.queued_bytes
     }
 
-    /// The size of the queued messages and the number of unsent notifications.
+    /// Returns the size of the queued messages and the number of unsent notification bytes.
+    /// Comparing two results shows whether [`Self::flush`] has sent anything.
     pub(super) fn unsent(&self) -> (usize, usize) {
         (self.queued_bytes, self.unsent_notifications)
     }
 
-    /// The process that has connected; 0 if it is in another namespace.
+    /// Returns the id of the client's process, or 0 if the process is in another pid namespace.
     pub(super) fn process(&self) -> u32 {
         u32::try_from(self.client.credentials.pid).unwrap_or(0)
     }
@@ -245,7 +273,8 @@ impl Connection {
         self.rings.requests.set_flow_control(value)
     }
 
-    /// Marks the rings as closed, so that the client's next call fails at once.
+    /// Marks the request ring as closed and shuts down the socket, so that the client's next call
+    /// fails at once.
     pub(super) fn shut_down(&self) {
         // Fails if the client has truncated its ring.
         let _ = self.rings.requests.mark_closed();
@@ -259,7 +288,8 @@ impl AsFd for Connection {
     }
 }
 
-/// Returns the number of messages moved into the ring, and their size in bytes.
+/// Moves messages from the queue into the ring while they fit. Returns the number of moved
+/// messages, and their size in bytes.
 fn flush_queue(
     queue: &mut VecDeque<Vec<u8>>,
     ring: &mut Producer,
@@ -280,14 +310,14 @@ fn is_disconnect(request: &[u8]) -> bool {
     request.first_chunk() == Some(&DISCONNECT.to_ne_bytes())
 }
 
-/// A message that the server has sent.
+/// A copy of a reply or event that the server has sent: see [`Server::record_sent`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sent {
-    /// The connection.
+    /// The connection on which the message was sent.
     pub conn: ConnId,
-    /// Whether it is an event rather than a reply.
+    /// Whether the message is an event rather than a reply.
     pub event: bool,
-    /// The message.
+    /// The whole message, including its header.
     pub bytes: Vec<u8>,
 }
 
@@ -300,24 +330,25 @@ impl Server {
         self.output(conn, Output::Reply(bytes));
     }
 
-    /// Marks a request as done that has no reply, such as cpg's multicast.
+    /// Marks a request that has no reply, such as cpg's multicast, as answered.
     pub fn skip_reply(&mut self, conn: ConnId) {
         if let Some(connection) = self.connections.get_mut(&conn.0) {
             connection.skip_reply();
         }
     }
 
-    /// Sends an event. Initial events of a tracking request must precede its reply. An event larger
-    /// than the connection's message size disconnects the client, which would otherwise miss it
-    /// unnoticed.
+    /// Sends an event. The initial events of a tracking request must precede the request's reply.
+    /// An event larger than the connection's message size disconnects the client, which would
+    /// otherwise miss the event unnoticed.
     pub fn event(&mut self, conn: ConnId, bytes: impl Into<Vec<u8>>) {
         let bytes = bytes.into();
         self.record(conn, true, &bytes);
         self.output(conn, Output::Event(bytes));
     }
 
-    /// Sets libqb's flow control: 0 accepts all requests, 2 only urgent ones, 1 none. Unless it is 0,
-    /// the server reads no requests of the connection.
+    /// Sets the level of libqb's flow control. At 0 the client may send all requests, at 2 only
+    /// urgent requests, and at 1 none. Unless the level is 0, the server reads no requests of the
+    /// connection.
     pub fn set_flow_control(&mut self, conn: ConnId, value: u32) {
         self.update_connection(conn.0, |connection| connection.set_flow_control(value));
         if self.connections.contains_key(&conn.0) && value == 0 {
@@ -325,24 +356,28 @@ impl Server {
         }
     }
 
-    /// Holds a connection's replies, or releases the held ones. A connection with a held reply can be
-    /// drained.
+    /// With `hold`, keeps a connection's replies queued instead of sending them. Without `hold`,
+    /// sends the queued replies. A connection with a held reply can still count as
+    /// [drained](Self::is_drained).
     pub fn hold_replies(&mut self, conn: ConnId, hold: bool) {
         self.output(conn, Output::HoldReplies(hold));
     }
 
-    /// Holds a connection's events, or releases the held ones.
+    /// With `hold`, keeps a connection's events queued instead of sending them. Without `hold`,
+    /// sends the queued events.
     pub fn hold_events(&mut self, conn: ConnId, hold: bool) {
         self.output(conn, Output::HoldEvents(hold));
     }
 
-    /// Whether a connection has a held reply.
+    /// Returns whether [`Self::hold_replies`] is keeping a reply of this connection from its
+    /// client.
     pub fn has_held_reply(&self, conn: ConnId) -> bool {
         let connection = self.connections.get(&conn.0);
         connection.is_some_and(Connection::has_held_reply)
     }
 
-    /// Events sent on a connection that its client has not received; 0 after its end.
+    /// Returns the number of events that were sent on a connection and that the client has not
+    /// taken. Returns 0 after the connection has ended.
     pub fn unread_events(&mut self, conn: ConnId) -> usize {
         let connection = self.connections.get_mut(&conn.0);
         let sent = connection.map_or(0, |connection| connection.unread_events().unwrap_or(0));
@@ -354,7 +389,8 @@ impl Server {
         self.sent.get_or_insert_default();
     }
 
-    /// Returns the messages sent since the last call, in order.
+    /// Returns the messages that were sent since the last call, in order. There are none unless
+    /// [`Self::record_sent`] was called.
     pub fn take_sent(&mut self) -> Vec<Sent> {
         self.sent.as_mut().map(std::mem::take).unwrap_or_default()
     }
@@ -368,8 +404,9 @@ impl Server {
         }
     }
 
-    /// Whether a connection is drained: all requests are replied to, and the client has received all
-    /// replies, events and notifications. An ended connection is drained.
+    /// Returns whether nothing is in flight on a connection: all requests are replied to, and the
+    /// client has received all replies, events and notification bytes that are not held. A
+    /// connection that has ended is drained.
     pub fn is_drained(&mut self, conn: ConnId) -> bool {
         let Some(connection) = self.connections.get_mut(&conn.0) else {
             return true;
@@ -383,24 +420,26 @@ impl Server {
         }
     }
 
-    /// Whether all connections are drained and none is pending.
+    /// Returns whether all connections are [drained](Self::is_drained), and no handshake is in
+    /// progress.
     pub fn all_drained(&mut self) -> bool {
         let mut conns = self.connections().into_iter();
         self.pending.is_empty() && conns.all(|conn| self.is_drained(conn))
     }
 
-    /// All connections, oldest first.
+    /// Returns the ids of all established connections, oldest first.
     pub fn connections(&self) -> Vec<ConnId> {
         self.connections.keys().copied().map(ConnId).collect()
     }
 
-    /// Requests of a connection that have no reply yet.
+    /// Returns the number of a connection's requests that [`Self::poll`] has reported and that have
+    /// no reply yet.
     pub fn unanswered(&self, conn: ConnId) -> usize {
         let connection = self.connections.get(&conn.0);
         connection.map_or(0, |connection| connection.unanswered)
     }
 
-    /// The client of a connection, and the socket it connected to.
+    /// Returns the client of a connection, or `None` if the connection has ended.
     pub fn client_info(&self, conn: ConnId) -> Option<ClientInfo> {
         Some(self.connections.get(&conn.0)?.client)
     }

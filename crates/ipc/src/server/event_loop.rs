@@ -1,7 +1,7 @@
 //! The event loop behind [`Server::poll`].
 //!
-//! A client must not delay others, however much it sends. Each call of `poll` therefore takes a limited number
-//! of requests, new clients and disconnects, from all connections in turn.
+//! A client must not delay other clients, however much it sends. Each call of `poll` therefore
+//! takes a limited number of requests, new clients and disconnects, from all connections in turn.
 
 use super::connection::{Batch, Connection, QUEUE_FULL};
 use super::sys::Readiness;
@@ -10,12 +10,17 @@ use crate::error::Error;
 use std::os::fd::AsFd;
 use std::time::Instant;
 
+/// The most requests that are taken from one connection in a row.
 const MAX_BATCH: usize = 16;
+/// Once a [`Server::poll`] has taken this many requests, it serves no further connection.
 const MAX_REQUESTS: usize = 64;
+/// Once a [`Server::poll`] has taken this many bytes of requests, it serves no further connection.
 const MAX_REQUEST_BYTES: usize = 16 << 20;
 
 impl Server {
-    /// Handles what the poller reports of a connection's socket.
+    /// Handles a connection whose socket epoll has reported: notes that the ring may contain
+    /// requests, ends the connection if the client has left, and sends the notification bytes that
+    /// did not fit before.
     pub(super) fn handle_ready(&mut self, ready: &Readiness, events: &mut Vec<ServerEvent>) {
         let Some(connection) = self.connections.get_mut(&ready.token) else {
             return;
@@ -26,6 +31,7 @@ impl Server {
                     self.readable.insert(ready.token);
                 }
                 Ok(false) => {
+                    // The client has closed its socket, but its last requests still count.
                     let conn = ConnId(ready.token);
                     let last = connection.take_last_requests().into_iter();
                     events.extend(last.map(|bytes| ServerEvent::Request { conn, bytes }));
@@ -39,8 +45,9 @@ impl Server {
         }
     }
 
-    /// Takes requests from all readable connections, round-robin. The more of them there are, the
-    /// fewer requests of each are taken in a row, so that a client's wait stays bounded.
+    /// Takes requests from the readable connections, round-robin. The more connections are
+    /// readable, the fewer requests are taken from each in a row, so that a client's wait stays
+    /// bounded.
     pub(super) fn poll_requests(&mut self, events: &mut Vec<ServerEvent>) {
         let mut before = std::mem::take(&mut self.readable);
         let after = before.split_off(&(self.request_cursor + 1));
@@ -59,7 +66,8 @@ impl Server {
         self.readable.extend(waiting);
     }
 
-    /// Takes up to `most` requests of a connection. Returns their number and their size in bytes.
+    /// Adds up to `limit` requests of a connection to `events`. Returns the number of these
+    /// requests and their size in bytes.
     pub(super) fn take_requests(
         &mut self,
         id: u64,
@@ -87,7 +95,8 @@ impl Server {
         taken
     }
 
-    /// Retries to write into full rings, at most once per [`RETRY_INTERVAL`].
+    /// Tries again to write the messages that did not fit into their rings, at most once per
+    /// [`RETRY_INTERVAL`].
     pub(super) fn retry_full_rings(&mut self) {
         if self.blocked.is_empty() || self.last_retry.elapsed() < RETRY_INTERVAL {
             return;
@@ -98,8 +107,8 @@ impl Server {
         }
     }
 
-    /// Runs `act` on a connection and updates what the server knows of its queues. Disconnects the
-    /// client if `act` fails.
+    /// Runs `act` on a connection, and then updates the server's total of queued bytes and its sets
+    /// of connections that have something left to send. Disconnects the client if `act` fails.
     pub(super) fn update_connection(
         &mut self,
         id: u64,
@@ -115,7 +124,8 @@ impl Server {
             self.disconnect(id, why);
             return;
         }
-        // In lockstep, a socket that becomes writable must not be filled while its client runs.
+        // In lockstep, the server must not send to a client that is running. So a full socket is
+        // retried like a full ring there, instead of being polled for writability.
         let unsent = connection.has_unsent_notifications();
         let in_lockstep = self.lockstep.is_some();
         if connection.is_blocked() || (unsent && in_lockstep) {
@@ -138,7 +148,8 @@ impl Server {
         self.limit_queued_bytes();
     }
 
-    /// Disconnects the client with the longest queue if all queues together exceed their limit.
+    /// If all queues together exceed their limit, disconnects the client that has the longest queue
+    /// among the clients with a full ring.
     fn limit_queued_bytes(&mut self) {
         if self.queued <= self.limits.queued_bytes_in_all {
             return;
@@ -152,7 +163,8 @@ impl Server {
         }
     }
 
-    /// Ends a connection and reports it.
+    /// Ends a connection, and queues a [`ServerEvent::Disconnected`] for [`Server::poll`] to
+    /// return.
     pub(super) fn disconnect(&mut self, id: u64, why: Error) {
         let unread = self.unread_events(ConnId(id));
         if let Some(connection) = self.remove_connection(id) {
@@ -163,6 +175,8 @@ impl Server {
         }
     }
 
+    /// Removes a connection from all of the server's records. Dropping the result removes the
+    /// connection's files.
     pub(super) fn remove_connection(&mut self, id: u64) -> Option<Connection> {
         for set in [
             &mut self.readable,

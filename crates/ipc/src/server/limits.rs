@@ -1,27 +1,29 @@
-//! Resource limits.
+//! Limits on the connections and the memory that clients can make a server use.
 
 use crate::endpoint::Service;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-/// Resource limits for clients.
+/// The resources that a server grants to its clients.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// Maximum number of half-open connections. Beyond it, the oldest one of the process that has most of
-    /// them is evicted.
+    /// The maximum number of connections whose handshake is not complete. To admit another client,
+    /// the server closes the oldest such connection of the process that has the most.
     pub half_open: usize,
-    /// Handshake timeout.
+    /// How long a client may take to send its handshake before the server closes the socket.
     pub half_open_time: Duration,
-    /// Maximum number of connections. Further clients are refused with `EMFILE`.
+    /// The maximum number of established connections. Further clients are refused with `EMFILE`.
     pub connections: usize,
-    /// Maximum size of a connection's queued replies and events in bytes. A client that exceeds it is
-    /// disconnected: dropping events silently would be worse, and an unlimited queue exhausts memory.
+    /// The maximum size in bytes of the replies and events that the server queues for one
+    /// connection, outside of its rings. A client that exceeds the limit is disconnected: dropping
+    /// events silently would be worse, and an unlimited queue exhausts memory.
     pub queued_bytes: usize,
-    /// The same for all connections together. Beyond it, the client with the longest queue is disconnected.
+    /// The maximum size in bytes of the queued replies and events of all connections together.
+    /// Beyond this limit, the client with the longest queue is disconnected.
     pub queued_bytes_in_all: usize,
-    /// Range of message sizes that a service grants. The requested size is clamped to it. The lower end
-    /// must fit the largest reply and event. Both sides compute the length of the rings from the granted
-    /// size.
+    /// Returns the range of message sizes that the server grants for a service. A client's
+    /// requested size is clamped to this range, whose lower end must fit the largest reply and
+    /// event. Both sides compute the length of the rings from the granted size.
     pub message_size: fn(Service) -> RangeInclusive<u32>,
 }
 
@@ -38,7 +40,8 @@ impl Default for Limits {
     }
 }
 
-/// Fits 384 nodes. corosync grants any size. The C libraries request 1 MiB, which only cpg and cmap need.
+/// Returns the default range of message sizes for a service, which suffices for 384 nodes. Corosync
+/// grants any size, and the C libraries request 1 MiB, but only cpg and cmap need that much.
 fn message_size(service: Service) -> RangeInclusive<u32> {
     match service {
         // An event with 4,096 bytes of extra information, or with joined and left nodes.
@@ -52,8 +55,8 @@ fn message_size(service: Service) -> RangeInclusive<u32> {
     }
 }
 
-/// Upper bound of a service's request size in bytes. While this much room is left in the ring, the
-/// server need not publish its read index.
+/// Returns an upper bound for the size in bytes of a service's requests. While this much room is
+/// left in the request ring, the server need not publish its read index.
 pub(super) fn largest_request(service: Service) -> usize {
     match service {
         // 4,096 bytes of extra information.

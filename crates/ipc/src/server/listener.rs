@@ -1,4 +1,7 @@
-//! Listening sockets. A paused one simulates a hung daemon.
+//! The server's listening sockets, one for each service of each node.
+//!
+//! A socket can be paused, together with its connections. The server then reads nothing from these
+//! clients, which simulates a hung daemon.
 
 use super::{ListenerId, Server};
 use crate::endpoint::{Service, is_trusted_owner};
@@ -18,13 +21,17 @@ pub(super) struct Listener {
     pub(super) service: Service,
     socket: UnixListener,
     path: PathBuf,
+    /// The device and inode numbers of the socket file, so that a successor's file at `path` is not
+    /// removed.
     identity: (u64, u64),
-    /// A reserve descriptor, closed to accept and refuse a client when descriptors run out.
+    /// A descriptor in reserve. When descriptors run out, closing this one lets the server accept
+    /// and refuse a client.
     spare: Option<File>,
 }
 
 impl Listener {
-    /// Binds the socket; with `open` for all users, in a directory of mode 0711.
+    /// Listens on the service's socket in `dir`. Other users must have no access to the directory.
+    /// With `open`, other users may traverse the directory (mode 0711) and connect.
     pub(super) fn bind(dir: &Path, service: Service, open: bool) -> Result<Self, Error> {
         let handle = open_private_dir(dir, if open { 0o066 } else { 0o077 })?;
         let path = dir.join(service.name());
@@ -58,7 +65,8 @@ impl Listener {
         Ok(listener)
     }
 
-    /// Accepts the next client, or returns an errno. Its socket is blocking; every call on it passes `MSG_DONTWAIT`.
+    /// Accepts the next client, or returns an errno. The client's socket is in blocking mode, so
+    /// every call on that socket passes `MSG_DONTWAIT`.
     pub(super) fn accept(&mut self) -> Result<UnixStream, i32> {
         loop {
             match self.socket.accept() {
@@ -75,7 +83,8 @@ impl Listener {
         }
     }
 
-    /// Accepts and closes a client that has no descriptor. Otherwise epoll would report it forever.
+    /// Accepts and at once closes a client for which no descriptor is free, by using the spare
+    /// descriptor. Otherwise epoll would report the waiting client forever.
     fn refuse_one(&mut self) {
         if self.spare.take().is_some() {
             let _ = self.socket.accept();
@@ -104,7 +113,8 @@ fn open_spare() -> Option<File> {
     File::open("/dev/null").ok()
 }
 
-/// Opens a directory that only this user can enter or change.
+/// Opens a directory, and checks that it belongs to this user or root and has none of the
+/// permission bits in `forbidden_mode`.
 fn open_private_dir(dir: &Path, forbidden_mode: u32) -> Result<File, Error> {
     let handle = File::open(dir).map_err(|e| Error::system("open", e))?;
     let meta = handle.metadata().map_err(|e| Error::system("fstat", e))?;
@@ -123,7 +133,8 @@ fn open_private_dir(dir: &Path, forbidden_mode: u32) -> Result<File, Error> {
     Ok(handle)
 }
 
-/// Removes the socket of a dead server. Fails if a server listens on it.
+/// Removes the socket file that a dead server has left at `path`. Fails if a server still listens
+/// there, or if the file is not a socket.
 fn remove_stale(path: &Path) -> Result<(), Error> {
     let Ok(meta) = fs::symlink_metadata(path) else {
         return Ok(());
@@ -163,8 +174,8 @@ impl Server {
         }
     }
 
-    /// Whether the descriptor with this id belongs to a paused socket. The poller may still report
-    /// it after the pause.
+    /// Returns whether `id` is a paused listening socket, or a connection that was made through
+    /// such a socket. An epoll result from before the pause may still contain the id.
     pub(super) fn is_paused(&self, id: u64) -> bool {
         let pending = || self.pending.get(id).map(|pending| pending.listener);
         let connection = || self.connections.get(&id).map(|conn| conn.listener);
@@ -172,6 +183,8 @@ impl Server {
         !self.paused.is_empty() && self.paused.contains(&listener())
     }
 
+    /// Stops polling a listening socket and its connections, and stops the timeouts of their
+    /// handshakes.
     fn pause_listener(&mut self, listener: u64) -> Result<(), Error> {
         if let Some(socket) = self.listeners.get(&listener) {
             self.poller.remove(socket.as_fd())?;
@@ -189,6 +202,8 @@ impl Server {
         Ok(())
     }
 
+    /// Polls a listening socket and its connections again, and restarts the timeouts of their
+    /// handshakes.
     fn resume_listener(&mut self, listener: u64) -> Result<(), Error> {
         if let Some(socket) = self.listeners.get(&listener) {
             self.poller.add(socket.as_fd(), listener)?;
@@ -201,7 +216,7 @@ impl Server {
         for (id, connection) in &self.connections {
             if connection.listener == listener {
                 self.poller.add(connection.as_fd(), *id)?;
-                // Its notification bytes may have been drained while requests remained.
+                // The ring may contain requests whose notification bytes were read already.
                 self.readable.insert(*id);
                 if self.want_writable.contains(id) {
                     self.poller.set_writable(connection.as_fd(), *id, true)?;

@@ -1,7 +1,23 @@
-//! Lockstep: the owner decides when clients are served and woken, so that their order does not depend on real time.
+//! Lockstep: the mode in which the server's owner decides when each client is served and woken.
 //!
-//! [`Server::wait`] only takes note of what clients do, in ways that they cannot observe. [`Server::poll`] returns it
-//! in the order of the connections. What would wake a client is held until the owner [releases](Server::release) it.
+//! A simulation with a seed must be reproducible. Normally, though, the server handles requests in
+//! the order in which they happen to arrive, and each reply wakes its client at once. In lockstep,
+//! neither depends on real time:
+//!
+//! * [`Server::wait`] only collects what clients have done, in ways that the clients cannot
+//!   observe.
+//! * [`Server::poll`] returns the collected requests and disconnects, ordered by connection. If
+//!   there are none, `poll` wakes at most one client, by answering its handshake or refilling its
+//!   ring.
+//! * Every other *output* that would wake a client (a reply, an event, a close) is *held* until the
+//!   owner [releases](Server::release) it.
+//!
+//! ```text
+//! server.reply(a, ..); server.event(b, ..)    no client wakes up
+//! server.take_held()                          returns [Reply on a, Event on b]
+//! server.release(b)                           sends the event; only b's process runs
+//! server.release(a)                           sends the reply, when the owner chooses
+//! ```
 
 use std::collections::{BTreeMap, VecDeque};
 use std::os::fd::AsFd as _;
@@ -12,17 +28,19 @@ use super::connection::{Connection, Output};
 use super::{ClientInfo, ConnId, SIDE_CHANNEL, Server, ServerEvent, UNREPORTED, WATCHED};
 use crate::error::Error;
 
-/// What a server in lockstep has taken note of, and what it holds.
+/// The input that a server in lockstep has collected for [`Server::poll`], and the outputs that
+/// wait for [`Server::release`].
 #[derive(Debug, Default)]
 pub(super) struct Lockstep {
-    /// Accepted sockets whose handshake has not been read, with their process and listening socket.
+    /// The accepted clients whose handshake has not been read.
     arrived: Vec<AcceptedClient>,
-    /// The last requests of closed connections.
+    /// The requests that clients have left in their rings when they disconnected.
     last_requests: Vec<ServerEvent>,
+    /// The outputs that wait for [`Server::release`], by connection id and oldest first.
     held: BTreeMap<u64, VecDeque<Output>>,
-    /// What was added to `held` since [`Server::take_held`].
+    /// The outputs that were added to `held` since the last [`Server::take_held`].
     new: Vec<Held>,
-    /// The process that [`Server::poll`] has woken.
+    /// The id of the process that the last [`Server::poll`] has woken.
     woken: Option<u32>,
 }
 
@@ -36,49 +54,55 @@ struct AcceptedClient {
     stream: UnixStream,
 }
 
-/// An output that waits for [`Server::release`].
+/// Describes a reply, event or other output that a server in lockstep has deferred until
+/// [`Server::release`].
 #[derive(Clone, Copy, Debug)]
 pub struct Held {
-    /// Its connection.
+    /// The connection that the output is for.
     pub conn: ConnId,
-    /// The process that has connected.
+    /// The id of the client's process, which the output may wake.
     pub process: u32,
-    /// What it is.
+    /// What releasing the output does.
     pub kind: HeldKind,
 }
 
-/// The kinds of [`Held`] outputs.
+/// What a deferred output of a server in lockstep does when it is released.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum HeldKind {
-    /// A reply.
+    /// Sends a reply to the client.
     Reply,
-    /// An event.
+    /// Sends an event to the client.
     Event,
-    /// The end of the connection.
+    /// Closes the connection.
     Close,
-    /// [`Server::hold_replies`] or [`Server::hold_events`].
+    /// Applies a call of [`Server::hold_replies`] or [`Server::hold_events`], which may let queued
+    /// messages through.
     Switch,
 }
 
 impl Server {
-    /// Begins lockstep. [`Self::poll`] then does not wait, and returns what the last [`Self::receive_input`] has found.
+    /// Switches to lockstep, in which the caller controls when clients are woken. Replies, events
+    /// and closes are then deferred until [`Self::release`]. [`Self::poll`] does not wait, and
+    /// returns what the last [`Self::receive_input`] has found.
     pub fn begin_lockstep(&mut self) {
         self.lockstep.get_or_insert_default();
     }
 
-    /// Whether [`Self::begin_lockstep`] was called.
+    /// Returns whether [`Self::begin_lockstep`] was called.
     #[must_use]
     pub fn is_in_lockstep(&self) -> bool {
         self.lockstep.is_some()
     }
 
-    /// The outputs that were held since the last call, in order.
+    /// Returns the outputs that lockstep has deferred since the last call, in order. Each needs one
+    /// call of [`Self::release`].
     pub fn take_held(&mut self) -> Vec<Held> {
         let new = self.lockstep.as_mut().map(|lockstep| &mut lockstep.new);
         new.map(std::mem::take).unwrap_or_default()
     }
 
-    /// The oldest held output of a connection, if it is an event.
+    /// Returns the event that the next [`Self::release`] would send on a connection, or `None` if
+    /// the next deferred output is not an event.
     #[must_use]
     pub fn held_event(&self, conn: ConnId) -> Option<&[u8]> {
         match self.lockstep.as_ref()?.held.get(&conn.0)?.front()? {
@@ -87,7 +111,8 @@ impl Server {
         }
     }
 
-    /// Carries out the oldest held output of a connection, unless the connection has ended.
+    /// Carries out the oldest output that lockstep has deferred for a connection, unless the
+    /// connection has ended.
     pub fn release(&mut self, conn: ConnId) {
         let lockstep = self.lockstep.as_mut();
         let held = lockstep.and_then(|lockstep| lockstep.held.get_mut(&conn.0));
@@ -96,12 +121,14 @@ impl Server {
         }
     }
 
-    /// The process that the last [`Self::poll`] has woken, by a handshake or by refilling its ring.
+    /// Returns, once, the id of the process that the last [`Self::poll`] in lockstep has woken, by
+    /// answering its handshake or refilling its ring.
     pub fn take_woken(&mut self) -> Option<u32> {
         self.lockstep.as_mut()?.woken.take()
     }
 
-    /// Whether the server is in lockstep, and knows of a request, a handshake or a disconnect for [`Self::poll`].
+    /// Returns whether the server is in lockstep, and has collected a request, a handshake or a
+    /// disconnect for [`Self::poll`].
     #[must_use]
     pub fn has_input(&self) -> bool {
         self.lockstep.as_ref().is_some_and(|lockstep| {
@@ -112,13 +139,15 @@ impl Server {
         })
     }
 
-    /// The connections whose requests wait for [`Self::poll`] in lockstep. Their rings may be full.
+    /// Returns the connections whose requests wait for [`Self::poll`] in lockstep, and whose
+    /// request rings may therefore be full. Outside of lockstep, returns no connection.
     pub fn unserved(&self) -> impl Iterator<Item = ConnId> {
         let readable = self.readable.iter().filter(|_| self.is_in_lockstep());
         readable.copied().map(ConnId)
     }
 
-    /// Carries out an output, or holds it.
+    /// Carries out a reply, event or other output at once, or in lockstep defers it until
+    /// [`Self::release`].
     pub(super) fn output(&mut self, conn: ConnId, output: Output) {
         let (Some(lockstep), Some(connection)) =
             (&mut self.lockstep, self.connections.get(&conn.0))
@@ -130,7 +159,7 @@ impl Server {
             Output::Reply(_) => HeldKind::Reply,
             Output::Event(_) => HeldKind::Event,
             Output::Close => HeldKind::Close,
-            // It wakes no process.
+            // With nothing held or queued, a switch wakes no process and need not be deferred.
             _ if held.is_empty() && connection.queued_bytes() == 0 => {
                 return self.apply_output(conn, output);
             }
@@ -160,7 +189,7 @@ impl Server {
         }
     }
 
-    /// The number of a connection's held events.
+    /// Returns the number of a connection's events that lockstep has deferred.
     pub(super) fn held_events(&self, id: u64) -> usize {
         let held = self.lockstep.iter().filter_map(|all| all.held.get(&id));
         let is_event = |output: &&Output| matches!(output, Output::Event(_));
@@ -173,7 +202,8 @@ impl Server {
         }
     }
 
-    /// Takes note of all that clients have done. Returns whether a watched descriptor is readable.
+    /// Repeats [`Self::collect_input`] until no client's socket is ready. Returns whether a
+    /// descriptor that the owner watches is readable.
     pub(super) fn collect_all_input(&mut self) -> Result<bool, Error> {
         loop {
             self.ready = self.poller.wait(Some(Duration::ZERO))?;
@@ -184,8 +214,11 @@ impl Server {
         }
     }
 
-    /// Takes note of what the poller has reported of connections and listening sockets; returns whether there was
-    /// anything. Notification bytes are read at once, because libqb spins on a full socket.
+    /// Accepts the new clients and notes the requests and disconnects that epoll has reported,
+    /// without answering any of them. Leaves the other descriptors in `self.ready`, and returns
+    /// whether there was anything to collect.
+    ///
+    /// Notification bytes are read at once, because libqb's client spins on a full socket.
     pub(super) fn collect_input(&mut self) -> bool {
         let reported = std::mem::take(&mut self.ready);
         let (mut arrived, mut requests) = (Vec::new(), Vec::new());
@@ -214,7 +247,8 @@ impl Server {
         self.ready.len() < reported.len()
     }
 
-    /// All requests and disconnects. If there are none, wakes at most one client.
+    /// Returns all collected requests and disconnects, ordered by connection. If there are none,
+    /// wakes at most one client instead, by answering its handshake or refilling its ring.
     pub(super) fn poll_in_lockstep(
         &mut self,
         authorize: &mut impl FnMut(&ClientInfo) -> Result<(), i32>,
@@ -241,13 +275,15 @@ impl Server {
         events
     }
 
-    /// Answers one handshake, that of the oldest process at the first socket, and returns the process.
+    /// Reads and answers one handshake, and returns the id of the client's process. For a
+    /// reproducible order, a new client is chosen by the lowest listener id, and then by the oldest
+    /// process.
     fn answer_handshake(
         &mut self,
         authorize: &mut impl FnMut(&ClientInfo) -> Result<(), i32>,
         events: &mut Vec<ServerEvent>,
     ) -> Option<u32> {
-        // The rest of a handshake that was incomplete.
+        // First continue a handshake of which only a part had arrived.
         for ready in std::mem::take(&mut self.ready) {
             if self.is_paused(ready.token) {
                 continue;
@@ -260,7 +296,7 @@ impl Server {
         }
         let arrived = self.lockstep.as_ref()?.arrived.iter().enumerate();
         let open = arrived.filter(|(_, client)| !self.is_listener_paused(client.listener));
-        // Process ids wrap around.
+        // Process ids wrap around, so count from the server's own id.
         let rank = |pid: u32| pid.wrapping_sub(std::process::id());
         let (first, _) = open.min_by_key(|(_, client)| (client.listener, rank(client.pid)))?;
         let client = self.lockstep.as_mut()?.arrived.remove(first);
@@ -275,7 +311,8 @@ impl Server {
         self.paused.contains(&listener) && self.listeners.contains_key(&listener)
     }
 
-    /// Sends one client what did not fit into its ring or socket before, and returns its process.
+    /// Finds the first client that has made room in its full ring or socket, and sends it what did
+    /// not fit before. Returns the id of that client's process.
     pub(super) fn refill_ring(&mut self) -> Option<u32> {
         self.blocked.clone().into_iter().find_map(|id| {
             let state = |server: &Self| server.connections.get(&id).map(Connection::unsent);

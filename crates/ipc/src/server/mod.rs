@@ -21,12 +21,14 @@
 //! # }
 //! ```
 //!
-//! Clients are untrusted. A client that violates the protocol loses its connection, reported as
-//! [`ServerEvent::Disconnected`]; no function fails or blocks because of a client. Only shared-memory
-//! connections are offered.
+//! Clients are untrusted. A client that violates the protocol loses its connection, which is
+//! reported as [`ServerEvent::Disconnected`]. No function fails or blocks because of a client. The
+//! server offers only shared-memory connections.
 //!
 //! Each connection holds seven descriptors, so a thousand connections need a higher `RLIMIT_NOFILE`
-//! than the default. Out of descriptors, the server refuses new clients.
+//! than the default. When descriptors run out, the server refuses new clients.
+//!
+//! The code that creates a server and calls its methods is the server's *owner*.
 
 mod accept;
 mod connection;
@@ -66,60 +68,77 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 use sys::{Poller, Readiness};
 
-/// Accepts, finished handshakes and disconnects in one [`Server::poll`]. They create and remove files,
-/// which takes longer than most requests; the poller reports the rest again.
+/// The most clients that one [`Server::poll`] accepts. Setting up and ending connections creates
+/// and removes files, which takes longer than most requests. epoll reports the other clients again.
 const MAX_ACCEPTS: usize = 4;
+/// The most handshakes that one [`Server::poll`] reads, so that new clients do not delay requests.
 const MAX_HANDSHAKES: usize = 4;
+/// The most hang-ups that one [`Server::poll`] handles, so that removing files does not delay
+/// requests.
 const MAX_DISCONNECTS: usize = 8;
 
-/// Tokens of descriptors that the owner watches. Ids start at 1.
+/// The epoll token of descriptors that were passed to [`Server::watch`]. The server's own sockets
+/// use their ids as tokens, which start at 1.
 const WATCHED: u64 = 0;
+/// The epoll token of descriptors that were passed to [`Server::watch_unreported`].
 const UNREPORTED: u64 = u64::MAX;
+/// The epoll token of the descriptor that was passed to [`Server::watch_side_channel`].
 const SIDE_CHANNEL: u64 = u64::MAX - 1;
 
-/// Interval between attempts to write into a full ring: the client gives no notice when it makes
-/// room.
+/// The interval between attempts to write into a full ring. The server must retry, because a client
+/// gives no notice when it makes room.
 const RETRY_INTERVAL: Duration = Duration::from_millis(2);
 
-/// Listening sockets and connections.
+/// The daemon's side of libqb's protocol, for any number of listening sockets and connections.
 #[derive(Debug)]
 pub struct Server {
     poller: Poller,
-    /// Found by [`Server::wait`], handled by the next [`Server::poll`].
+    /// The descriptors that [`Server::wait`] has found ready, for the next [`Server::poll`] to
+    /// handle.
     ready: Vec<Readiness>,
     busy_poll: BusyPoll,
     limits: Limits,
+    /// The id that was assigned last. Listening sockets and connections share one series of ids.
     last_id: u64,
     listeners: BTreeMap<u64, Listener>,
+    /// The accepted clients whose handshake is not complete.
     pending: PendingConnections,
-    /// Round-robin cursor: the listening socket that accepted last.
+    /// The id of the listening socket that accepted a client last. The next round-robin pass starts
+    /// after this id.
     accept_cursor: u64,
     connections: BTreeMap<u64, Connection>,
-    /// Connections that may have requests.
+    /// The ids of the connections whose ring may contain requests.
     readable: BTreeSet<u64>,
-    /// Round-robin cursor: the connection whose requests were taken last.
+    /// The id of the connection whose requests were taken last. The next round-robin pass starts
+    /// after this id.
     request_cursor: u64,
-    /// Connections with a full ring.
+    /// The ids of the connections that have a message waiting for room in a ring, or, in lockstep,
+    /// a notification byte waiting for room in the socket.
     blocked: BTreeSet<u64>,
+    /// When the server last tried to write to the `blocked` connections.
     last_retry: Instant,
-    /// Size of all connections' queues in bytes.
+    /// The size in bytes of the replies and events that all connections have yet to write to their
+    /// rings.
     queued: usize,
-    /// Connections polled for writability.
+    /// The ids of the connections whose socket is polled for writability, because notification
+    /// bytes did not fit.
     want_writable: BTreeSet<u64>,
-    /// Paused listening sockets.
+    /// The ids of the listening sockets that [`Server::set_paused`] has paused.
     paused: BTreeSet<u64>,
     /// Disconnects that the next [`Server::poll`] reports.
     ended: Vec<ServerEvent>,
-    /// Copies of sent messages, if they are recorded.
+    /// Copies of the messages that were sent, or `None` until [`Server::record_sent`] is called.
     sent: Option<Vec<Sent>>,
+    /// The deferred input and output, or `None` until [`Server::begin_lockstep`] is called.
     lockstep: Option<Lockstep>,
     shortage: Option<Shortage>,
     runtime_dir: RuntimeDir,
 }
 
 impl Server {
-    /// Creates a server without sockets. The files of its connections are in a new directory in
-    /// `ring_base`, usually `/dev/shm`. Directories of killed servers there are removed.
+    /// Creates a server without sockets. The files of the server's connections go into a new
+    /// directory in `ring_base`, usually `/dev/shm`. Directories that killed servers have left
+    /// there are removed.
     ///
     /// # Errors
     ///
@@ -163,34 +182,40 @@ impl Server {
         })
     }
 
-    /// The first resource whose lack has made a connection fail.
+    /// Returns the first resource, such as disk space or descriptors, for lack of which a
+    /// connection has failed.
     #[must_use]
     pub fn shortage(&self) -> Option<&Shortage> {
         self.shortage.as_ref()
     }
 
+    /// Remembers an errno that stands for a lack of resources, unless a shortage is known already.
     fn record_shortage(&mut self, errno: i32) {
         if self.shortage.is_none() {
             self.shortage = Shortage::of_errno(errno, self.runtime_dir.path());
         }
     }
 
-    /// The rings are sparse files, so a full file system can end a connection at any time: by an error of the server, or
-    /// by SIGBUS in the client. Must be called before the connection's files are removed.
+    /// Remembers a shortage if the file system of the rings is full. Must be called before the
+    /// files of a connection that has ended are removed.
+    ///
+    /// The rings are sparse files, so a full file system can end a connection at any time: by an
+    /// error in the server, or by SIGBUS in the client.
     fn record_full_file_system(&mut self) {
         if self.shortage.is_none() {
             self.shortage = Shortage::of_space(self.runtime_dir.path());
         }
     }
 
-    /// The user that the server runs as.
+    /// Returns the effective user id of the server's process.
     #[must_use]
     pub fn user_id(&self) -> u32 {
         crate::sys::effective_uid()
     }
 
-    /// Lets other users connect to sockets bound from now on, if [`Self::poll`] authorizes them. Only
-    /// root can do that, because it must give the files of a connection to its client.
+    /// Lets other users connect to sockets that are bound from now on, if [`Self::poll`] authorizes
+    /// them. Only root can allow that, because the server must make each client the owner of its
+    /// connection's files.
     ///
     /// # Errors
     ///
@@ -218,25 +243,28 @@ impl Server {
         Ok(ListenerId(id))
     }
 
-    /// Closes a listening socket. Its connections stay.
+    /// Closes a listening socket. The connections that were established through the socket stay
+    /// open.
     pub fn unbind(&mut self, listener: ListenerId) {
         self.listeners.remove(&listener.0);
         self.pending.remove_listener(listener.0);
     }
 
-    /// The server's directory, which only its user can enter. Its content is removed with the server,
-    /// or by the next server in the same place if this one is killed.
+    /// Returns the server's directory, which only the server's user can enter. The directory is
+    /// removed when the server is dropped. If the server is killed, the next server in the same
+    /// place removes the directory.
     pub fn runtime_dir(&self) -> &Path {
         self.runtime_dir.path()
     }
 
-    /// A descriptor that is readable when [`Self::poll`] has something to do. Poll it for at most
-    /// [`Self::next_timeout`].
+    /// Returns a descriptor that is readable when [`Self::poll`] has something to do. Wait for the
+    /// descriptor no longer than [`Self::next_timeout`].
     pub fn fd(&self) -> BorrowedFd<'_> {
         self.poller.as_fd()
     }
 
-    /// Time until [`Self::poll`] must be called even if the descriptor is not readable.
+    /// Returns the time after which [`Self::poll`] must be called even if [`Self::fd`] is not
+    /// readable, or `None` if there is no such limit.
     pub fn next_timeout(&self) -> Option<Duration> {
         if self.is_in_lockstep() {
             return None;
@@ -250,7 +278,8 @@ impl Server {
         handshake.into_iter().chain(retry).min()
     }
 
-    /// Makes [`Self::wait`] return when `fd` is readable too, until it is closed.
+    /// Makes [`Self::wait`] also return, with the result true, when `fd` is readable. That lasts
+    /// until `fd` is closed.
     ///
     /// # Errors
     ///
@@ -259,7 +288,8 @@ impl Server {
         self.poller.add(fd, WATCHED)
     }
 
-    /// As [`Self::watch`], but the result of [`Self::wait`] leaves it out: the owner reads it in any case.
+    /// Makes [`Self::wait`] also return when `fd` is readable, but without affecting the result of
+    /// `wait`. This suits a descriptor that the caller reads after every wait anyway.
     ///
     /// # Errors
     ///
@@ -268,7 +298,9 @@ impl Server {
         self.poller.add(fd, UNREPORTED)
     }
 
-    /// As [`Self::watch_unreported`], for the descriptor of [`Self::is_side_channel_readable`].
+    /// Watches `fd` like [`Self::watch_unreported`], and lets [`Self::is_side_channel_readable`]
+    /// tell whether `fd` was readable. Clients use such a descriptor to send reports outside of
+    /// libqb's protocol.
     ///
     /// # Errors
     ///
@@ -277,7 +309,8 @@ impl Server {
         self.poller.add(fd, SIDE_CHANNEL)
     }
 
-    /// Whether the last [`Self::wait`] or [`Self::receive_input`] found the side channel readable.
+    /// Returns whether the last [`Self::wait`] or [`Self::receive_input`] found the descriptor
+    /// readable that was passed to [`Self::watch_side_channel`].
     #[must_use]
     pub fn is_side_channel_readable(&self) -> bool {
         self.ready.iter().any(|ready| ready.token == SIDE_CHANNEL)
@@ -287,8 +320,8 @@ impl Server {
     /// arrives or the timeout has passed. Returns whether a watched descriptor is readable.
     ///
     /// This is faster than polling [`Self::fd`] together with other descriptors: Linux runs a woken
-    /// thread on the CPU of the client that wakes it only if the thread waits for that client's socket
-    /// directly.
+    /// thread on the CPU of the client that wakes it only if the thread waits for that client's
+    /// socket directly.
     ///
     /// # Errors
     ///
@@ -312,8 +345,11 @@ impl Server {
         Ok(self.ready.iter().any(|ready| ready.token == WATCHED))
     }
 
-    /// Whether [`Self::poll`] or a client has something to do at once, or a watched descriptor is readable. In
-    /// lockstep, only the latter.
+    /// Checks for input without waiting. Returns whether [`Self::poll`] has something to do at
+    /// once, a client has just been sent a delayed message, or a watched descriptor is readable.
+    ///
+    /// In [lockstep](Self::begin_lockstep), the function stores the clients' input for the next
+    /// `poll`, and returns only whether a watched descriptor is readable.
     ///
     /// # Errors
     ///
@@ -322,7 +358,8 @@ impl Server {
         if self.is_in_lockstep() {
             return self.collect_all_input();
         }
-        // A client that has made room in its ring only seems idle: its next message waits here for a retry.
+        // A client that has made room in its ring only seems idle: its next message is still queued
+        // in the server.
         if self.refill_ring().is_some() {
             return Ok(true);
         }
@@ -330,9 +367,9 @@ impl Server {
         Ok(!self.ready.is_empty() || !self.readable.is_empty() || !self.ended.is_empty())
     }
 
-    /// Runs the event loop once and returns what happened. Waits for up to `timeout` unless
-    /// [`Self::wait`] has found something; may return early without events. `authorize` accepts a
-    /// client or refuses it with an errno.
+    /// Runs the event loop once, and returns the new connections, requests and disconnects. Waits
+    /// for up to `timeout` unless [`Self::wait`] has found something, and may return early without
+    /// events. `authorize` accepts a client or refuses it with an errno.
     ///
     /// # Errors
     ///
@@ -351,6 +388,7 @@ impl Server {
         let mut events = Vec::new();
         let (mut handshakes, mut disconnects) = (0, 0);
         let mut ready_listeners = BTreeSet::new();
+        // A socket that is skipped because of a limit stays ready, so epoll reports it again.
         for ready in &std::mem::take(&mut self.ready) {
             if self.is_paused(ready.token) {
                 continue;
@@ -377,7 +415,8 @@ impl Server {
         Ok(events)
     }
 
-    /// Closes a connection as corosync does on shutdown. [`Self::poll`] does not report it.
+    /// Closes a connection as corosync does on shutdown. [`Self::poll`] reports no
+    /// [`ServerEvent::Disconnected`] for this connection.
     pub fn close(&mut self, conn: ConnId) {
         self.output(conn, Output::Close);
     }
@@ -401,7 +440,7 @@ pub(crate) mod testing {
     use std::os::unix::fs::DirBuilderExt;
     use std::path::PathBuf;
 
-    /// A new directory that only this user can enter.
+    /// Creates a temporary directory that only this user can enter.
     pub(crate) fn private_dir(name: &str) -> PathBuf {
         let dir = std::env::temp_dir().join(format!("quorate-ipc-{name}-{}", std::process::id()));
         DirBuilder::new().mode(0o700).create(&dir).unwrap();

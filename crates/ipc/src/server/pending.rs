@@ -1,4 +1,8 @@
-//! Pending (half-open) connections: accepted, handshake not finished.
+//! Pending (half-open) connections, whose socket is accepted but whose handshake is not finished.
+//!
+//! A client can connect and then send nothing. Such clients must not use up the server's
+//! descriptors or lock others out. So each handshake has a timeout, and when there are too many
+//! pending connections, the process with the most loses its oldest.
 
 use super::runtime_dir::RingSet;
 use crate::Credentials;
@@ -20,17 +24,22 @@ use zerocopy::{FromBytes, FromZeros, IntoBytes};
 #[derive(Debug)]
 pub(super) struct PendingConnection {
     pub(super) stream: UnixStream,
+    /// The id of the listening socket that has accepted the client.
     pub(super) listener: u64,
-    /// Start of the handshake timeout; `None` while the listening socket is paused.
+    /// When the timeout of the handshake has started, or `None` while the listening socket is
+    /// paused.
     pub(super) since: Option<Instant>,
-    /// Process that connected. The handshake may come from another one.
+    /// The id of the process that has connected. The handshake may come from another process that
+    /// shares the socket.
     pub(super) process: i32,
+    /// The client's connection request, of which `received` bytes have arrived.
     request: [u8; size_of::<ConnectionRequest>()],
     received: usize,
+    /// The credentials that came with the first bytes of the request.
     credentials: Option<Credentials>,
 }
 
-/// A client's complete handshake.
+/// The content of a client's complete connection request, and the credentials that came with it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Handshake {
     pub(super) credentials: Credentials,
@@ -52,7 +61,8 @@ impl PendingConnection {
         })
     }
 
-    /// Reads the handshake without blocking. Returns `None` while it is incomplete.
+    /// Reads the client's connection request without blocking. Returns `None` while the request is
+    /// incomplete.
     pub(super) fn read(&mut self) -> Result<Option<Handshake>, Error> {
         let buffer = &mut self.request[self.received..];
         let (received, credentials) = sys::recv_with_credentials(self.stream.as_fd(), buffer)?;
@@ -82,7 +92,8 @@ impl PendingConnection {
         }))
     }
 
-    /// Accepts the client: sends the paths and the message size of its rings.
+    /// Accepts the client: sends the connection's id, the granted message size and the paths of the
+    /// rings.
     pub(super) fn send_accepted(&self, id: u64, size: u32, rings: &RingSet) -> Result<(), Error> {
         let mut response = empty_response();
         response.connection_type = TYPE_SHM;
@@ -95,7 +106,7 @@ impl PendingConnection {
         self.send(&response)
     }
 
-    /// Refuses the client with an errno. A failure to send makes no difference: the socket is closed
+    /// Refuses the client with an errno. A failure to send is ignored, because the socket is closed
     /// next.
     pub(super) fn send_refused(&self, errno: i32) {
         let mut response = empty_response();
@@ -103,7 +114,8 @@ impl PendingConnection {
         let _ = self.send(&response);
     }
 
-    /// Sends the response in one piece: libqb's client gives up when it receives a part.
+    /// Sends the response to the handshake in one piece, because libqb's client gives up when it
+    /// receives a part.
     fn send(&self, response: &ConnectionResponse) -> Result<(), Error> {
         match sys::send(self.stream.as_fd(), response.as_bytes())? {
             Transfer::Done(n) if n == size_of::<ConnectionResponse>() => Ok(()),
@@ -132,8 +144,10 @@ fn set_path(field: &mut [u8; PATH_LEN], path: &Path) -> Result<(), Error> {
 #[derive(Debug, Default)]
 pub(super) struct PendingConnections {
     pending: BTreeMap<u64, PendingConnection>,
+    /// The ids of each process's pending connections.
     by_process: BTreeMap<i32, BTreeSet<u64>>,
-    /// Ordered by the start of their timeout. Those of paused sockets are missing.
+    /// The ids of the pending connections, ordered by the start of their timeout. The connections
+    /// of paused listening sockets are missing.
     by_age: BTreeSet<(Instant, u64)>,
 }
 
@@ -175,8 +189,8 @@ impl PendingConnections {
         self.pending.is_empty()
     }
 
-    /// The oldest connection of the process that has most of them. Among equal processes the one
-    /// that connected first loses.
+    /// Returns the oldest pending connection of the process that has the most. If several processes
+    /// have equally many, the oldest connection among them is returned.
     pub(super) fn eviction_candidate(&self) -> Option<u64> {
         let oldest = self.by_process.values().filter_map(|ids| {
             let oldest = ids.first()?;
@@ -185,13 +199,13 @@ impl PendingConnections {
         oldest.max().map(|(_, Reverse(oldest))| oldest)
     }
 
-    /// Time until the next handshake times out.
+    /// Returns the time until the next handshake exceeds `timeout`.
     pub(super) fn next_timeout(&self, timeout: Duration) -> Option<Duration> {
         let (since, _) = self.by_age.first()?;
         Some(timeout.saturating_sub(since.elapsed()))
     }
 
-    /// Drops connections whose handshake has timed out, at most `most` of them.
+    /// Closes up to `limit` connections whose handshake has taken longer than `timeout`.
     pub(super) fn expire(&mut self, timeout: Duration, limit: usize) {
         for _ in 0..limit {
             match self.by_age.first().copied() {
@@ -201,14 +215,15 @@ impl PendingConnections {
         }
     }
 
-    /// Drops the connections of a closed listening socket.
+    /// Closes the pending connections of a listening socket that was closed.
     pub(super) fn remove_listener(&mut self, listener: u64) {
         for id in self.ids_of(listener) {
             self.remove(id);
         }
     }
 
-    /// Restarts the timeouts of a socket's connections at `since`, or stops them. Calls `update` for each.
+    /// Restarts the handshake timeouts of a listening socket's connections at `since`, or stops the
+    /// timeouts if `since` is `None`. Also calls `update` for each of these connections.
     pub(super) fn set_timers(
         &mut self,
         listener: u64,

@@ -1,11 +1,11 @@
-//! Files in `/proc`, by which the simulator observes its clients.
+//! Reads the files in `/proc` by which the simulator observes its clients.
 
 use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
 
-/// Reads a file in `/proc` with few system calls. `fs::read` would ask for the size, which is 0,
-/// and then begin with 32 bytes.
+/// Reads a file in `/proc` with few system calls. `fs::read` would ask for the file's size, which
+/// is 0, and then begin with a read of only 32 bytes.
 pub fn read_proc_file(path: impl AsRef<Path>) -> Option<Vec<u8>> {
     let mut bytes = Vec::with_capacity(8 << 10);
     let mut file = File::open(path).ok()?.take(u64::MAX);

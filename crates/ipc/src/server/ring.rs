@@ -1,8 +1,9 @@
-//! The server's ends of the rings: [`Consumer`] of requests, [`Producer`] of replies and events.
+//! The server's ends of the rings: the [`Consumer`] of requests, and a [`Producer`] each of replies
+//! and events. [`crate::ring`] describes the format.
 //!
-//! A client can write and truncate the files at any time, so they are accessed through
-//! [`crate::shared_file`]. The server keeps sizes, paths and its own index privately, and accepts the
-//! client's index only at the end of a chunk.
+//! A client can write and truncate the files at any time, so the server accesses them by system
+//! calls, through [`crate::shared_file`]. The server keeps sizes, paths and its own index
+//! privately, and accepts the client's index only if that index is at the end of a chunk.
 
 use crate::error::Error;
 use crate::ring::{
@@ -16,22 +17,27 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
-/// Length of a header file. New versions of libqb map only 8,248 bytes of it; old versions check the
-/// length.
+/// The length in bytes of a ring's header file. New versions of libqb map only 8,248 bytes of the
+/// file, but old versions check the length.
 const HEADER_FILE_LEN: usize = 8252;
+/// The byte offset at which a ring's header file contains its own path.
 const HEADER_PATH: usize = 12;
+/// The byte offset at which a ring's header file contains the path of the data file.
 const DATA_PATH: usize = 4108;
 const PATH_LEN: usize = 4096;
-/// Offset and value of glibc's flag for process-shared semaphores.
+/// The byte offset, in a ring's header file, of the word that marks glibc's semaphore as private or
+/// shared.
 const SEMAPHORE_FLAGS: usize = SEMAPHORE + 8;
+/// The value with which glibc marks a semaphore as shared between processes.
 const PROCESS_SHARED: u32 = 0x80;
 
-/// Suffixes of a ring's two files.
+/// The endings that turn a ring's base path into the paths of its two files.
 pub(super) const SUFFIXES: [&str; 2] = ["-header", "-data"];
 
-/// Requests taken before the read index is published.
+/// The most requests that the server takes before it publishes its read index.
 const MAX_LAG: u32 = 16;
-/// Bytes read together with a chunk's header. Most requests fit, and every ring is longer.
+/// How many bytes of a chunk the server reads before it knows the chunk's length. Most requests fit
+/// into that one read, and every ring is longer.
 const FIRST_READ: usize = 512;
 
 const MISCOUNTED: Error = Error::Protocol("the count of chunks in the ring is impossible");
@@ -41,10 +47,13 @@ const MISCOUNTED: Error = Error::Protocol("the count of chunks in the ring is im
 struct RingFiles {
     header: Header,
     data: Data,
+    /// The size in bytes of the largest message that the ring carries.
     max: usize,
 }
 
 impl RingFiles {
+    /// Creates the files of an empty ring for messages of up to `max` bytes, with the header that
+    /// libqb's client expects.
     fn create(base: &Path, max: usize) -> Result<Self, Error> {
         let [header_path, data_path] = SUFFIXES.map(|suffix| with_suffix(base, suffix));
         let (header, data) = (create(&header_path)?, create(&data_path)?);
@@ -63,7 +72,7 @@ impl RingFiles {
         set(WORD_SIZE, &((data_len / 4) as u32).to_ne_bytes());
         set(REFERENCES, &1u32.to_ne_bytes());
         set(SEMAPHORE_FLAGS, &PROCESS_SHARED.to_ne_bytes());
-        // Sparse, because most connections use a few pages of their 3 MiB.
+        // The file stays sparse, because most connections use a few pages of their 3 MiB.
         data.set_len(data_len as u64)
             .map_err(|e| Error::system("ftruncate", e))?;
         header
@@ -93,20 +102,23 @@ fn create(path: &Path) -> Result<File, Error> {
         .map_err(|e| Error::system("open", e))
 }
 
-/// Consumer of the request ring.
+/// The server's end of the request ring.
 ///
-/// The client needs the published read index and semaphore only to compute free space. To save system
-/// calls they lag behind, by at most [`MAX_LAG`] chunks and always leaving room for the largest request
-/// of the service. Taken chunks are not marked. A client that increments the semaphore without writing
-/// makes the server read old requests again, at most one ring full.
+/// The client needs the published read index and the semaphore only to compute the free space. To
+/// save system calls, the server updates both late: after at most [`MAX_LAG`] chunks, and always in
+/// time to leave room for the service's largest request. Taken chunks are not marked as consumed. A
+/// client that increments the semaphore without writing therefore makes the server read old
+/// requests again, at most one ring full.
 #[derive(Debug)]
 pub(super) struct Consumer {
     files: RingFiles,
+    /// The index, in words, of the next chunk to take.
     at: usize,
-    /// Chunks and words taken but not published.
+    /// The number of chunks that were taken since the read index was last published.
     lag_chunks: u32,
+    /// The size in words of the chunks that were taken since the read index was last published.
     lag_words: usize,
-    /// Size of the service's largest request in bytes.
+    /// The size in bytes of the service's largest request.
     largest: usize,
 }
 
@@ -121,7 +133,8 @@ impl Consumer {
         })
     }
 
-    /// Number of waiting chunks, by the semaphore.
+    /// Returns the number of chunks that the client has written and the server has not taken,
+    /// according to the semaphore. Fails if the ring cannot hold that many.
     pub(super) fn waiting(&self) -> Result<usize, Error> {
         let counted = self.files.header.get(COUNT)?;
         let waiting = counted.checked_sub(self.lag_chunks).ok_or(MISCOUNTED)? as usize;
@@ -131,12 +144,13 @@ impl Consumer {
         Ok(waiting)
     }
 
-    /// Size of the ring in bytes, chunk headers included.
+    /// Returns the size of the ring in bytes, including the space for chunk headers.
     pub(super) fn capacity(&self) -> usize {
         self.files.data.words() * 4
     }
 
-    /// Returns a copy of the next chunk. Call it only while chunks are [waiting](Self::waiting).
+    /// Takes the next chunk, and returns a copy of its payload. Call this only while chunks are
+    /// [waiting](Self::waiting).
     pub(super) fn take(&mut self) -> Result<Vec<u8>, Error> {
         let mut first = [0; FIRST_READ];
         self.files.data.read(self.at, &mut first)?;
@@ -163,6 +177,8 @@ impl Consumer {
         Ok(chunk)
     }
 
+    /// Returns the space of the taken chunks to the client, by updating the semaphore and the
+    /// shared read index.
     fn publish(&mut self) -> Result<(), Error> {
         let chunks = std::mem::take(&mut self.lag_chunks);
         self.lag_words = 0;
@@ -170,25 +186,28 @@ impl Consumer {
         self.files.header.set(READ_INDEX, self.at as u32)
     }
 
-    /// Sets the flow control word.
+    /// Publishes the level of flow control, which the client checks before it sends a request.
     pub(super) fn set_flow_control(&self, value: u32) -> Result<(), Error> {
         self.files.header.set(FLOW_CONTROL, value)
     }
 
-    /// Marks the ring as closed: the client's next call fails at once.
+    /// Clears the ring's reference count, so that the client's next call fails at once.
     pub(super) fn mark_closed(&self) -> Result<(), Error> {
         self.files.header.set(REFERENCES, 0)
     }
 }
 
-/// Producer of the reply or event ring. It keeps its own write index.
+/// The server's end of the reply ring or the event ring.
 #[derive(Debug)]
 pub(super) struct Producer {
     files: RingFiles,
+    /// The index, in words, at which the next chunk is written. The client does not need this
+    /// index, so it is never published.
     at: usize,
-    /// Last known read index of the client.
+    /// The client's read index, as the server has last seen it.
     read: usize,
-    /// End of each chunk that the client has not taken.
+    /// The index after each chunk that the client has not taken. The client's read index can only
+    /// advance to one of these values.
     ends: VecDeque<u32>,
 }
 
@@ -223,17 +242,17 @@ impl Producer {
         self.files.data.write(self.at, &chunk)?;
         self.at = advance(self.at, chunk_words(payload.len()), self.files.data.words());
         self.ends.push_back(self.at as u32);
-        // Publishes the chunk.
+        // Posting the semaphore publishes the chunk, and wakes a waiting client.
         self.files.header.add(COUNT, 1)?;
         Ok(true)
     }
 
-    /// Whether the client has taken all chunks.
+    /// Returns whether the client has taken all chunks.
     pub(super) fn drained(&mut self) -> Result<bool, Error> {
         Ok(self.untaken()? == 0)
     }
 
-    /// Number of chunks that the client has not taken.
+    /// Returns the number of chunks that the client has not taken.
     pub(super) fn untaken(&mut self) -> Result<usize, Error> {
         if !self.ends.is_empty() {
             self.update_read_index()?;
@@ -241,6 +260,7 @@ impl Producer {
         Ok(self.ends.len())
     }
 
+    /// Returns the ring's free space in bytes, by the last known read index.
     fn free(&self) -> usize {
         if self.ends.is_empty() {
             return self.files.data.words() * 4;
@@ -249,7 +269,8 @@ impl Producer {
         gap.saturating_sub(1) * 4
     }
 
-    /// Reads the client's index, which must be unchanged or at the end of an untaken chunk.
+    /// Reads the client's read index, and forgets the chunks before that index. Fails unless the
+    /// index is unchanged or at the end of an untaken chunk.
     fn update_read_index(&mut self) -> Result<(), Error> {
         let index = self.files.header.get_untorn(READ_INDEX)?;
         if index as usize == self.read {

@@ -1,4 +1,4 @@
-//! The server's ends of the rings with the client's ends, and with random data.
+//! Tests the server's ends of the rings against the client's ends, and against corrupted files.
 
 use super::ring::{Consumer, Producer};
 use super::testing::private_dir;
@@ -18,7 +18,7 @@ use std::time::Duration;
 
 const MAX: usize = 4000;
 
-/// A directory for one ring.
+/// A temporary directory for the files of one ring.
 struct RingDir(PathBuf);
 
 impl RingDir {
@@ -53,7 +53,8 @@ impl Drop for RingDir {
     }
 }
 
-/// Takes a count, after at most one wait.
+/// Waits once, for at most `limit`, until the ring has a chunk. Then tries to decrement the
+/// semaphore, and returns whether that succeeded.
 fn wait(ring: &impl Ring, limit: Duration) -> Result<bool, Error> {
     if let Some(until) = ring.start_wait()? {
         Pause::new(until, limit).wait();
@@ -66,7 +67,7 @@ fn message(n: usize, len: usize) -> Vec<u8> {
     (0..len).map(|i| (n * 31 + i) as u8).collect()
 }
 
-/// The client sends messages of these lengths, the server receives them.
+/// Sends messages of these lengths from the client, and checks that the server receives them.
 fn send_to_server<R: Ring>(lens: &[usize]) {
     let dir = RingDir::new();
     let mut server = Consumer::create(&dir.base(), MAX, MAX).unwrap();
@@ -87,7 +88,7 @@ fn send_to_server<R: Ring>(lens: &[usize]) {
     assert_eq!(server.waiting().unwrap(), 0);
 }
 
-/// The server sends, the client receives.
+/// Sends messages of these lengths from the server, and checks that the client receives them.
 fn send_to_client<R: Ring>(lens: &[usize]) {
     let dir = RingDir::new();
     let mut server = Producer::create(&dir.base(), MAX).unwrap();
@@ -180,7 +181,8 @@ proptest! {
     }
 }
 
-/// The largest message fills the ring; the service's largest request does not.
+/// The server delays publishing its read index, but must always leave room for the service's
+/// largest request, which here is half of the largest message.
 #[test]
 fn read_index_is_published_before_ring_is_full() {
     const LARGEST: usize = MAX / 2;

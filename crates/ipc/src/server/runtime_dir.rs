@@ -1,4 +1,15 @@
-//! The server's runtime directory and the ring files in it.
+//! Creates and removes the server's directory, which contains the ring files of all connections.
+//!
+//! ```text
+//! /dev/shm/quorate-4711-0/         the server with process id 4711
+//!     7/                           connection 7
+//!         qb-request-cmap-header   and so on: two files for each of the three rings
+//! ```
+//!
+//! A server that is killed cannot remove its directory, so the next server does that. Each server
+//! holds a `flock` on its directory, and a directory whose lock is free is *abandoned*. To spare
+//! the user's own directories, only a directory with both the name and the mode of a server's
+//! directory is removed.
 
 use crate::Credentials;
 use crate::endpoint::{Service, is_trusted_owner};
@@ -11,28 +22,32 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, FileTypeExt, MetadataExt, PermissionsExt, lchown};
 use std::path::{Path, PathBuf};
 
-/// Prefix of all servers' directories.
+/// The beginning of the name of every server's directory.
 const PREFIX: &str = "quorate-";
 
-/// The sticky bit, which means nothing in a directory that only its owner can write to. It shows
-/// that a server has made the directory. Unlike a file, it is there from `mkdir` to `rmdir`.
+/// The mode bit that marks a directory as made by a server. The sticky bit has no effect in a
+/// directory that only its owner can write to. Unlike a marker file, the bit is there from `mkdir`
+/// to `rmdir`.
 const STICKY_BIT: u32 = 0o1000;
 
-/// The control socket, which is the evidence in a directory of a release before 0.1.4.
+/// The name of the control socket. Releases before 0.1.4 do not set [`STICKY_BIT`], so their
+/// directories are recognized by this socket.
 const CONTROL_SOCKET: &str = "control";
 
-/// The server's directory, with one subdirectory per connection.
+/// The server's directory, with one subdirectory per connection. Dropping the value removes the
+/// directory.
 ///
-/// Only the server's user can enter it, so that paths in it can be trusted. The server holds a lock on
-/// it; the next server removes directories whose lock is free.
+/// Only the server's user can enter the directory, so that paths in it can be trusted. The server
+/// holds a lock on the directory, and the next server removes directories whose lock is free.
 ///
-/// A server that runs as root can open it to other users. They can traverse it (0711) but not list or
-/// change it, and each connection's files belong to its client.
+/// A server that runs as root can open the directory to other users. They can then traverse the
+/// directory (0711) but not list or change it, and each connection's files belong to its client.
 #[derive(Debug)]
 pub(super) struct RuntimeDir {
     path: PathBuf,
+    /// Whether other users may traverse the directory.
     open: bool,
-    /// Holds the lock.
+    /// The open directory, whose `flock` shows other servers that this server is alive.
     _lock: File,
 }
 
@@ -45,7 +60,8 @@ impl RuntimeDir {
         }
     }
 
-    /// Creates a new directory in `base` and removes abandoned ones.
+    /// Creates and locks a directory `quorate-PID-N` in `base`. First removes the directories that
+    /// killed servers have left there.
     pub(super) fn create(base: &Path) -> Result<Self, Error> {
         remove_abandoned(base);
         for n in 0..u32::MAX {
@@ -55,7 +71,8 @@ impl RuntimeDir {
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => continue,
                 Err(error) => return Err(Error::system("mkdir", error)),
             }
-            // Until it is locked, another server may remove the directory as abandoned. Then retry.
+            // Until the directory is locked, another server may remove it as abandoned. Try the
+            // next name in that case.
             if let Some(lock) = lock_if_abandoned(&path) {
                 return Ok(Self::new(path, lock));
             }
@@ -63,7 +80,8 @@ impl RuntimeDir {
         Err(Error::Untrusted("no free name for a directory of rings"))
     }
 
-    /// Creates the directory `quorate-{name}` in `base` and removes abandoned ones.
+    /// Creates and locks the directory `quorate-{name}` in `base`. First removes the directories
+    /// that killed servers have left there.
     pub(super) fn named(base: &Path, name: &str) -> Result<Self, Error> {
         let path = base.join(format!("{PREFIX}{name}"));
         loop {
@@ -93,7 +111,8 @@ impl RuntimeDir {
         self.open
     }
 
-    /// Creates the ring files of a connection.
+    /// Creates the subdirectory and the three rings of connection `id`, for messages of up to `max`
+    /// bytes.
     pub(super) fn create_rings(
         &self,
         id: u64,
@@ -137,11 +156,12 @@ impl Drop for RuntimeDir {
     }
 }
 
-/// A connection's directory and the files in it, removed with it.
+/// The subdirectory that contains a connection's ring files. Dropping the value removes the files
+/// and the subdirectory.
 #[derive(Debug)]
 struct ConnectionDir {
     path: PathBuf,
-    /// Paths of the rings without the suffixes of their files.
+    /// The paths of the request, response and event rings, without the suffixes of their files.
     bases: [PathBuf; 3],
 }
 
@@ -152,8 +172,8 @@ impl ConnectionDir {
         bases.flat_map(|base| SUFFIXES.map(|suffix| with_suffix(base, suffix)))
     }
 
-    /// Gives the files to the client. The directory stays the server's, so that their paths can be
-    /// trusted.
+    /// Makes the client the owner of the ring files. The directory still belongs to the server, so
+    /// that the files' paths can be trusted.
     fn give_to_client(&self, client: &Credentials) -> Result<(), Error> {
         for file in self.files() {
             lchown(file, Some(client.uid), Some(client.gid))
@@ -168,13 +188,13 @@ impl Drop for ConnectionDir {
         for file in self.files() {
             let _ = fs::remove_file(file);
         }
-        // Fails if the client has created files. They are removed with the server, because there may be
-        // any number of them.
+        // This fails if the client has created files here. There may be any number of such files,
+        // so they are removed only with the server's directory.
         let _ = fs::remove_dir(&self.path);
     }
 }
 
-/// The rings of a connection.
+/// The server's ends of a connection's three rings, and the directory that contains their files.
 #[derive(Debug)]
 pub(super) struct RingSet {
     pub(super) requests: Consumer,
@@ -184,13 +204,14 @@ pub(super) struct RingSet {
 }
 
 impl RingSet {
-    /// Paths of the three rings, as sent to the client.
+    /// Returns the base paths of the request, response and event rings, which the handshake sends
+    /// to the client.
     pub(super) fn bases(&self) -> &[PathBuf; 3] {
         &self.directory.bases
     }
 }
 
-/// Removes the directories of servers that were killed.
+/// Removes the directories that killed servers have left in `base`.
 pub fn remove_abandoned(base: &Path) {
     let Ok(entries) = fs::read_dir(base) else {
         return;
@@ -218,7 +239,9 @@ fn is_server_name(name: &str) -> bool {
     rest.starts_with("served-") || rest.split_once('-').is_some_and(are_numbers)
 }
 
-/// A user's directory can have a server's name too, such as `quorate-20270103-1200`.
+/// Returns whether a directory has the mode that servers use, and the sticky bit or a control
+/// socket. The name does not suffice, because a user's directory can be called
+/// `quorate-20270103-1200` too.
 fn is_made_by_server(path: &Path) -> bool {
     let mode = fs::symlink_metadata(path).map_or(0, |meta| meta.mode() & 0o1777);
     let control = fs::symlink_metadata(path.join(CONTROL_SOCKET));
@@ -226,11 +249,12 @@ fn is_made_by_server(path: &Path) -> bool {
     matches!(mode & !STICKY_BIT, 0o700 | 0o711) && (mode & STICKY_BIT != 0 || has_control_socket)
 }
 
-/// Removes a directory if it exists, also if programs have made directories in it read-only.
+/// Removes a directory and its content, even if programs have made subdirectories read-only.
+/// Succeeds if the directory does not exist.
 ///
 /// # Errors
 ///
-/// If something remains.
+/// If a file or directory cannot be removed.
 pub fn remove_tree(directory: &Path) -> io::Result<()> {
     match fs::remove_dir_all(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -242,6 +266,7 @@ pub fn remove_tree(directory: &Path) -> io::Result<()> {
     }
 }
 
+/// Gives the owner full access to a directory and to all directories below it.
 fn make_writable(directory: &Path) -> io::Result<()> {
     fs::set_permissions(directory, fs::Permissions::from_mode(STICKY_BIT | 0o700))?;
     for entry in fs::read_dir(directory)? {
@@ -253,7 +278,8 @@ fn make_writable(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Locks a directory of this user unless another server has locked it.
+/// Locks a directory that belongs to this user or root, and returns the descriptor that holds the
+/// lock. Returns `None` if another server holds the lock.
 fn lock_if_abandoned(path: &Path) -> Option<File> {
     let before = fs::symlink_metadata(path).ok()?;
     if !before.is_dir() || !is_trusted_owner(before.uid()) {
@@ -261,6 +287,7 @@ fn lock_if_abandoned(path: &Path) -> Option<File> {
     }
     let dir = File::open(path).ok()?;
     flock(&dir, FlockOperation::NonBlockingLockExclusive).ok()?;
+    // Another server may have removed or replaced the directory before the lock was taken.
     let (locked, after) = (dir.metadata().ok()?, fs::symlink_metadata(path).ok()?);
     let same = (locked.dev(), locked.ino()) == (after.dev(), after.ino());
     same.then_some(dir)

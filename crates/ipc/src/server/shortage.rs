@@ -1,25 +1,30 @@
-//! Resources that the machine lacks. A client that fails for want of them is not at fault.
+//! Recognizes that the machine has run out of space, descriptors or memory.
+//!
+//! A client that fails for such a reason is not at fault, so the simulator reports the shortage
+//! instead of blaming the program.
 
 use rustix::fs::{StatVfsMountFlags, statvfs};
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
-/// A file system with less space counts as full: a write has failed, and other files have been removed since.
+/// A file system with fewer free bytes than this counts as full. The threshold is not 0, because
+/// other files may have been removed since a write failed.
 const MIN_FREE_SPACE: u64 = 64 << 10;
 
-/// A resource that has run out.
+/// A resource of the machine that has run out.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Shortage {
-    /// Space or inodes in the file system of this directory.
+    /// The file system of this directory has no space or no inodes left.
     Space(PathBuf),
-    /// Descriptors of the process or of the system.
+    /// The process or the system has reached its limit on open files.
     Descriptors,
-    /// Memory.
+    /// A system call has failed with `ENOMEM`.
     Memory,
 }
 
 impl Shortage {
-    /// The shortage that an errno stands for, if the call has used files in this directory.
+    /// Returns the shortage that an errno stands for, if any. `directory` is where the failed call
+    /// has used files.
     #[must_use]
     pub fn of_errno(errno: i32, directory: &Path) -> Option<Self> {
         match errno {
@@ -30,7 +35,8 @@ impl Shortage {
         }
     }
 
-    /// The shortage of a directory whose file system is full.
+    /// Returns [`Self::Space`] if the directory's file system is writable, but out of space or
+    /// inodes.
     #[must_use]
     pub fn of_space(directory: &Path) -> Option<Self> {
         let fs = statvfs(directory).ok()?;

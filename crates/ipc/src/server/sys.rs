@@ -1,4 +1,4 @@
-//! System calls that only the server needs.
+//! The system calls that only the server needs: epoll, and a query of a socket's send queue.
 
 use crate::error::Error;
 use rustix::event::Timespec;
@@ -13,9 +13,10 @@ use std::time::Duration;
 #[derive(Debug)]
 pub(super) struct Poller(OwnedFd);
 
-/// A descriptor's readiness.
+/// The state of a descriptor, as epoll has reported it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Readiness {
+    /// The number with which the descriptor was passed to [`Poller::add`].
     pub(super) token: u64,
     pub(super) readable: bool,
     pub(super) writable: bool,
@@ -28,18 +29,19 @@ impl Poller {
         epoll.map(Self).map_err(failed("epoll_create1"))
     }
 
-    /// Adds a descriptor. Closing it removes it.
+    /// Starts to poll a descriptor for readability, which [`Self::wait`] reports with `token`.
+    /// Closing the descriptor ends the polling.
     pub(super) fn add(&self, fd: BorrowedFd<'_>, token: u64) -> Result<(), Error> {
         let data = EventData::new_u64(token);
         epoll::add(&self.0, fd, data, EventFlags::IN).map_err(failed("epoll_ctl"))
     }
 
-    /// Removes a descriptor.
+    /// Stops polling a descriptor.
     pub(super) fn remove(&self, fd: BorrowedFd<'_>) -> Result<(), Error> {
         epoll::delete(&self.0, fd).map_err(failed("epoll_ctl"))
     }
 
-    /// Sets whether to poll for writability.
+    /// Sets whether a descriptor that was added is also polled for writability.
     pub(super) fn set_writable(
         &self,
         fd: BorrowedFd<'_>,
@@ -60,7 +62,7 @@ impl Poller {
         };
         let mut events = [nothing; 64];
         let timeout = timeout.map(|timeout| Timespec {
-            // The most that epoll_wait supports.
+            // epoll_wait takes milliseconds in an `int`, which limits the timeout.
             tv_sec: timeout.as_secs().min(i32::MAX as u64 / 1000 - 1) as i64,
             tv_nsec: timeout.subsec_nanos().into(),
         });
@@ -87,7 +89,8 @@ impl Poller {
         Ok(events[..n].iter().map(ready).collect())
     }
 
-    /// epoll_wait(2) with a timeout in nanoseconds. rustix offers either this or the fallback.
+    /// Waits like epoll_wait(2), but with a timeout in nanoseconds. The system call is made
+    /// directly, because a build of rustix offers either this call or the fallback, but not both.
     fn epoll_pwait2(
         &self,
         events: &mut [Event],
@@ -121,7 +124,7 @@ fn failed(call: &'static str) -> impl Fn(Errno) -> Error {
     move |errno| Error::system(call, errno.into())
 }
 
-/// Whether the peer has not received everything sent on a Unix socket.
+/// Returns whether the peer has yet to receive some of the bytes that were sent on a Unix socket.
 pub(super) fn has_unread(fd: BorrowedFd<'_>) -> bool {
     let mut bytes: libc::c_int = 0;
     // SAFETY: the request writes one int.
