@@ -1,7 +1,19 @@
 //! Adaptive busy polling: a wait spins before it blocks, if the peer has been answering quickly.
+//!
+//! A peer on another CPU often answers in less time than a thread needs to block and wake up.
+//! Spinning saves that time, but only wastes the CPU if the peer is idle or needs this very CPU. So
+//! a wait spins only after a *streak* of consecutive quick waits, and each failed spin raises the
+//! length of the streak that is required:
+//!
+//! ```text
+//! 4 quick waits   ──► the next wait spins
+//! the spin fails  ──► the streak starts again, and must reach 16; then 64, and so on up to 4096
+//! a spin succeeds ──► the next wait spins too, and the required streak is halved, down to 4
+//! ```
 
 use std::time::{Duration, Instant};
 
+/// The longest time that a wait spins before it blocks.
 const MAX_SPIN: Duration = Duration::from_micros(50);
 /// A wait shorter than this consists mostly of blocking and waking up, so spinning is worthwhile.
 const QUICK_WAIT: Duration = Duration::from_micros(100);
@@ -10,6 +22,7 @@ const MIN_STREAK: u32 = 4;
 /// A failed spin multiplies the required streak of quick waits by this factor, up to
 /// [`MAX_STREAK`]. A successful spin halves the required streak.
 const BACKOFF: u32 = 4;
+/// The upper limit for the number of consecutive quick waits that spinning requires.
 const MAX_STREAK: u32 = 4096;
 
 /// If the clock has not advanced after this many polls, time is virtual, and the peer answers only
@@ -20,9 +33,12 @@ const FROZEN_CLOCK_POLLS: u64 = 32;
 /// sides share a CPU.
 #[derive(Debug)]
 pub(crate) struct BusyPoll {
+    /// The number of consecutive waits that found a result within [`QUICK_WAIT`].
     streak: u32,
+    /// The length that `streak` must reach before a wait spins.
     needed: u32,
-    /// The longest wait of the current streak. A spin takes no longer than the wait that it saves.
+    /// The duration of the longest wait in the current streak. A spin stops after this time,
+    /// because blocking would have been no slower.
     longest: Duration,
 }
 
@@ -38,8 +54,8 @@ impl Default for BusyPoll {
 
 impl BusyPoll {
     #[cfg(feature = "server")]
-    /// Spins on the non-blocking `poll` if that is worthwhile. Blocks in `sleep` unless the spin
-    /// has found a result.
+    /// Waits at most `limit` for a result: first by spinning on the non-blocking `poll`, if that is
+    /// worthwhile, and then by blocking in `sleep` for the remaining time.
     ///
     /// # Errors
     ///
@@ -62,7 +78,8 @@ impl BusyPoll {
         Ok(found)
     }
 
-    /// Repeats `poll` until it returns a value, for at most `limit`.
+    /// Repeats `poll` until it returns a value, for at most `limit`. Adapts the required streak of
+    /// quick waits to the success or failure of this spin.
     ///
     /// # Errors
     ///
@@ -90,12 +107,13 @@ impl BusyPoll {
         }
     }
 
-    /// Whether the next wait should spin.
+    /// Returns whether enough consecutive waits were quick for the next wait to spin.
     pub(crate) fn is_worthwhile(&self) -> bool {
         self.streak >= self.needed
     }
 
-    /// Records a wait that blocked.
+    /// Records that a wait has blocked for `time`, and whether the wait has `found` a result. A
+    /// quick, successful wait extends the streak, and any other wait ends the streak.
     pub(crate) fn record_wait(&mut self, time: Duration, found: bool) {
         if found && time < QUICK_WAIT {
             self.streak += 1;

@@ -1,4 +1,5 @@
-//! Names of earlier releases, which `quorate-client` exports.
+//! Items that earlier releases had. They remain because `quorate-client` re-exports them, and that
+//! crate's interface is stable.
 
 use crate::process::Signals;
 use crate::{Connection, Endpoint, Error, sys};
@@ -13,7 +14,8 @@ impl Endpoint {
     }
 }
 
-/// A wait for events never spins, so these two methods have nothing to do.
+/// These methods belong to busy polling for events. A wait for events never spins, so both methods
+/// do nothing.
 #[doc(hidden)]
 impl Connection {
     pub fn expects_event(&self) -> bool {
@@ -30,7 +32,7 @@ impl Signals {
     pub const AsHere: Self = Self::Inherited;
 }
 
-/// Whether a socket is writable now, or has hung up.
+/// Returns whether a socket is writable now, or has hung up.
 #[deprecated(note = "poll the descriptor")]
 pub fn has_room(fd: BorrowedFd<'_>) -> Result<bool, Error> {
     sys::is_writable(fd)

@@ -1,4 +1,8 @@
-//! Addresses of the daemon's services.
+//! Finds the socket of a daemon's service, connects to it, and decides how far to trust the daemon.
+//!
+//! A program talks either to the system's corosync or, if `QUORATE_RUN_DIR` is set, to a node of a
+//! simulated cluster. Another user could listen at either address, so the client checks who owns
+//! the directory and who runs the daemon.
 
 use crate::error::Error;
 use crate::sys::{self, Address};
@@ -22,20 +26,20 @@ const FILESYSTEM_DIRS: &[&str] = &["/var/run", "/tmp"];
 /// A library service of the corosync daemon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Service {
-    /// The configuration map.
+    /// The configuration map: corosync's key-value store of settings and statistics.
     Cmap,
-    /// Configuration and shutdown.
+    /// Administration of the daemon: link status, reloading the configuration, and shutdown.
     Cfg,
-    /// Closed process groups.
+    /// Closed process groups: ordered multicast among the processes of a cluster.
     Cpg,
-    /// Plain quorum.
+    /// The quorum state and the membership, independent of the quorum provider.
     Quorum,
-    /// Quorum by votes.
+    /// The quorum provider that counts votes.
     VoteQuorum,
 }
 
 impl Service {
-    /// The name of the service's socket.
+    /// Returns the name of the service's socket.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Cmap => "cmap",
@@ -47,15 +51,17 @@ impl Service {
     }
 }
 
-/// What the client knows about its daemon.
+/// The kind of daemon that a client is connected to, which decides how far the client trusts it.
 ///
 /// A daemon can truncate the files of a ring, and an access to their mapping then raises SIGBUS.
-/// Root and the program's own user could end the program anyway, so their rings are mapped.
+/// Root and the program's own user could end the program anyway, so the client maps the rings of
+/// their daemons.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Daemon {
     /// The system's corosync, which runs as root.
     System,
-    /// Another daemon of root or of the program's user. It is treated as a simulated node.
+    /// A daemon of the program's user, or a daemon of root in `QUORATE_RUN_DIR`. The client treats
+    /// such a daemon as a simulated node.
     Simulated,
     /// A daemon of an unknown user, whose files are accessed by system calls. In a rootless
     /// container, the kernel reports the same id for the machine's root and for all other users.
@@ -69,18 +75,19 @@ pub enum Endpoint {
     Corosync,
     /// The system's corosync, with sockets in the file system. The directories are tried in order.
     Filesystem(&'static [&'static str]),
-    /// A simulated cluster's node: the sockets in this directory.
+    /// A node of a simulated cluster, whose sockets are in this directory.
     RunDir(PathBuf),
 }
 
 impl Endpoint {
-    /// The directory in `QUORATE_RUN_DIR` if it is set and this is not a set-user-ID program,
-    /// otherwise the system's corosync.
+    /// Returns the simulated node that `QUORATE_RUN_DIR` names, or the system's corosync if the
+    /// variable is not set or this is a set-user-ID program.
     pub fn from_environment() -> Self {
         Self::with_run_dir(std::env::var_os(RUN_DIR))
     }
 
-    /// [`Self::from_environment`] with a value of `QUORATE_RUN_DIR` that the caller has read.
+    /// Chooses the address like [`Self::from_environment`], from a value of `QUORATE_RUN_DIR` that
+    /// the caller has read.
     pub fn with_run_dir(run_dir: Option<OsString>) -> Self {
         let run_dir = run_dir.filter(|dir| !dir.is_empty());
         let filesystem = sys::stat(FORCE_FILESYSTEM).is_some();
@@ -95,13 +102,14 @@ impl Endpoint {
         }
     }
 
-    /// Whether this is the address of the system's corosync.
+    /// Returns whether this is the address of the system's corosync.
     pub(crate) fn is_system(&self) -> bool {
         matches!(self, Self::Corosync | Self::Filesystem(_))
     }
 
-    /// Classifies a daemon by its user and address. While corosync is down, any user can listen on
-    /// its abstract socket. The user is unknown if a sandbox refuses `getsockopt`.
+    /// Classifies a daemon by its address and its user id, and rejects a daemon of another user.
+    /// The check is needed because any user can listen on corosync's abstract socket while corosync
+    /// is down. `uid` is `None` if a sandbox refuses `getsockopt`.
     pub(crate) fn classify(is_system: bool, uid: Option<u32>) -> Result<Daemon, Error> {
         match (is_system, uid) {
             (true, None | Some(0)) => Ok(Daemon::System),
@@ -113,7 +121,7 @@ impl Endpoint {
         }
     }
 
-    /// A stream socket connected to the service.
+    /// Returns a non-blocking stream socket that is connected to the service at this address.
     pub(crate) fn connect(&self, service: Service) -> Result<OwnedFd, Error> {
         match self {
             Self::Corosync => {
@@ -135,7 +143,7 @@ impl Endpoint {
             Self::RunDir(dir) => {
                 let connected = check_run_dir(dir).and_then(|()| connect_in(dir, service));
                 connected.map_err(|error| match error.errno() {
-                    // The daemon is down: the same error as for an abstract socket.
+                    // The daemon is down. Report that as the kernel does for an abstract socket.
                     Some(libc::ENOENT) => {
                         let refused = io::Error::from_raw_os_error(libc::ECONNREFUSED);
                         Error::system(crate::error::CONNECT, refused)
@@ -147,12 +155,13 @@ impl Endpoint {
     }
 }
 
+/// Connects a new stream socket to the service's socket file in `dir`.
 fn connect_in(dir: &Path, service: Service) -> Result<OwnedFd, Error> {
     let socket = sys::unix_socket(libc::SOCK_STREAM)?;
     let path = try_concat(&[dir.as_os_str().as_bytes(), b"/", service.name().as_bytes()])?;
     match Address::path(&path) {
         Ok(address) => sys::connect(socket.as_fd(), &address)?,
-        // Too long for an address: use a descriptor of the directory.
+        // The path is too long for a socket address, so name the directory by a descriptor.
         Err(_) => {
             let handle = fs::File::open(dir).map_err(|e| Error::system("open", e))?;
             let mut short = io::Cursor::new([0; 64]);
@@ -165,7 +174,7 @@ fn connect_in(dir: &Path, service: Service) -> Result<OwnedFd, Error> {
     Ok(socket)
 }
 
-/// Concatenates the parts, without aborting if memory is out.
+/// Concatenates byte strings. Unlike `concat`, this fails instead of aborting if memory is out.
 pub(crate) fn try_concat(parts: &[&[u8]]) -> Result<Vec<u8>, Error> {
     let mut whole = Vec::new();
     let len = parts.iter().map(|part| part.len()).sum();
@@ -174,7 +183,7 @@ pub(crate) fn try_concat(parts: &[&[u8]]) -> Result<Vec<u8>, Error> {
     Ok(whole)
 }
 
-/// Checks that only the user or root can create a socket in the directory.
+/// Checks that only the program's user or root can create a socket in the directory.
 fn check_run_dir(dir: &Path) -> Result<(), Error> {
     let meta = fs::metadata(dir).map_err(|e| Error::system("stat", e))?;
     if !meta.is_dir() {
@@ -189,13 +198,13 @@ fn check_run_dir(dir: &Path) -> Result<(), Error> {
     Ok(())
 }
 
-/// Whether `uid` is root or the program's effective user.
+/// Returns whether `uid` is root or the program's effective user.
 pub(crate) fn is_trusted_owner(uid: u32) -> bool {
     uid == 0 || uid == sys::effective_uid()
 }
 
-/// Whether the kernel reports the machine's root as `uid`. In a user namespace that does not map
-/// root, root appears as the overflow id.
+/// Returns whether the kernel reports the machine's root as `uid`. In a user namespace that does
+/// not map root, root appears as the overflow id.
 ///
 /// The id is read from the owner of a directory that belongs to root. `/proc/self/uid_map` does not
 /// help, because it describes only the innermost of nested namespaces. A sandbox may lack `/proc`,

@@ -1,9 +1,10 @@
-//! Errors of the transport.
+//! The errors of a connection between a client and a daemon.
 
 use crate::sys::pause::Pause;
 use std::io;
 
-/// An error of the transport. A `cs_error_t` from the daemon is part of the reply.
+/// A failure to exchange messages with the daemon. A `cs_error_t` that the daemon returns is not
+/// such a failure, but part of the reply.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// A system call failed.
@@ -11,7 +12,7 @@ pub enum Error {
     System {
         /// The operation, for example "connect".
         what: &'static str,
-        /// The system's reason.
+        /// The error that the system call returned.
         source: io::Error,
     },
     /// The daemon answered the connection request with an errno.
@@ -23,7 +24,8 @@ pub enum Error {
     /// The connection was closed by this process.
     #[error("the connection was closed")]
     Closed,
-    /// A non-blocking function must be called again after this wait.
+    /// A non-blocking function cannot finish yet. Wait with [`Pause::wait`], and call the function
+    /// again.
     #[error("the call has to wait")]
     Pending(Pause),
     /// The timeout expired before the reply.
@@ -56,12 +58,14 @@ pub enum Error {
 }
 
 impl Error {
-    /// Whether no daemon has accepted the connection.
+    /// Returns whether connecting to the daemon's socket has failed, for example because no daemon
+    /// runs.
     #[must_use]
     pub fn is_unreachable(&self) -> bool {
         matches!(self, Self::System { what: CONNECT, .. })
     }
 
+    /// Returns the current `errno` as the failure of the system call `what`.
     pub(crate) fn last_os(what: &'static str) -> Self {
         Self::system(what, io::Error::last_os_error())
     }
@@ -70,7 +74,7 @@ impl Error {
         Self::System { what, source }
     }
 
-    /// The errno of a failed system call or a refused connection.
+    /// Returns the errno of a failed system call or a refused connection.
     pub fn errno(&self) -> Option<i32> {
         match self {
             Self::System { source, .. } | Self::Refused(source) => source.raw_os_error(),
@@ -79,5 +83,5 @@ impl Error {
     }
 }
 
-/// The operation of [`Error::System`] that connects to the daemon.
+/// The `what` of an [`Error::System`] that `connect(2)` has caused.
 pub(crate) const CONNECT: &str = "connect";

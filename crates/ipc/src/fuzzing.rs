@@ -12,7 +12,8 @@ use std::fs::{File, OpenOptions};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::sync::atomic::Ordering;
 
-/// Runs the same steps on a ring in memory and on one in files.
+/// Interprets the fuzzer's input as a series of reads, writes and corruptions, and applies it to a
+/// ring in memory and to a ring in files.
 pub fn ring(data: &[u8]) {
     in_memory(data);
     in_files(data);
@@ -54,7 +55,7 @@ fn in_memory(data: &[u8]) {
     }
 }
 
-/// An unnamed file of `len` bytes.
+/// Creates an unnamed file of `len` bytes in `/dev/shm`.
 fn file(len: usize) -> File {
     let mut options = OpenOptions::new();
     options.read(true).write(true).custom_flags(libc::O_TMPFILE);
@@ -63,8 +64,9 @@ fn file(len: usize) -> File {
     file
 }
 
-/// Overwrites and truncates a ring's files through descriptors that the daemon has kept. A step
-/// whose kind has its highest bit set truncates.
+/// Reads and appends chunks while the ring's files are overwritten and truncated, as by a hostile
+/// daemon. Each six bytes of the input are a step, which truncates a file if the highest bit of its
+/// first byte is set.
 fn in_files(data: &[u8]) {
     const MAX: usize = 200;
     let len = data_len(MAX);

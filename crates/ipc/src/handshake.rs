@@ -1,31 +1,33 @@
-//! The first two messages of a connection.
+//! The first two messages on a connection's socket: the client's request to connect, and the
+//! daemon's response, which names the shared files.
 
 use crate::header::{AUTHENTICATE, RequestHeader, ResponseHeader};
 use crate::side_channels::CallbackSet;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// Length of each path field of the response, terminating NUL included.
+/// The length of each path field of a [`ConnectionResponse`], including the terminating NUL.
 pub const PATH_LEN: usize = 4096;
 
-/// `connection_type`: datagram sockets.
+/// The `connection_type` of a connection whose messages pass through datagram sockets.
 pub const TYPE_SOCKET: u32 = 0;
-/// `connection_type`: shared-memory rings.
+/// The `connection_type` of a connection whose messages pass through rings in shared memory.
 pub const TYPE_SHM: u32 = 1;
 
-/// Client to daemon, 24 bytes.
+/// The first message from a client to the daemon (24 bytes).
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct ConnectionRequest {
-    /// `id` is [`AUTHENTICATE`].
+    /// The message header, whose `id` is [`AUTHENTICATE`].
     pub header: RequestHeader,
-    /// Bytes of the largest message that the client will send or receive.
+    /// The size in bytes of the largest message that the client will send or receive.
     pub max_msg_size: u32,
-    /// libqb treats this field as padding. It is zero in a request to corosync.
+    /// Tells a simulated node which callbacks the program has set. libqb treats this field as
+    /// padding, and the field is zero in a request to corosync.
     pub callbacks: CallbackSet,
 }
 
 impl ConnectionRequest {
-    /// Asks for messages of up to `max_msg_size` bytes.
+    /// Creates a request for a connection that carries messages of up to `max_msg_size` bytes.
     pub const fn new(max_msg_size: u32) -> Self {
         Self {
             header: RequestHeader::new(AUTHENTICATE, size_of::<Self>()),
@@ -35,23 +37,27 @@ impl ConnectionRequest {
     }
 }
 
-/// Daemon to client, 12,328 bytes, always whole, even to report an error.
+/// The daemon's answer to a [`ConnectionRequest`]. The daemon sends all 12,328 bytes even if it
+/// refuses the client.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct ConnectionResponse {
-    /// `error` is 0 or a negative errno.
+    /// The message header, whose `error` is 0, or a negative errno if the daemon refuses the
+    /// client.
     pub header: ResponseHeader,
-    /// [`TYPE_SHM`] or [`TYPE_SOCKET`].
+    /// How messages are carried: [`TYPE_SHM`] or [`TYPE_SOCKET`].
     pub connection_type: u32,
-    /// The largest message in bytes that the three channels carry.
+    /// The size in bytes of the largest request, reply or event that the connection carries.
     pub max_msg_size: u32,
-    /// The daemon's name for the connection; meaningless to the client.
+    /// The daemon's identifier for the connection, which the client does not use.
     pub connection: u64,
-    /// Base path of the request ring, NUL-terminated.
+    /// The NUL-terminated path of the request ring's files, without their suffixes. With datagram
+    /// sockets, the path of the control file.
     pub request: [u8; PATH_LEN],
-    /// Base path of the response ring, NUL-terminated.
+    /// The NUL-terminated path of the response ring's files, without their suffixes. With datagram
+    /// sockets, the common beginning of the sockets' names.
     pub response: [u8; PATH_LEN],
-    /// Base path of the event ring, NUL-terminated.
+    /// The NUL-terminated path of the event ring's files, without their suffixes.
     pub event: [u8; PATH_LEN],
 }
 

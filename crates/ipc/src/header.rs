@@ -5,16 +5,16 @@
 
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// Identifies the connection request and its response.
+/// The message id of both messages of the handshake.
 pub const AUTHENTICATE: i32 = -1;
-/// Asks the daemon to drop the connection.
+/// The id of a request that asks the daemon to close the connection.
 pub const DISCONNECT: i32 = -3;
 
 /// Header of every request (16 bytes).
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct RequestHeader {
-    /// The request's number within its service.
+    /// The type of the request, as a number that the service defines.
     pub id: i32,
     pad0: u32,
     /// Size of the whole message in bytes.
@@ -23,7 +23,7 @@ pub struct RequestHeader {
 }
 
 impl RequestHeader {
-    /// A header for a message of `size` bytes, header included.
+    /// Creates the header of a request of `size` bytes, including the header.
     pub const fn new(id: i32, size: usize) -> Self {
         Self {
             id,
@@ -38,19 +38,20 @@ impl RequestHeader {
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct ResponseHeader {
-    /// The response's or event's number within its service.
+    /// The type of the response or event, as a number that the service defines.
     pub id: i32,
     pad0: u32,
     /// Size of the whole message in bytes.
     pub size: i32,
     pad1: u32,
-    /// A `cs_error_t`: 1 is success. In the handshake: 0 or a negative errno.
+    /// The result as a `cs_error_t`, in which 1 means success. In the handshake, the field is
+    /// instead 0 or a negative errno.
     pub error: i32,
     pad2: u32,
 }
 
 impl ResponseHeader {
-    /// A header for a message of `size` bytes, header included.
+    /// Creates the header of a response or event of `size` bytes, including the header.
     pub const fn new(id: i32, size: usize, error: i32) -> Self {
         Self {
             id,

@@ -4,10 +4,12 @@
 //!
 //! Corosync's daemon and its client libraries use a Unix stream socket for the handshake and
 //! one-byte notifications, and three rings in shared memory (requests, responses, events) or two
-//! datagram sockets for messages. `crates/ipc/README.md` describes the protocol.
+//! datagram sockets for messages. `crates/ipc/README.md` describes the protocol. The module
+//! [`client`] is the side that Quorate's libraries use. The module `server` is the daemon's side,
+//! with which the simulator serves programs in place of corosync.
 //!
 //! The peer is untrusted: lengths and indexes are loaded once, checked and kept privately. A peer
-//! can make a call fail, but cannot make it read out of bounds, loop forever or panic.
+//! can make a call fail, but cannot make the call read out of bounds, loop forever or panic.
 //!
 //! Unsafe code is confined to the modules `sys` and `server::sys` (system calls and mappings).
 

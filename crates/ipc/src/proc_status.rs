@@ -1,15 +1,17 @@
-//! Reads `/proc/PID/status`, without memory on the heap and only with system calls that corosync's
-//! own libraries make.
+//! Reads `/proc/PID/status`, to learn about a process without calls such as `getpid` or `kill`.
+//!
+//! A program's seccomp filter may allow only the system calls that corosync's own libraries make,
+//! so this module makes no others. It also allocates no memory.
 
 use std::fmt::Display;
 use std::fs::File;
 use std::io::{Read as _, Write as _};
 
-/// The beginning of a status file, which is empty if the file cannot be read.
+/// The first 2 KiB of a `/proc/PID/status` file, or zeros if the file cannot be read.
 pub(crate) struct ProcStatus([u8; 2048]);
 
 impl ProcStatus {
-    /// `process` is an id, or "thread-self".
+    /// Reads the status file of `process`, which is a process id or "thread-self".
     pub(crate) fn of(process: impl Display) -> Self {
         let mut path = [0; 32];
         let _ = write!(&mut path[..], "/proc/{process}/status");
@@ -19,27 +21,28 @@ impl ProcStatus {
         Self(text)
     }
 
-    /// Whether the thread may run under a system call filter (seccomp).
+    /// Returns whether the thread may run under a system call filter (seccomp).
     ///
-    /// A filter may kill the process for a system call that corosync's own library does not make, so
-    /// precautions that need such a call are skipped under a filter. `rt_sigprocmask` is still called,
-    /// as in every program with threads.
+    /// A filter may kill the process for a system call that corosync's own library does not make,
+    /// so precautions that need such a call are skipped under a filter. `rt_sigprocmask` is still
+    /// called, as in every program with threads.
     pub(crate) fn may_have_filter(&self) -> bool {
         self.last_number(b"Seccomp:") != Some(0)
     }
 
-    /// The result of `getpid`, which a filter may forbid.
+    /// Returns the process id as `getpid` would. A seccomp filter may forbid `getpid` itself.
     pub(crate) fn process_id(&self) -> Option<u32> {
         // A long list of groups can push the id in the innermost namespace out of the buffer.
         self.last_number(b"NStgid:").or(self.last_number(b"Tgid:"))
     }
 
-    /// Whether a thread runs. A main thread that has ended still counts, but has no page tables.
+    /// Returns whether any thread of the process still runs. A main thread that has ended is still
+    /// counted in `Threads:`, but has no page tables (`VmPTE:`).
     pub(crate) fn is_running(&self) -> bool {
         self.last_number(b"Threads:") > Some(1) || self.last_number(b"VmPTE:").is_some()
     }
 
-    /// The last number in the line that starts with `field`, unless that line was cut off.
+    /// Returns the last number in the line that starts with `field`, unless that line was cut off.
     fn last_number(&self, field: &[u8]) -> Option<u32> {
         let mut lines = self.0.split_inclusive(|byte| *byte == b'\n');
         let line = lines.find(|line| line.starts_with(field) && line.ends_with(b"\n"))?;

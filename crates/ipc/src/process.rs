@@ -1,4 +1,17 @@
-//! The host process: forks, random numbers, threads.
+//! What a library needs from the program that it runs in: fork tracking, random bytes and threads.
+//!
+//! A forked child inherits its parent's connections. A worker must not shut down a connection that
+//! its parent still uses, but the child of `daemon(3)`, whose parent has exited, must. The library
+//! therefore has to know whether it runs in a child, and whether the ancestors are still alive.
+//!
+//! Fork handlers keep track of both. Each process has a *generation*, which is 1 more than its
+//! parent's, and a table of its ancestors' process ids:
+//!
+//! ```text
+//! process 500, generation 1    connects, and forks
+//! process 501, generation 2    forks; knows [500]
+//! process 502, generation 3    knows [500, 501], and owns the connection once both have ended
+//! ```
 
 use crate::error::Error;
 use crate::proc_status::ProcStatus;
@@ -19,16 +32,18 @@ static GENERATION: AtomicU32 = AtomicU32::new(1);
 /// The number of forks by this process and, before it was forked, by its ancestors.
 static FORKS: AtomicU32 = AtomicU32::new(0);
 
-/// The ids of this process and of its latest ancestors, by generation; 0 if unknown.
+/// The ids of this process and of its nearest ancestors, indexed by generation modulo the array's
+/// length. An id is 0 if it is unknown.
 static ANCESTORS: [AtomicU32; 16] = [const { AtomicU32::new(0) }; 16];
-/// The thread that has forked last in each of the [`ANCESTORS`].
+/// For each process in [`ANCESTORS`], the kernel's id of the thread that has forked last.
 static FORKING_THREADS: [AtomicU32; 16] = [const { AtomicU32::new(0) }; 16];
 
 /// Whether the fork handlers are registered.
 static HAS_HANDLERS: OnceBool = OnceBool::new();
 
-/// Registers the fork handlers once; false if memory is out. `_Fork` and the raw system call run no
-/// handlers. Internal to Quorate.
+/// Registers the fork handlers that maintain [`generation`], unless they are registered already.
+/// Returns false if memory is out. `_Fork` and the raw system call run no handlers. Internal to
+/// Quorate.
 #[doc(hidden)]
 pub fn watch_forks() -> bool {
     extern "C" fn prepare() {
@@ -56,24 +71,26 @@ pub fn keep_connections_from_children() -> Result<(), Error> {
     close_on_fork::enable_in_this_thread()
 }
 
+/// Returns the entry of [`ANCESTORS`] that holds the process id of a generation.
 fn ancestor(generation: u32) -> &'static AtomicU32 {
     &ANCESTORS[generation as usize % ANCESTORS.len()]
 }
 
-/// Lets the descendants of this process find out whether it has ended.
+/// Records this process's id, so that its descendants can find out whether this process has ended.
 pub(crate) fn record_own_id(id: u32) {
     ancestor(generation()).store(id, Ordering::Relaxed);
 }
 
-/// Registers a function to run in every forked child, unless `done` is set, and sets `done`. The
-/// function must not allocate or lock.
+/// Registers a function to run in every forked child. The flag `done` ensures that repeated calls
+/// register the function only once. The function must not allocate or lock.
 pub fn run_in_children(function: unsafe extern "C" fn(), done: &AtomicBool) {
     if !done.swap(true, Ordering::Relaxed) {
         sys::at_fork(None, Some(function));
     }
 }
 
-/// A number that differs between a process and its forked children.
+/// Returns a number that differs between a process and its forked children: the depth in the tree
+/// of forks, or the process id if the fork handlers could not be registered.
 pub fn generation() -> u32 {
     if watch_forks() {
         GENERATION.load(Ordering::Relaxed)
@@ -96,27 +113,27 @@ impl Forks {
         Self { forks, generation }
     }
 
-    /// Whether it is certain that no fork has happened since the snapshot.
+    /// Returns whether it is certain that no fork has happened since the snapshot.
     #[inline(always)]
     pub(crate) fn is_unforked(&self) -> bool {
         FORKS.load(Ordering::Relaxed) == self.forks && HAS_HANDLERS.get() == Some(true)
     }
 
-    /// The [`generation`] of the process that took the snapshot.
+    /// Returns the [`generation`] of the process that took the snapshot.
     pub(crate) fn generation(&self) -> u32 {
         self.generation
     }
 
-    /// Whether all ancestors of this process, back to the ancestor that took the snapshot, are
-    /// known to have ended.
+    /// Returns whether all ancestors of this process, back to the ancestor that took the snapshot,
+    /// are known to have ended.
     pub(crate) fn have_ancestors_ended(&self) -> bool {
         self.ancestors()
             .is_some_and(|mut ancestors| ancestors.all(has_ended))
     }
 
-    /// Whether this process takes over the work of `process`, which must be known to have ended. If
-    /// `process` is an ancestor, all nearer ancestors must have ended too, because they inherit the
-    /// work first.
+    /// Returns whether this process takes over the work of `process`, which must be known to have
+    /// ended. If `process` is an ancestor, all nearer ancestors must have ended too, because they
+    /// inherit the work first.
     pub(crate) fn is_heir_of(&self, process: u32) -> bool {
         let ancestors = self.ancestors().into_iter().flatten();
         let mut heirs = ancestors
@@ -125,8 +142,9 @@ impl Forks {
         has_ended(process) && heirs.all(has_ended)
     }
 
-    /// The ids of this process's ancestors, from the ancestor that took the snapshot to the parent,
-    /// if the ids are recorded.
+    /// Returns the ids of this process's ancestors, from the ancestor that took the snapshot to the
+    /// parent. Returns `None` if this process took the snapshot, or if the table is too short for
+    /// all these ancestors.
     fn ancestors(&self) -> Option<impl Iterator<Item = u32>> {
         let generations = self.generation..generation();
         let are_recorded = (1..ANCESTORS.len()).contains(&generations.len());
@@ -135,9 +153,11 @@ impl Forks {
     }
 }
 
-/// Whether a process is known to have ended. A process can outlive its main thread and the thread
-/// that has forked, so `/proc` has the last word. The two threads decide alone if one of them runs,
-/// as for most workers, and where `/proc` cannot be read.
+/// Returns whether a process is known to have ended.
+///
+/// The cheap test comes first: the process lives if its main thread or the thread that has forked
+/// still runs, as in the parent of most workers. A process can outlive both threads, so `/proc` is
+/// asked next. Where `/proc` cannot be read, the two threads decide alone.
 fn has_ended(process: u32) -> bool {
     let is_process = |ancestor: &AtomicU32| ancestor.load(Ordering::Relaxed) == process;
     let at = ANCESTORS.iter().position(is_process);
@@ -147,8 +167,8 @@ fn has_ended(process: u32) -> bool {
     process != 0 && have_threads_ended() && !ProcStatus::of(process).is_running()
 }
 
-/// Whether the program is set-user-ID or set-group-ID, or has file capabilities. Such a program
-/// must ignore its environment, which a less privileged user has chosen.
+/// Returns whether the program is set-user-ID or set-group-ID, or has file capabilities. Such a
+/// program must ignore its environment, which a less privileged user has chosen.
 pub fn is_privileged() -> bool {
     sys::is_privileged()
 }
@@ -162,8 +182,8 @@ pub fn secure_variable(name: &str) -> Option<OsString> {
     std::env::var_os(name)
 }
 
-/// Unpredictable bytes. Uses no system call, which a sandbox could refuse, and not the `random()`
-/// of libc, whose state belongs to the program.
+/// Returns unpredictable bytes. Uses no system call, which a sandbox could refuse, and not the
+/// `random()` of libc, whose state belongs to the program.
 pub fn random<const N: usize>() -> [u8; N] {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     let mut bytes = [0; N];
@@ -180,7 +200,7 @@ pub fn random<const N: usize>() -> [u8; N] {
     bytes
 }
 
-/// A number that identifies the calling thread while it runs. Does not allocate, unlike
+/// Returns a number that identifies the calling thread while it runs. Does not allocate, unlike
 /// `std::thread::current`.
 pub fn this_thread() -> usize {
     thread::this_thread()

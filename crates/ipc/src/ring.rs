@@ -1,10 +1,19 @@
-//! libqb's ring of chunks: one producer, one consumer, and a semaphore that counts chunks.
+//! libqb's ring buffer, which passes messages from one producer to one consumer in shared memory.
 //!
-//! A chunk is two words, its length in bytes and a magic number, followed by the payload rounded up
-//! to whole words. Indexes count words and wrap.
+//! Each message is stored as a *chunk*: two 32-bit words, the length in bytes and a magic number,
+//! followed by the payload rounded up to whole words. Indexes count words, and wrap around at the
+//! end of the ring. A semaphore counts the unread chunks. A ring of 12 words with one unread
+//! message of 10 bytes may look like this:
 //!
-//! Each side keeps its own index privately; the shared copy is only published. An index or a length
-//! that the peer writes is loaded once and checked before use.
+//! ```text
+//! index   0        1        2   ...   8    9        10          11
+//!         payload  payload  free           len=10   COMMITTED   payload
+//!                           ▲ write index  ▲ read index
+//! ```
+//!
+//! The peer can change the shared memory at any time. So each side keeps its own index privately,
+//! and only writes the shared copy of that index. An index or a length that the peer writes is
+//! loaded once and checked before use.
 //!
 //! # Order on weakly ordered processors
 //!
@@ -25,38 +34,53 @@ use crate::error::Error;
 use crate::semaphore;
 use crate::sys::{self, RecvBuf, copy};
 
+/// The magic number of a chunk that is complete and may be read.
 pub(crate) const COMMITTED: u32 = 0xA1A1_A1A1;
+/// The magic number of a chunk that the producer is still writing.
 const ALLOCATED: u32 = 0xA110_CED0;
+/// The magic number of a chunk that the consumer has read.
 const CONSUMED: u32 = 0xD0D0_D0D0;
 
-/// Bytes before a chunk's payload.
+/// The size in bytes of a chunk's header: the payload's length and the magic number.
 pub(crate) const CHUNK_HEADER: usize = 8;
 const CHUNK_HEADER_WORDS: usize = CHUNK_HEADER / 4;
-/// libqb's writer keeps this many bytes free beyond the payload.
+/// libqb's producer writes a chunk only if the ring has this many free bytes more than the payload
+/// needs.
 pub(crate) const CHUNK_MARGIN: usize = 12;
 
+/// The byte offset, in a ring's header file, of the index at which the producer writes next.
 pub(crate) const WRITE_INDEX: usize = 0;
+/// The byte offset, in a ring's header file, of the index at which the consumer reads next.
 pub(crate) const READ_INDEX: usize = 4;
+/// The byte offset, in a ring's header file, of the ring's length in words.
 pub(crate) const WORD_SIZE: usize = 8;
+/// The byte offset, in a ring's header file, of the count of the sides that use the ring.
 pub(crate) const REFERENCES: usize = 8204;
-/// The offset of glibc's semaphore. The lower half of its first 64-bit word counts the chunks.
+/// The byte offset of glibc's semaphore in a ring's header file. The lower half of the semaphore's
+/// first 64-bit word counts the unread chunks, and the upper half counts the waiters.
 pub(crate) const SEMAPHORE: usize = 8208;
+/// The byte offset, in a ring's header file, of the semaphore's count of unread chunks.
 pub(crate) const COUNT: usize = SEMAPHORE + if cfg!(target_endian = "big") { 4 } else { 0 };
+/// The byte offset, in a ring's header file, of the semaphore's count of waiting threads.
 pub(crate) const WAITERS: usize = SEMAPHORE + if cfg!(target_endian = "big") { 0 } else { 4 };
+/// The byte offset, in the request ring's header file, of the level at which the daemon throttles
+/// requests.
 pub(crate) const FLOW_CONTROL: usize = 8240;
+/// The number of bytes at the start of a ring's header file that contain all fields used here.
 pub(crate) const HEADER_LEN: usize = 8244;
 
 /// Access to a ring that is shared with the peer.
 pub(crate) trait SharedRing {
-    /// The ring's length in words.
+    /// Returns the ring's length in words.
     fn size(&self) -> usize;
-    /// Whether a payload of `len` bytes fits at `at`.
+    /// Returns whether a chunk with a payload of `len` bytes fits at the producer's index `at`.
     fn has_room(&self, at: usize, len: usize) -> Result<bool, Error>;
-    /// Writes a chunk at `at`, publishes the producer's next index if that requires no system call,
-    /// and posts the semaphore.
+    /// Writes a chunk at index `at` and posts the semaphore. Also stores `next` as the shared write
+    /// index, if that requires no system call.
     fn append(&self, at: usize, payload: Parts<'_>, next: usize) -> Result<(), Error>;
-    /// Copies the payload of the chunk at `at`, truncated to the buffer, if [`payload_len`] accepts
-    /// its header.
+    /// Copies the payload of the chunk at index `at` into `room`, truncated if necessary, and
+    /// leaves the chunk in the ring. Fails if the chunk is not committed or is longer than `max`
+    /// bytes.
     fn read(&self, at: usize, max: usize, room: &mut RecvBuf<'_>) -> Result<Chunk, Error>;
     /// Returns the space of the chunk at `at` to the producer; the next chunk is at `next`.
     fn release(&self, at: usize, next: usize) -> Result<(), Error>;
@@ -65,8 +89,9 @@ pub(crate) trait SharedRing {
 /// A message in parts, which are copied straight into the ring.
 pub(crate) type Parts<'a> = &'a [&'a [u8]];
 
-/// A chunk that was read.
+/// The size and the end of a chunk that was read from a ring.
 pub(crate) struct Chunk {
+    /// The payload's full length in bytes, even if the copy was truncated.
     pub(crate) len: usize,
     /// The index of the next chunk.
     pub(crate) next: usize,
@@ -76,23 +101,26 @@ pub(crate) fn parts_len(parts: Parts<'_>) -> usize {
     parts.iter().map(|part| part.len()).sum()
 }
 
+/// Returns how many words a chunk with a payload of `len` bytes occupies, including its header.
 pub(crate) fn chunk_words(len: usize) -> usize {
     CHUNK_HEADER_WORDS + len.div_ceil(4)
 }
 
-/// Adds `by`, at most the ring's length, to an index.
+/// Adds `by` to the index `at`, and wraps around in a ring of length `words`. `by` must not exceed
+/// that length.
 pub(crate) fn advance(at: usize, by: usize, words: usize) -> usize {
     let next = at + by;
     if next < words { next } else { next - words }
 }
 
-/// The index after a chunk at `at` with a payload of `len` bytes.
+/// Returns the index that follows a chunk at `at` with a payload of `len` bytes.
 #[inline(always)]
 pub(crate) fn next(at: usize, len: usize, words: usize) -> usize {
     advance(at, chunk_words(len), words)
 }
 
-/// Checks a chunk's header and returns the length of its payload.
+/// Checks the two words of a chunk's header, and returns the payload's length. The chunk must be
+/// committed, have at most `max` bytes, and fit into a ring of `words` words.
 #[inline(always)]
 pub(crate) fn payload_len(len: u32, magic: u32, max: usize, words: usize) -> Result<usize, Error> {
     if magic != COMMITTED {
@@ -121,7 +149,8 @@ pub(crate) fn consume(
     Ok(chunk.len)
 }
 
-/// Appends a chunk at `at` in two parts, or fails if the ring is full.
+/// Appends a chunk at `at` and advances that index, or fails if the ring is full. Splits the
+/// payload in two, so that tests cover messages in several parts.
 #[cfg(any(test, fuzzing, loom))]
 pub(crate) fn produce(ring: &impl SharedRing, at: &mut usize, payload: &[u8]) -> Result<(), Error> {
     if !ring.has_room(*at, payload.len())? {
@@ -134,8 +163,9 @@ pub(crate) fn produce(ring: &impl SharedRing, at: &mut usize, payload: &[u8]) ->
     Ok(())
 }
 
-/// Whether a payload of `len` bytes fits at `at`, if the consumer is at `read` in a ring of `words`
-/// words.
+/// Returns whether a payload of `len` bytes fits at the write index `at`, if the consumer is at
+/// `read` in a ring of `words` words. Equal indexes can mean a full or an empty ring, so `pending`
+/// is then asked whether the ring contains a chunk.
 #[inline(always)]
 pub(crate) fn fits(
     len: usize,
@@ -155,7 +185,8 @@ pub(crate) fn fits(
     Ok(free * 4 >= len + CHUNK_MARGIN)
 }
 
-/// A ring in this process's memory.
+/// A ring whose words this process accesses directly, as atomics. Every such ring is a
+/// [`SharedRing`].
 pub(crate) trait Words {
     fn write_index(&self) -> &AtomicU32;
     fn read_index(&self) -> &AtomicU32;
@@ -189,7 +220,8 @@ fn load_around(words: &[AtomicU32], at: usize, len: usize, room: &mut RecvBuf<'_
     copy::load(words, len - head, room);
 }
 
-/// The two words before a chunk's payload.
+/// Returns the length word and the magic word of the chunk at `at`. The ring may wrap around
+/// between the two.
 #[inline(always)]
 fn header(words: &[AtomicU32], at: usize) -> [&AtomicU32; CHUNK_HEADER_WORDS] {
     [&words[at], words.get(at + 1).unwrap_or(&words[0])]
@@ -251,7 +283,8 @@ impl<T: Words> SharedRing for T {
     }
 }
 
-/// Length in bytes of the data file of a ring for messages of `max_msg_size`.
+/// Returns the length in bytes of the data file of a ring for messages of up to `max_msg_size`
+/// bytes.
 pub(crate) fn data_len(max_msg_size: usize) -> usize {
     // libqb adds its margin and one byte, and rounds up to whole pages. On PowerPC it assumes pages
     // of at least 16 KiB.

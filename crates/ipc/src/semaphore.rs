@@ -1,17 +1,28 @@
-//! glibc's process-shared semaphore: the low half of a 64-bit word is the value, the high half the
-//! number of waiters.
+//! glibc's process-shared semaphore, by which libqb counts the unread chunks of a ring.
+//!
+//! The daemon calls glibc's `sem_post` and `sem_wait` on the same memory. This module operates on
+//! the semaphore's 64-bit word directly, so that a wait can be split into steps and an interrupted
+//! post can be detected.
+//!
+//! ```text
+//! bit 63                   bits 32 to 62            bits 0 to 31
+//! toggled by each `post`   the number of waiters    the value
+//! ```
 
 use crate::atomic::{AtomicU64, Ordering};
 
+/// The amount that one waiting thread adds to the semaphore's word.
 const WAITER: u64 = 1 << 32;
+/// The bits of the semaphore's word that count the waiting threads.
 const WAITERS: u64 = !ODD & !0 << 32;
+/// The bit of the semaphore's word that is set after an odd number of calls of [`post`].
 const ODD: u64 = 1 << 63;
 
 /// Limits the compare-and-swap loops, which a peer could keep failing forever by rewriting the
 /// word. At the limit, the semaphore counts as empty.
 const TRIES: usize = 1000;
 
-/// Decrements the semaphore if it is positive.
+/// Decrements the semaphore if it is positive, and returns whether it was.
 pub(crate) fn try_take(word: &AtomicU64) -> bool {
     let mut seen = word.load(Ordering::Relaxed);
     for _ in 0..TRIES {
@@ -26,7 +37,8 @@ pub(crate) fn try_take(word: &AtomicU64) -> bool {
     false
 }
 
-/// Registers the caller as a waiter; false if the semaphore has become positive.
+/// Registers the caller as a waiter, so that the next post wakes the caller. Returns false, and
+/// leaves the caller unregistered, if the semaphore has become positive.
 pub(crate) fn start_wait(word: &AtomicU64) -> bool {
     // The poster wakes only registered waiters: check the value after registering.
     let waits = value(word.fetch_add(WAITER, Ordering::SeqCst)) == 0;
@@ -41,7 +53,8 @@ pub(crate) fn end_wait(word: &AtomicU64) {
     change(word, |seen| (seen & WAITERS != 0).then(|| seen - WAITER));
 }
 
-/// Removes waiters that left without [`end_wait`].
+/// Resets the count of waiters. A thread that is cancelled or killed while it waits never calls
+/// [`end_wait`], and would cause a needless wake-up call at every later post.
 #[inline(always)]
 pub(crate) fn forget_waiters(word: &AtomicU64) {
     if word.load(Ordering::Relaxed) & WAITERS != 0 {
@@ -49,6 +62,8 @@ pub(crate) fn forget_waiters(word: &AtomicU64) {
     }
 }
 
+/// Replaces the word atomically by the result of `to`, unless that is `None`. Gives up after
+/// [`TRIES`] attempts.
 #[cold]
 fn change(word: &AtomicU64, to: impl Fn(u64) -> Option<u64>) {
     let mut seen = word.load(Ordering::Relaxed);
@@ -61,7 +76,7 @@ fn change(word: &AtomicU64, to: impl Fn(u64) -> Option<u64>) {
     }
 }
 
-/// Increments the semaphore; true if there is a waiter to wake.
+/// Increments the semaphore, and returns whether there is a waiter to wake.
 ///
 /// Also toggles the highest bit, so that [`posts_are_odd`] shows after a crash whether the post
 /// happened. The peer reads only the value.
@@ -70,19 +85,19 @@ pub(crate) fn post(word: &AtomicU64) -> bool {
     word.fetch_add(ODD | 1, Ordering::Release) & WAITERS != 0
 }
 
-/// Whether [`post`] was called an odd number of times.
+/// Returns whether [`post`] was called an odd number of times.
 pub(crate) fn posts_are_odd(word: &AtomicU64) -> bool {
     word.load(Ordering::Relaxed) & ODD != 0
 }
 
-/// The semaphore's value. The load has acquire ordering, because a weakly ordered processor could
-/// otherwise load a chunk before the post that announces the chunk.
+/// Returns the semaphore's value. The load has acquire ordering, because a weakly ordered processor
+/// could otherwise load a chunk before the post that announces the chunk.
 #[inline(always)]
 pub(crate) fn count(word: &AtomicU64) -> u32 {
     value(word.load(Ordering::Acquire))
 }
 
-/// The value in a loaded word.
+/// Extracts the semaphore's value from a copy of its word.
 fn value(word: u64) -> u32 {
     word as u32
 }

@@ -15,18 +15,20 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::sync::atomic::{Ordering, fence};
 
+/// The error for an access to a part of a shared file that no longer exists.
 pub(crate) const TRUNCATED: Error = Error::Protocol("a shared file was cut short");
 
-/// A file of words, some of which change atomically.
+/// A shared file of 32-bit control words, such as a ring's indexes and semaphore. The words are
+/// addressed by byte offset, and accessed only by system calls.
 #[derive(Debug)]
 pub(crate) struct Header {
     file: File,
-    /// Only accessed by the kernel.
+    /// A mapping of the file, through which the kernel changes words atomically and waits for them.
     words: SharedFutex,
 }
 
 impl Header {
-    /// Uses the first `len` bytes, which must exist.
+    /// Prepares access to the first `len` bytes of the file, which must exist.
     pub(crate) fn new(file: File, len: usize) -> Result<Self, Error> {
         let words = SharedFutex::new(&file, len)?;
         Ok(Self { file, words })
@@ -62,7 +64,8 @@ impl Header {
         write(&self.file, &value.to_ne_bytes(), offset)
     }
 
-    /// Adds to a word atomically and wakes one waiter.
+    /// Adds `delta` to the word at `offset` atomically, and wakes one thread that waits for the
+    /// word.
     pub(crate) fn add(&self, offset: usize, delta: i8) -> Result<(), Error> {
         if self.words.add_and_wake(offset, delta) {
             Ok(())
@@ -71,18 +74,18 @@ impl Header {
         }
     }
 
-    /// A wait until a word no longer has this value.
+    /// Returns the condition for a wait that lasts while the word at `offset` equals `value`.
     pub(crate) fn until_changed(&self, offset: usize, value: u32) -> Until {
         self.words.until_changed(offset, value)
     }
 
-    /// Wakes all waiters of a word.
+    /// Wakes all threads that wait for the word at `offset`.
     pub(crate) fn wake_all(&self, offset: usize) {
         self.words.wake_all(offset);
     }
 }
 
-/// A file that is a circular buffer of words.
+/// A ring's data file: a circular buffer of 32-bit words that is accessed only by system calls.
 #[derive(Debug)]
 pub(crate) struct Data {
     file: File,
@@ -90,7 +93,7 @@ pub(crate) struct Data {
 }
 
 impl Data {
-    /// Uses the first `len` bytes, which must be whole words.
+    /// Uses the first `len` bytes of the file as the buffer. `len` must be a multiple of 4.
     pub(crate) fn new(file: File, len: usize) -> Self {
         let words = len / 4;
         Self { file, words }
@@ -100,7 +103,7 @@ impl Data {
         self.words
     }
 
-    /// Reads bytes from the word at `at`, wrapping around.
+    /// Fills `buffer` from the word with index `at` on, and wraps around at the end of the file.
     pub(crate) fn read(&self, at: usize, buffer: &mut [u8]) -> Result<(), Error> {
         let to_end = (self.words - at) * 4;
         let (first, second) = buffer.split_at_mut(to_end.min(buffer.len()));
@@ -108,12 +111,13 @@ impl Data {
         read(&self.file, second, 0)
     }
 
-    /// Writes bytes from the word at `at`, wrapping around.
+    /// Writes `bytes` from the word with index `at` on, and wraps around at the end of the file.
     pub(crate) fn write(&self, at: usize, bytes: &[u8]) -> Result<(), Error> {
         self.write_at_byte(at * 4, bytes)
     }
 
-    /// [`Self::write`] from an offset in bytes, which may itself wrap around.
+    /// Writes like [`Self::write`], but from an offset in bytes, which is taken modulo the buffer's
+    /// length.
     pub(crate) fn write_at_byte(&self, offset: usize, bytes: &[u8]) -> Result<(), Error> {
         let offset = offset % (self.words * 4);
         let to_end = self.words * 4 - offset;

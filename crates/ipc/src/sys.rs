@@ -1,4 +1,5 @@
-//! System calls and shared memory: the only unsafe code of this crate outside `server::sys`.
+//! Safe wrappers of system calls and shared memory: the only unsafe code of this crate outside
+//! `server::sys`.
 
 pub(crate) mod close_on_fork;
 pub(crate) mod copy;
@@ -41,14 +42,14 @@ pub(crate) fn wait_ready<const N: usize>(
         .map_err(|errno| Error::system("poll", io::Error::from_raw_os_error(errno)))
 }
 
-/// Whether a send would neither block nor come close to it: three quarters of a Unix socket's
-/// buffer are free, or the peer has closed the socket.
+/// Returns whether a send would neither block nor come close to blocking: three quarters of a Unix
+/// socket's buffer are free, or the peer has closed the socket.
 pub(crate) fn is_writable(fd: BorrowedFd<'_>) -> Result<bool, Error> {
     let [socket] = wait_ready([(fd, WRITE)], Some(Duration::ZERO))?;
     Ok(socket.writable || socket.hung_up)
 }
 
-/// A new non-blocking close-on-exec Unix socket of a type such as `SOCK_STREAM`.
+/// Creates a non-blocking close-on-exec Unix socket of a type such as `SOCK_STREAM`.
 pub(crate) fn unix_socket(kind: libc::c_int) -> Result<OwnedFd, Error> {
     close_on_fork::socket(|| new_socket(kind))
 }
@@ -86,8 +87,8 @@ impl Address {
         }
     }
 
-    /// An abstract name, padded with NULs to the end of the structure: libqb binds all 107 bytes,
-    /// and the kernel compares all of them.
+    /// Creates an address in the abstract namespace. The name is padded with NULs to the end of the
+    /// structure, because libqb binds all 107 bytes and the kernel compares all of them.
     pub(crate) fn abstract_name(name: &[u8]) -> Result<Self, Error> {
         let mut address = Self::empty();
         let buf = &mut address.raw.sun_path[1..];
@@ -102,7 +103,8 @@ impl Address {
         Ok(address)
     }
 
-    /// A path in the file system.
+    /// Creates the address of a socket in the file system. Fails if the path is too long or
+    /// contains a NUL.
     pub(crate) fn path(path: &[u8]) -> Result<Self, Error> {
         let mut address = Self::empty();
         if path.len() >= address.raw.sun_path.len() || path.contains(&0) {
@@ -137,6 +139,8 @@ pub(crate) fn bind(fd: BorrowedFd<'_>, address: &Address) -> Result<(), Error> {
     })
 }
 
+/// Makes a system call that returns 0 for success, and repeats the call after `EINTR`. `what` names
+/// the call in the error.
 fn check(what: &'static str, mut call: impl FnMut() -> libc::c_int) -> Result<(), Error> {
     loop {
         if call() == 0 {
@@ -163,8 +167,8 @@ pub(crate) fn set_option(fd: BorrowedFd<'_>, option: libc::c_int, value: i32) ->
     })
 }
 
-/// The peer's process and effective ids when it connected or started to listen. The process id is 0
-/// if the peer is in another pid namespace.
+/// Returns the process id and the effective user and group ids that a socket's peer had when it
+/// connected or started to listen. The process id is 0 if the peer is in another pid namespace.
 ///
 /// # Errors
 ///
@@ -189,12 +193,16 @@ pub fn peer(fd: BorrowedFd<'_>) -> Result<libc::ucred, Error> {
     Ok(creds)
 }
 
-/// The result of a non-blocking transfer.
+/// The result of a non-blocking send or receive.
 pub(crate) enum Transfer {
+    /// This many bytes were sent or received.
     Done(usize),
+    /// Nothing was transferred, because the socket is full or empty, or the kernel has no buffer.
     WouldBlock,
 }
 
+/// Makes a system call that sends or receives, and repeats the call after `EINTR`. Reports every
+/// errno that means a closed connection as [`Error::Disconnected`].
 fn transfer(what: &'static str, mut call: impl FnMut() -> isize) -> Result<Transfer, Error> {
     loop {
         if let Ok(n) = usize::try_from(call()) {
@@ -221,7 +229,8 @@ pub(crate) fn send(fd: BorrowedFd<'_>, bytes: &[u8]) -> Result<Transfer, Error> 
     })
 }
 
-/// The maximum number of parts in a message, limited because the parts are listed on the stack.
+/// The maximum number of slices from which a message can be sent. There is a limit because the list
+/// of slices is on the stack.
 pub const MAX_PARTS: usize = 16;
 
 /// Sends at most [`MAX_PARTS`] parts as one datagram without blocking.
@@ -247,7 +256,7 @@ pub(crate) fn recv(fd: BorrowedFd<'_>, buffer: &mut [u8]) -> Result<Transfer, Er
     receive(fd, buffer, libc::MSG_DONTWAIT)
 }
 
-/// [`recv`] that leaves the bytes queued.
+/// Receives like [`recv`], but leaves the bytes in the socket.
 pub(crate) fn peek(fd: BorrowedFd<'_>, buffer: &mut [u8]) -> Result<Transfer, Error> {
     receive(fd, buffer, libc::MSG_DONTWAIT | libc::MSG_PEEK)
 }
@@ -258,7 +267,7 @@ pub(crate) fn recv_datagram(fd: BorrowedFd<'_>, buffer: &mut [u8]) -> Result<Tra
     receive(fd, buffer, libc::MSG_DONTWAIT | libc::MSG_TRUNC)
 }
 
-/// [`recv_datagram`] that leaves the datagram queued.
+/// Receives like [`recv_datagram`], but leaves the datagram in the socket.
 pub(crate) fn peek_datagram(fd: BorrowedFd<'_>, buffer: &mut [u8]) -> Result<Transfer, Error> {
     let flags = libc::MSG_DONTWAIT | libc::MSG_TRUNC | libc::MSG_PEEK;
     receive(fd, buffer, flags)
@@ -276,13 +285,14 @@ fn receive(fd: BorrowedFd<'_>, buffer: &mut [u8], flags: libc::c_int) -> Result<
     })
 }
 
-/// Closes both directions, which wakes both sides' polls.
+/// Shuts down both directions of a socket, which ends a `poll` on either side.
 pub(crate) fn shutdown(fd: BorrowedFd<'_>) {
-    // SAFETY: shutdown takes no pointers. Fails if the peer was faster.
+    // SAFETY: shutdown takes no pointers. The call fails if the peer has disconnected first, which
+    // does no harm.
     unsafe { libc::shutdown(fd.as_raw_fd(), libc::SHUT_RDWR) };
 }
 
-/// Wakes up to `count` waiters.
+/// Wakes up to `count` threads, of any process, that wait for the word.
 pub(crate) fn futex_wake(word: &AtomicU32, count: i32) {
     // SAFETY: the word is valid for the call.
     unsafe {
@@ -295,10 +305,11 @@ pub(crate) fn futex_wake(word: &AtomicU32, count: i32) {
     };
 }
 
-/// Whether no thread with this id runs. A zombie counts as ended.
+/// Returns whether no thread with this kernel id runs. A zombie counts as ended.
 ///
-/// This tries a lock that names the thread as its owner, because a seccomp filter must allow
-/// `futex`, but may kill the process at `pidfd_open` or `kill`.
+/// The function tries to take a priority-inheritance futex that names the thread as its owner,
+/// which fails with `ESRCH` if there is no such thread. A seccomp filter must allow `futex`, but
+/// may kill the process at `pidfd_open` or `kill`.
 pub(crate) fn has_thread_ended(thread: u32) -> bool {
     let mut lock = thread;
     let try_lock = libc::FUTEX_TRYLOCK_PI | libc::FUTEX_PRIVATE_FLAG;
@@ -307,7 +318,7 @@ pub(crate) fn has_thread_ended(thread: u32) -> bool {
     result < 0 && io::Error::last_os_error().raw_os_error() == Some(libc::ESRCH)
 }
 
-/// Registers functions that run before a fork and in the child; false if memory is out.
+/// Registers functions that run before a fork and in the child. Returns false if memory is out.
 pub(crate) fn at_fork(
     prepare: Option<unsafe extern "C" fn()>,
     child: Option<unsafe extern "C" fn()>,
@@ -316,7 +327,7 @@ pub(crate) fn at_fork(
     unsafe { libc::pthread_atfork(prepare, None, child) == 0 }
 }
 
-/// The 16 random bytes that the kernel passes to each program (`AT_RANDOM`).
+/// Returns the 16 random bytes that the kernel passes to each program (`AT_RANDOM`).
 pub(crate) fn random_seed() -> [u8; 16] {
     // SAFETY: getauxval takes no pointers, and returns the address of 16 bytes that stay valid.
     unsafe {
@@ -325,15 +336,15 @@ pub(crate) fn random_seed() -> [u8; 16] {
     }
 }
 
-/// The effective user id, for comparison with a peer's credentials. Makes the raw system call,
-/// because fakeroot replaces the C library's `geteuid`.
+/// Returns the effective user id, for comparison with a peer's credentials. Makes the raw system
+/// call, because fakeroot replaces the C library's `geteuid`.
 pub(crate) fn effective_uid() -> u32 {
     // SAFETY: the system call takes nothing and cannot fail.
     let uid = unsafe { libc::syscall(libc::SYS_geteuid) };
     uid as u32
 }
 
-/// The file size limit in bytes. Writes beyond it raise SIGXFSZ.
+/// Returns the process's file size limit in bytes. A write beyond the limit raises SIGXFSZ.
 pub(crate) fn file_size_limit() -> u64 {
     let mut limit = libc::rlimit {
         rlim_cur: 0,
@@ -344,26 +355,25 @@ pub(crate) fn file_size_limit() -> u64 {
     limit.rlim_cur
 }
 
-/// The size of the kernel's pages in bytes.
+/// Returns the size of the kernel's pages in bytes.
 pub(crate) fn page_size() -> usize {
     // SAFETY: sysconf takes no pointers. Linux always knows this value.
     unsafe { libc::sysconf(libc::_SC_PAGESIZE) as usize }
 }
 
-/// Whether the program is set-user-ID or set-group-ID, or has file capabilities.
+/// Returns whether the program is set-user-ID or set-group-ID, or has file capabilities.
 pub(crate) fn is_privileged() -> bool {
     // SAFETY: getauxval takes no pointers.
     unsafe { libc::getauxval(libc::AT_SECURE) != 0 }
 }
 
-/// The status of an open file.
 pub(crate) fn fstat(file: &File) -> Result<libc::stat, Error> {
     let mut status = MaybeUninit::uninit();
     // SAFETY: `status` is writable, and initialized if the call succeeds.
     if unsafe { libc::fstat(file.as_raw_fd(), status.as_mut_ptr()) } != 0 {
         return Err(Error::last_os("fstat"));
     }
-    // SAFETY: as above.
+    // SAFETY: fstat has succeeded, and so has initialized `status`.
     Ok(unsafe { status.assume_init() })
 }
 
@@ -376,7 +386,7 @@ fn with_c_path<T>(path: &Path, call: impl FnOnce(&CStr) -> T) -> Option<T> {
     CStr::from_bytes_until_nul(&name).ok().map(call)
 }
 
-/// Whether the path refers to this file, and is not a symbolic link.
+/// Returns whether the path refers to this open file, and is not a symbolic link.
 #[inline(never)]
 pub(crate) fn is_at(file: &File, path: &Path) -> bool {
     let mut found = MaybeUninit::<libc::stat>::uninit();
@@ -387,18 +397,20 @@ pub(crate) fn is_at(file: &File, path: &Path) -> bool {
     if result != Some(0) {
         return false;
     }
-    // SAFETY: the call succeeded.
+    // SAFETY: lstat has succeeded, and so has initialized `found`.
     let found = unsafe { found.assume_init() };
     fstat(file).is_ok_and(|file| (file.st_dev, file.st_ino) == (found.st_dev, found.st_ino))
 }
 
-/// [`Path::exists`] without `statx`, which corosync's libraries do not call.
+/// Returns whether a file exists. [`Path::exists`] would call `statx`, which corosync's libraries
+/// do not call and a seccomp filter may therefore forbid.
 #[inline(never)]
 pub(crate) fn exists(path: &Path) -> bool {
     with_c_path(path, stat).flatten().is_some()
 }
 
-/// Removes a name with the system call `unlinkat`, and ignores a failure.
+/// Removes a file, or with `AT_REMOVEDIR` a directory, by the system call `unlinkat`. Ignores a
+/// failure.
 #[inline(never)]
 pub(crate) fn unlink_at(path: &Path, flags: libc::c_int) {
     // SAFETY: the name is terminated.
@@ -407,7 +419,7 @@ pub(crate) fn unlink_at(path: &Path, flags: libc::c_int) {
     });
 }
 
-/// The status of a file, if it exists.
+/// Returns the metadata of the file at `path`, or `None` if `stat` fails.
 pub(crate) fn stat(path: &CStr) -> Option<libc::stat> {
     let mut status = MaybeUninit::<libc::stat>::uninit();
     // SAFETY: the path is a string; `status` is writable, and initialized if the call succeeds.

@@ -28,7 +28,8 @@ pub fn readable<const N: usize>(
     Ok(ready.map(|fd| fd.readable || fd.hung_up))
 }
 
-/// A descriptor that is readable from [`Wakeup::wake`] until [`Wakeup::clear`].
+/// An eventfd by which one thread interrupts another thread's `poll`. The descriptor is readable
+/// from [`Wakeup::wake`] until [`Wakeup::clear`].
 #[derive(Debug)]
 pub struct Wakeup {
     event: File,

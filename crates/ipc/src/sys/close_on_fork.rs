@@ -1,16 +1,17 @@
-//! Keeps the connections of a thread out of forked children. Linux has no flag for that.
+//! Closes the connections of chosen threads in forked children. Linux has a close-on-exec flag, but
+//! no close-on-fork flag.
 //!
-//! Corosync removes a process from its group when the last copy of its socket closes. A child with
-//! a copy would keep its dead parent in libncssdk's group, with the parent's locks. So the sockets
-//! are listed in a table, and a fork handler closes them in the child.
+//! Corosync removes a process from its group when the last copy of the process's socket closes. A
+//! child with a copy would keep its dead parent in libncssdk's group, with the parent's locks. So
+//! the sockets are listed in a table, and a fork handler closes them in the child.
 //!
-//! An entry contains the socket's inode beside its descriptor. Entries therefore need no removal,
-//! and a child never closes a descriptor that has been reused.
+//! An entry of the table contains the socket's inode beside its descriptor. Entries therefore need
+//! no removal, and a child never closes a descriptor that has been reused.
 //!
-//! A fork can come between the creation of a socket and its entry. A lock against that could
-//! deadlock with the program's own fork handlers, so the table is in shared memory instead, and
-//! each child counts itself before it reads the table. Either the child sees the entry, or the
-//! parent sees the new count and replaces the socket before it connects.
+//! Another thread can fork after a socket is created, but before the socket is in the table. A lock
+//! against that could deadlock with the program's own fork handlers. So the table is in shared
+//! memory instead, and each child increments a counter before it reads the table. Either the child
+//! sees the new entry, or the parent sees the new count and replaces the socket before it connects.
 
 use std::cell::Cell;
 use std::mem::MaybeUninit;
@@ -21,13 +22,15 @@ use std::sync::atomic::{AtomicPtr, AtomicU64, Ordering::SeqCst};
 use super::lock::map_shared_zeros;
 use crate::error::Error;
 
-/// libncssdk has at most five connections at a time, with up to three sockets each.
+/// The number of sockets that the table can list. libncssdk has at most five connections at a time,
+/// with up to three sockets each.
 const CAPACITY: usize = 64;
 
-/// The sockets that a child must close. A zeroed table is empty.
+/// The sockets that a forked child must close. A zeroed table is empty.
 struct SocketTable {
     /// The number of children that have begun to read `sockets`.
     children: AtomicU64,
+    /// Each element is a [`SocketId`], or 0. An element whose socket has been closed is free.
     sockets: [AtomicU64; CAPACITY],
 }
 
@@ -35,15 +38,17 @@ struct SocketTable {
 static TABLE: AtomicPtr<SocketTable> = AtomicPtr::new(ptr::null_mut());
 
 thread_local! {
+    /// Whether forked children must close the connections that this thread opens.
     static IS_ENABLED: Cell<bool> = const { Cell::new(false) };
 }
 
-/// The lower half of a socket's inode, followed by its descriptor.
+/// Identifies an open socket even if descriptors are reused. The upper 32 bits are the lower half
+/// of the socket's inode number, and the lower 32 bits are the descriptor.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct SocketId(u64);
 
 impl SocketId {
-    /// `None` unless the descriptor is an open socket.
+    /// Identifies the socket that `fd` refers to. Returns `None` unless `fd` is an open socket.
     fn of(fd: RawFd) -> Option<Self> {
         let mut status = MaybeUninit::<libc::stat>::uninit();
         // SAFETY: `status` is writable, and initialized if the call succeeds.
@@ -57,12 +62,14 @@ impl SocketId {
         self.0 as RawFd
     }
 
+    /// Returns whether the descriptor still refers to the same socket.
     fn is_open(self) -> bool {
         self.0 != 0 && Self::of(self.fd()) == Some(self)
     }
 }
 
 impl SocketTable {
+    /// Lists a socket in the first element that is unused or whose socket has been closed.
     fn insert(&self, socket: &OwnedFd) -> Result<(), Error> {
         let new = SocketId::of(socket.as_raw_fd()).ok_or_else(|| Error::last_os("fstat"))?;
         for slot in &self.sockets {
@@ -88,6 +95,7 @@ pub(crate) fn enable_in_this_thread() -> Result<(), Error> {
     Ok(())
 }
 
+/// Returns the process's table if the calling thread has enabled close-on-fork.
 fn table_of_this_thread() -> Option<&'static SocketTable> {
     // Check `TABLE` first, so that only libncssdk reaches the thread-local, whose first use can
     // abort for lack of memory.
@@ -106,18 +114,20 @@ pub(super) fn socket(create: impl Fn() -> Result<OwnedFd, Error>) -> Result<Owne
         let children = table.children.load(SeqCst);
         let socket = create()?;
         table.insert(&socket)?;
+        // A child that was forked meanwhile may have missed the entry, and kept the socket.
         if table.children.load(SeqCst) == children {
             return Ok(socket);
         }
     }
 }
 
-/// Whether the calling thread has enabled close-on-fork.
+/// Returns whether the calling thread has enabled close-on-fork.
 pub(super) fn is_enabled() -> bool {
     table_of_this_thread().is_some()
 }
 
-/// The fork handler: closes the parent's sockets, and unmaps the parent's table.
+/// Closes the sockets that the parent has listed, and unmaps the parent's table. The fork handler
+/// calls this in the child.
 pub(crate) fn close_in_child() {
     let address = TABLE.swap(ptr::null_mut(), SeqCst);
     // SAFETY: the child has inherited the mapping.

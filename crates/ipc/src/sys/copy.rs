@@ -10,9 +10,11 @@ use crate::sys::RecvBuf;
 use std::ffi::c_void;
 use std::mem::MaybeUninit;
 
+/// Whether to copy with one atomic access per word, which loom and Miri can check, instead of
+/// `memcpy`.
 const BY_WORDS: bool = cfg!(any(loom, miri));
 
-/// Copies the first `len` bytes of the words, truncated to the buffer.
+/// Appends the first `len` bytes of the shared words to `room`, as far as they fit.
 #[inline(always)]
 pub(crate) fn load(from: &[AtomicU32], len: usize, room: &mut RecvBuf<'_>) {
     // SAFETY: only initialized bytes are written to `to`.
@@ -29,7 +31,7 @@ pub(crate) fn load(from: &[AtomicU32], len: usize, room: &mut RecvBuf<'_>) {
     unsafe { room.advance(len) };
 }
 
-/// Copies bytes into the words, from the byte `offset` on. The words must have room for them.
+/// Copies `bytes` into the shared words, from the byte `offset` on. Panics if they do not fit.
 #[inline(always)]
 pub(crate) fn store(to: &[AtomicU32], offset: usize, bytes: &[u8]) {
     let len = bytes.len();
@@ -51,6 +53,8 @@ pub(crate) fn store(to: &[AtomicU32], offset: usize, bytes: &[u8]) {
 
 type Memcpy = unsafe extern "C" fn(*mut c_void, *const c_void, usize) -> *mut c_void;
 
+/// Returns the C library's `memcpy` by a volatile read, so that the compiler cannot optimize the
+/// copy away.
 #[inline(always)]
 fn opaque_memcpy() -> Memcpy {
     unsafe extern "C" {
@@ -68,6 +72,8 @@ fn load_words(from: &[AtomicU32], to: &mut [MaybeUninit<u8>]) {
     }
 }
 
+/// Copies `bytes` to the byte `offset` with one atomic store per word, and preserves the other
+/// bytes of the first and last word.
 fn store_words(to: &[AtomicU32], offset: usize, mut bytes: &[u8]) {
     let mut start = offset % 4;
     for to in to[offset / 4..]

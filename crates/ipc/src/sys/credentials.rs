@@ -5,7 +5,8 @@ use crate::error::Error;
 use std::io;
 use std::os::fd::{AsRawFd, BorrowedFd};
 
-/// A process id and *real* user and group id, attested by the kernel. corosync checks the same ids.
+/// The process id and the *real* user and group ids of a message's sender, attested by the kernel.
+/// Corosync authorizes its clients by these ids too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(C)]
 pub struct Credentials {
@@ -17,16 +18,17 @@ pub struct Credentials {
     pub gid: u32,
 }
 
-/// A buffer for ancillary data. It fits only one set of credentials, so that the kernel drops
-/// descriptors that a client attaches.
+/// A buffer for the ancillary data of `recvmsg`. The buffer has room for only one set of
+/// credentials, so that the kernel drops any descriptors that a client attaches.
 #[repr(C, align(8))]
 struct ControlBuffer([u8; CONTROL_LEN]);
 
-// SAFETY: CMSG_SPACE only computes.
+// SAFETY: CMSG_SPACE only computes a size, and accesses no memory.
 const CONTROL_LEN: usize =
     unsafe { libc::CMSG_SPACE(size_of::<Credentials>() as libc::c_uint) } as usize;
 
-/// Receives without blocking, with the sender's credentials.
+/// Receives from a socket without blocking. Also returns the sender's credentials, which the kernel
+/// attaches if the socket has `SO_PASSCRED` set.
 pub(crate) fn recv_with_credentials(
     fd: BorrowedFd<'_>,
     buffer: &mut [u8],

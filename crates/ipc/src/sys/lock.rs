@@ -1,4 +1,8 @@
-//! Memory that a process shares with its forked children, and the lock in it.
+//! A mutex and the data that it protects, in memory that a process shares with its forked children.
+//!
+//! Any of these processes can be killed or stopped while it holds the mutex. So locking reports a
+//! holder that has died, whose changes the caller must repair, and gives up on a holder that takes
+//! too long.
 
 use crate::error::Error;
 use std::alloc::{Layout, alloc_zeroed};
@@ -8,8 +12,8 @@ use std::ptr::NonNull;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use zerocopy::FromZeros;
 
-/// Limits a wait for the lock, because signals are blocked during the wait. The lock is held for
-/// microseconds, unless its holder is stopped.
+/// The longest wait for the lock, in nanoseconds. The wait is limited because signals are blocked
+/// meanwhile. The lock is held for microseconds, unless its holder is stopped.
 const LOCK_TIMEOUT_NS: libc::c_long = 100_000_000;
 
 /// A value and `len` bytes, protected by a lock, in memory that is shared with forked children.
@@ -20,12 +24,14 @@ const LOCK_TIMEOUT_NS: libc::c_long = 100_000_000;
 #[derive(Debug)]
 pub(crate) struct ForkShared<T> {
     block: NonNull<Block<T>>,
+    /// The number of bytes that follow the block in the mapping.
     len: usize,
     /// The number of other clones in this process that refer to the block. Points into a leaked
     /// box.
     clones: NonNull<AtomicUsize>,
 }
 
+/// The beginning of the shared mapping of a [`ForkShared`].
 #[repr(C)]
 struct Block<T> {
     lock: libc::pthread_mutex_t,
@@ -35,21 +41,23 @@ struct Block<T> {
 // SAFETY: the memory belongs to the process, not to a thread, and only shared references to the
 // value exist.
 unsafe impl<T: Send + Sync> Send for ForkShared<T> {}
-// SAFETY: as above.
+// SAFETY: the value is `Sync`, and the bytes after it are accessed only under the lock.
 unsafe impl<T: Send + Sync> Sync for ForkShared<T> {}
 
-/// A guard that holds the lock until it is dropped.
+/// Holds the lock of a [`ForkShared`] until it is dropped, and gives access to the protected data.
 pub(crate) struct Locked<'a, T> {
     shared: &'a ForkShared<T>,
     /// A mutex must be unlocked by the thread that locked it.
     not_send: PhantomData<*mut ()>,
 }
 
-/// The result of locking.
+/// The result of [`ForkShared::lock`].
 pub(crate) enum LockResult<'a, T> {
+    /// The caller holds the lock, and the previous holder has released it normally.
     Taken(Locked<'a, T>),
-    /// The last holder was killed, or left by a jump where a sandbox does not allow blocking
-    /// signals. Its changes may be incomplete.
+    /// The caller holds the lock, but the previous holder's changes may be incomplete. That holder
+    /// was killed, or left by `longjmp` from a signal handler where a sandbox does not allow
+    /// blocking signals.
     Abandoned(Locked<'a, T>),
     /// Another thread or process still holds the lock after [`LOCK_TIMEOUT_NS`].
     Busy,
@@ -81,13 +89,15 @@ impl<T: FromZeros + Sync> ForkShared<T> {
         Ok(shared)
     }
 
-    /// The value, for fields that can be read without the lock.
+    /// Returns the value without locking, for fields that may be accessed without the lock.
     #[inline(always)]
     pub(crate) fn get(&self) -> &T {
-        // SAFETY: zeros are a value of the type, and there is no exclusive reference.
+        // SAFETY: the mapping lives as long as `self`, zeros are a valid `T`, and there is no
+        // exclusive reference to the value.
         unsafe { &(*self.block.as_ptr()).value }
     }
 
+    /// Takes the lock, and waits for it at most for [`LOCK_TIMEOUT_NS`].
     #[inline(always)]
     pub(crate) fn lock(&self) -> LockResult<'_, T> {
         // SAFETY: the mutex was initialized by `new`.
@@ -120,6 +130,7 @@ impl<T: FromZeros + Sync> ForkShared<T> {
         }
     }
 
+    /// Interprets the error code of an attempt to lock the mutex.
     #[cold]
     fn after_error(&self, error: libc::c_int) -> LockResult<'_, T> {
         match error {
@@ -128,7 +139,7 @@ impl<T: FromZeros + Sync> ForkShared<T> {
                 unsafe { libc::pthread_mutex_consistent(self.mutex()) };
                 LockResult::Abandoned(self.locked())
             }
-            // This thread already holds the mutex.
+            // This thread already holds the mutex, so it has left an earlier call by `longjmp`.
             libc::EDEADLK => LockResult::Abandoned(self.locked()),
             _ => LockResult::Busy,
         }
@@ -178,7 +189,7 @@ impl<T> Drop for ForkShared<T> {
 }
 
 impl<T> Locked<'_, T> {
-    /// The value, and the bytes after it.
+    /// Returns the protected value, and the buffer that follows the value in the shared memory.
     pub(crate) fn with_bytes(&mut self) -> (&T, &mut [u8]) {
         let block = self.shared.block.as_ptr();
         // SAFETY: the mapping has `len` bytes after the value, and this thread holds the lock.
@@ -191,7 +202,8 @@ impl<T> std::ops::Deref for Locked<'_, T> {
     type Target = T;
     #[inline(always)]
     fn deref(&self) -> &T {
-        // SAFETY: as for `ForkShared::get`.
+        // SAFETY: the mapping outlives this guard, zeros are a valid `T`, and there is no exclusive
+        // reference to the value.
         unsafe { &(*self.shared.block.as_ptr()).value }
     }
 }

@@ -1,4 +1,4 @@
-//! Memory that is shared with another process.
+//! Maps a file that is shared with another process, and gives access to its words as atomics.
 
 use crate::atomic::{AtomicU32, AtomicU64};
 use crate::error::Error;
@@ -18,12 +18,12 @@ pub(crate) struct Mapping {
 
 // SAFETY: the mapping belongs to the process, not to a thread, and hands out atomics only.
 unsafe impl Send for Mapping {}
-// SAFETY: as above.
+// SAFETY: all access to the mapping is atomic, so threads may share it.
 unsafe impl Sync for Mapping {}
 
 impl Mapping {
-    /// Maps the first `len` bytes, which must exist. The file's size is not checked if a sandbox
-    /// refuses `fstat`.
+    /// Maps the first `len` bytes of the file, and fails if the file is shorter. The file's size is
+    /// not checked if a sandbox refuses `fstat`.
     pub(crate) fn new(file: &File, len: usize) -> Result<Self, Error> {
         if len == 0 || super::fstat(file).is_ok_and(|file| file.st_size < len as i64) {
             return Err(Error::Protocol("a shared file is smaller than announced"));
@@ -44,7 +44,7 @@ impl Mapping {
             return Err(Error::last_os("mmap"));
         }
         if super::close_on_fork::is_enabled() {
-            // Otherwise the file would occupy /dev/shm for as long as a child lives.
+            // Keep the mapping out of children, or the file would occupy /dev/shm while one lives.
             // SAFETY: the range was just mapped, and no child uses this connection.
             unsafe { libc::madvise(start, len, libc::MADV_DONTFORK) };
         }
@@ -52,16 +52,18 @@ impl Mapping {
         Ok(Self { start, len })
     }
 
-    /// The address of the 32-bit word at a byte offset, which must be aligned and in bounds.
+    /// Returns the address of the 32-bit word at a byte offset, which must be aligned and in
+    /// bounds.
     pub(super) fn address(&self, offset: usize) -> *mut u8 {
         assert!(offset % 4 == 0 && offset + 4 <= self.len);
         self.start.as_ptr().wrapping_add(offset)
     }
 
-    /// The whole mapping as 32-bit words.
+    /// Returns the whole mapping as 32-bit words.
     #[inline(always)]
     pub(crate) fn words(&self) -> &[AtomicU32] {
-        // SAFETY: the slice covers whole words of the mapping, as for [`FixedMapping::u32_at`].
+        // SAFETY: the mapping is page-aligned, has `len` bytes, lives as long as `self`, and is
+        // only accessed through atomics.
         unsafe { std::slice::from_raw_parts(self.start.as_ptr().cast(), self.len / 4) }
     }
 }
@@ -71,12 +73,12 @@ impl Mapping {
 pub(crate) struct FixedMapping<const LEN: usize>(Mapping);
 
 impl<const LEN: usize> FixedMapping<LEN> {
-    /// Maps the first `LEN` bytes, which must exist.
+    /// Maps the first `LEN` bytes of the file, which must exist.
     pub(crate) fn new(file: &File) -> Result<Self, Error> {
         Mapping::new(file, LEN).map(Self)
     }
 
-    /// The 32-bit word at a byte offset, which must be aligned and in bounds.
+    /// Returns the 32-bit word at a byte offset, which must be aligned and in bounds.
     #[inline(always)]
     pub(crate) fn u32_at(&self, offset: usize) -> &AtomicU32 {
         assert!(offset % 4 == 0 && offset + 4 <= LEN);
@@ -85,11 +87,12 @@ impl<const LEN: usize> FixedMapping<LEN> {
         unsafe { self.0.start.add(offset).cast::<AtomicU32>().as_ref() }
     }
 
-    /// The 64-bit word at a byte offset, which must be aligned and in bounds.
+    /// Returns the 64-bit word at a byte offset, which must be aligned and in bounds.
     #[inline(always)]
     pub(crate) fn u64_at(&self, offset: usize) -> &AtomicU64 {
         assert!(offset % 8 == 0 && offset + 8 <= LEN);
-        // SAFETY: as for `u32_at`.
+        // SAFETY: `new` has mapped `LEN` page-aligned bytes, so the word is in bounds and aligned
+        // by the assertion. The word lives as long as `self`, and is only used as an atomic.
         unsafe { self.0.start.add(offset).cast::<AtomicU64>().as_ref() }
     }
 }

@@ -1,19 +1,20 @@
-//! A condition variable that a thread can leave by exit, cancellation or a jump.
+//! A condition variable whose wait a thread can leave by exit, cancellation or `longjmp`.
 
 use std::ptr;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-// Declared here because a signal handler or a cancellation may unwind out of it, which the libc
-// crate's declaration rules out.
+// The libc crate declares `syscall` as a function that never unwinds, but a signal handler or a
+// cancellation may unwind out of the call.
 unsafe extern "C-unwind" {
     fn syscall(number: libc::c_long, ...) -> libc::c_long;
 }
 
-/// Counts changes of state that a lock protects.
+/// A futex that counts the changes of some lock-protected state, so that threads can wait for the
+/// next change.
 ///
 /// A thread reads [`Self::count`] while it holds the lock, releases the lock and waits until the
-/// count differs. It misses no change, and holds nothing during the wait.
+/// count differs. The thread misses no change, and holds nothing during the wait.
 #[derive(Debug, Default)]
 pub struct Notifier(AtomicU32);
 
@@ -23,12 +24,13 @@ impl Notifier {
         Self(AtomicU32::new(0))
     }
 
-    /// The number of changes so far; wraps around.
+    /// Returns the number of changes so far, which wraps around.
     pub fn count(&self) -> u32 {
         self.0.load(Ordering::Relaxed)
     }
 
-    /// Counts a change and wakes all waiters. Called with the lock held.
+    /// Counts a change and wakes all waiters. The caller holds the lock that protects the changed
+    /// state.
     pub fn notify(&self) {
         self.0.fetch_add(1, Ordering::Relaxed);
         let operation = libc::FUTEX_WAKE | libc::FUTEX_PRIVATE_FLAG;

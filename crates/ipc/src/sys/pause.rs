@@ -1,12 +1,20 @@
-//! Waiting between the steps of a call.
+//! The waits of a client, which a thread can leave by exit, cancellation or `longjmp`.
+//!
+//! A C program may cancel a thread that waits for the daemon, or jump out of a signal handler. Rust
+//! permits that only in frames that have no destructor to run. So a function that would block
+//! instead returns a description of the wait, a [`Pause`] or an [`EventWait`]. The caller waits
+//! after that function has released everything, and then calls the function again.
+//!
+//! The code that waits must therefore own nothing with a destructor, and must avoid functions of
+//! the standard library that have cleanup code for unwinding.
 
 use std::os::fd::{AsRawFd, BorrowedFd, RawFd};
 use std::ptr;
 use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
-// Declared here because a signal handler or a cancellation may unwind out of them, which the libc
-// crate's declarations rule out.
+// The libc crate declares these functions as never unwinding, but a signal handler or a
+// cancellation may unwind out of them.
 unsafe extern "C-unwind" {
     fn poll(fds: *mut libc::pollfd, count: libc::nfds_t, timeout_ms: libc::c_int) -> libc::c_int;
     fn syscall(number: libc::c_long, ...) -> libc::c_long;
@@ -14,7 +22,7 @@ unsafe extern "C-unwind" {
     fn clock_gettime(clock: libc::clockid_t, time: *mut libc::timespec) -> libc::c_int;
 }
 
-/// What a descriptor reported.
+/// The state of a descriptor, as `poll` has reported it.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Ready {
     pub(crate) readable: bool,
@@ -35,21 +43,22 @@ impl Ready {
     }
 }
 
-/// Wait for a message.
+/// The `poll` events for a wait until a socket has data or its peer hangs up.
 pub(crate) const READ: i16 = libc::POLLIN | libc::POLLRDHUP;
-/// Wait only for the peer to hang up.
+/// The `poll` events for a wait until a socket's peer hangs up.
 pub(crate) const END: i16 = libc::POLLRDHUP;
-/// Wait until the socket is writable.
+/// The `poll` events for a wait until a socket is writable.
 pub(crate) const WRITE: i16 = libc::POLLOUT;
 
 /// The timeout of a [brief](Pause::is_brief) wait. It exceeds a kernel tick, because a shorter
 /// timeout would make the kernel reprogram the CPU's timer.
 const BRIEF_TIMEOUT: Duration = Duration::from_millis(5);
 
-/// A wait between two steps of a call.
+/// Describes what a non-blocking call is waiting for. Pass the time with [`Pause::wait`], and then
+/// repeat the call.
 ///
-/// Plain data without references. If another thread closes the connection, the wait ends within
-/// `limit`.
+/// A `Pause` is plain data without references. Every wait has a time limit, so the wait also ends
+/// if another thread closes the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Pause {
     until: Until,
@@ -57,16 +66,17 @@ pub struct Pause {
     is_brief: bool,
 }
 
+/// The condition that ends a [`Pause`] before its time limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Until {
-    /// The futex word at this address differs from the value. Only the kernel reads the word, and
-    /// reports an unmapped address as an error.
+    /// The futex word at the address (the first field) differs from the value (the second field).
+    /// Only the kernel reads the word, and reports an unmapped address as an error.
     Changed(usize, u32),
     /// The socket is writable, or the peer has closed it.
     Writable(RawFd),
     /// The socket is readable, or the peer has closed it.
     Readable(RawFd),
-    /// The timeout has expired.
+    /// Nothing but the time limit ends the wait.
     Elapsed,
 }
 
@@ -94,13 +104,14 @@ impl Pause {
         }
     }
 
-    /// Whether the wait usually takes microseconds, and at most a few milliseconds of real time.
+    /// Returns whether the wait usually takes microseconds, and at most a few milliseconds of real
+    /// time. A caller may keep signals blocked during such a wait.
     pub fn is_brief(self) -> bool {
         self.is_brief
     }
 
-    /// Waits at most for `limit`. Can return early. A thread can leave this by exit, cancellation
-    /// or a jump.
+    /// Blocks until the awaited condition holds or the pause's time limit has passed, and can
+    /// return earlier. A thread can leave this function by exit, cancellation or `longjmp`.
     pub fn wait(self) {
         let limit = Some(self.limit);
         match self.until {
@@ -118,7 +129,7 @@ impl Pause {
                     syscall(libc::SYS_futex, word, libc::FUTEX_WAIT, value, &limit);
                 }
             }
-            // The next step checks what is ready.
+            // The result is not needed, because the repeated call finds out what is ready.
             Until::Writable(fd) => _ = wait_descriptors([(fd, WRITE)], limit),
             Until::Readable(fd) => _ = wait_descriptors([(fd, READ)], limit),
             Until::Elapsed => _ = wait_descriptors([], limit),
@@ -126,10 +137,13 @@ impl Pause {
     }
 }
 
-/// A wait for events of a connection.
+/// The descriptors to poll for a connection's events. The value borrows nothing, so a thread can
+/// abandon the wait.
 #[derive(Clone, Copy, Debug)]
 pub struct EventWait {
+    /// The descriptor that is readable while an event is queued.
     event: RawFd,
+    /// The connection's stream socket, which hangs up when the daemon ends. May equal `event`.
     setup: RawFd,
 }
 
@@ -142,7 +156,7 @@ pub struct PollResult {
 }
 
 impl PollResult {
-    /// Whether the timeout expired or a signal arrived.
+    /// Returns whether the wait has ended only because its timeout expired or a signal arrived.
     pub fn is_nothing(&self) -> bool {
         !self.ready.readable && !self.ready.hung_up && self.errno == 0
     }
@@ -161,7 +175,7 @@ impl EventWait {
         !((self.event as u64) << 32 | self.setup as u64)
     }
 
-    /// The reverse of [`Self::to_bits`]; `None` for 0.
+    /// Decodes a result of [`Self::to_bits`]. Returns `None` for 0.
     pub fn from_bits(bits: u64) -> Option<Self> {
         (bits != 0).then_some(Self {
             event: (!bits >> 32) as RawFd,
@@ -170,7 +184,7 @@ impl EventWait {
     }
 
     /// Waits for an event or the end of the connection, at most for `limit`. A thread can leave
-    /// this like [`Pause::wait`].
+    /// this function by exit, cancellation or `longjmp`.
     pub fn wait(self, limit: Duration) -> PollResult {
         let limit = Some(limit);
         let result = if self.event == self.setup {
@@ -185,8 +199,8 @@ impl EventWait {
     }
 }
 
-/// Sleeps in `poll`, which every sandbox of a client allows, and continues after signals. A thread
-/// can leave this like [`Pause::wait`]. Internal to Quorate.
+/// Sleeps for `time` in [`poll_nothing`], which is given `hint`. Continues after a signal, but not
+/// after another error. A thread can leave this function by exit, cancellation or `longjmp`.
 pub(crate) fn sleep(time: Duration, hint: usize) {
     let end = now().saturating_add(time);
     let mut left = time;
@@ -200,14 +214,15 @@ pub(crate) fn sleep(time: Duration, hint: usize) {
     }
 }
 
-/// Polls no descriptor, and passes the hint as the address of the empty array.
+/// Calls `poll` without descriptors, and passes `hint` as the address of the empty array. The
+/// kernel ignores that address, but the simulator's preload library can see it.
 pub(crate) fn poll_nothing(hint: usize, timeout_ms: i32) -> i32 {
-    // SAFETY: the kernel reads no entry.
+    // SAFETY: the count is 0, so nothing is read at the address.
     unsafe { poll(ptr::without_provenance_mut(hint), 0, timeout_ms) }
 }
 
-/// The monotonic time. Avoids `Instant::now`, during which a thread that exits in a signal handler
-/// would abort the process.
+/// Returns the monotonic time. Avoids `Instant::now`, during which a thread that exits in a signal
+/// handler would abort the process.
 fn now() -> Duration {
     let mut time = libc::timespec {
         tv_sec: 0,

@@ -1,18 +1,22 @@
-//! Receive buffers that are not cleared before use.
+//! Receive buffers that are not cleared before use, because clearing a large buffer would take
+//! longer than receiving a typical message. [`RecvArray`] owns such memory, and [`RecvBuf`] is the
+//! cursor through which a message is written into it.
 
 use std::mem::{self, MaybeUninit};
 
 /// A buffer that a message is appended to. It borrows a byte slice or a [`RecvArray`].
 #[derive(Debug)]
 pub struct RecvBuf<'a> {
+    /// The part of the buffer that has not been filled yet.
     left: &'a mut [MaybeUninit<u8>],
     /// The length field of the borrowed [`RecvArray`], if any, which grows as bytes are appended.
     filled: Option<&'a mut usize>,
+    /// Whether an event that is too long for the buffer is cut off, instead of staying queued.
     truncates: bool,
 }
 
 impl<'a> RecvBuf<'a> {
-    /// An empty buffer, for a message whose content is ignored.
+    /// Returns a buffer without capacity, for a message whose content is ignored.
     pub(crate) fn none() -> Self {
         Self {
             left: &mut [],
@@ -29,7 +33,8 @@ impl<'a> RecvBuf<'a> {
         Self { truncates, ..self }
     }
 
-    /// The length of the longest event that may be taken with this buffer.
+    /// Returns the length of the longest event that may be taken with this buffer. There is no
+    /// limit if the buffer truncates events.
     #[inline(always)]
     pub(crate) fn longest(&self) -> usize {
         if self.truncates {
@@ -39,7 +44,7 @@ impl<'a> RecvBuf<'a> {
         }
     }
 
-    /// The remaining capacity in bytes.
+    /// Returns the remaining capacity in bytes.
     pub(crate) fn left(&self) -> usize {
         self.left.len()
     }
@@ -54,8 +59,8 @@ impl<'a> RecvBuf<'a> {
         unsafe { self.advance(len) };
     }
 
-    /// Lets a system call append up to `max_len` bytes. `call` returns the length of the message. The
-    /// bytes are zeroed first, which costs little compared to the system call.
+    /// Lets a system call append up to `max_len` bytes. `call` returns the length of the message.
+    /// The bytes are zeroed first, which costs little compared to the system call.
     pub(crate) fn read<E>(
         &mut self,
         max_len: usize,
@@ -71,7 +76,7 @@ impl<'a> RecvBuf<'a> {
         Ok(read)
     }
 
-    /// The next `len` unused bytes, or all unused bytes if there are fewer.
+    /// Returns the next `len` unused bytes, or all unused bytes if there are fewer.
     ///
     /// # Safety
     ///
@@ -126,17 +131,18 @@ impl<'a, const N: usize> From<&'a mut RecvArray<N>> for RecvBuf<'a> {
     }
 }
 
-/// A buffer for one message of up to `N` bytes. It is not cleared, which would cost more than
-/// receiving a typical message.
+/// A buffer for one message of up to `N` bytes. The buffer is not cleared, which would cost more
+/// than receiving a typical message.
 #[derive(Debug)]
 #[repr(C, align(8))]
 pub struct RecvArray<const N: usize> {
     bytes: [MaybeUninit<u8>; N],
+    /// The length of the last message, whose bytes are initialized.
     filled: usize,
 }
 
 impl<const N: usize> RecvArray<N> {
-    /// An empty buffer.
+    /// Creates a buffer that contains no message.
     pub const fn new() -> Self {
         Self {
             bytes: [const { MaybeUninit::uninit() }; N],
@@ -144,8 +150,9 @@ impl<const N: usize> RecvArray<N> {
         }
     }
 
-    /// The last message. A NUL follows it if there is room, because programs read a cpg message as
-    /// a string, which usually works in the large buffer of corosync's own library.
+    /// Returns the message that was received last. Writes a NUL after the message if there is room,
+    /// because programs read a cpg message as a string, which usually works in the large buffer of
+    /// corosync's own library.
     pub fn filled(&mut self) -> &mut [u8] {
         if let Some(next) = self.bytes.get_mut(self.filled) {
             next.write(0);

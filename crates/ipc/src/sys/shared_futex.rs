@@ -1,17 +1,24 @@
-//! Words of a shared file that only the kernel accesses.
+//! Atomic additions to words of a shared file that the peer may truncate.
+//!
+//! An atomic instruction on a truncated mapping raises SIGBUS, and `pwrite` cannot add atomically.
+//! So the kernel does the addition: the futex operation `FUTEX_WAKE_OP` changes a word atomically,
+//! and returns an error if the word's page is gone.
 
 use super::{Mapping, Until};
 use crate::error::Error;
 use std::fs::File;
 use std::sync::LazyLock;
 
-/// Operations of `FUTEX_WAKE_OP`: `ADD` adds the operand, and `ADD_BIT` adds `1 << operand`.
+/// The code of the `FUTEX_WAKE_OP` operation that adds its operand to a word.
 const ADD: u32 = 1 << 28;
+/// The code of the `FUTEX_WAKE_OP` operation that adds `1 << operand` to a word.
 const ADD_BIT: u32 = ADD | 8 << 28;
+/// The width of the operand in an encoded `FUTEX_WAKE_OP` operation, and also the operand's
+/// position.
 const OPERAND_BITS: u32 = 12;
 
-/// Whether the kernel sign-extends an operand. gVisor does not, so there the upper bits of a
-/// negative operand are added one by one.
+/// Whether the kernel sign-extends the 12-bit operand of `FUTEX_WAKE_OP`. gVisor does not, so there
+/// the upper bits of a negative operand are added one by one.
 static EXTENDS_SIGN: LazyLock<bool> = LazyLock::new(|| {
     let mut word = 1;
     // SAFETY: `word` is a writable local variable.
@@ -19,6 +26,7 @@ static EXTENDS_SIGN: LazyLock<bool> = LazyLock::new(|| {
     word != 1 << OPERAND_BITS
 });
 
+/// Encodes the `FUTEX_WAKE_OP` operation that adds `delta` to a word.
 fn add(delta: i8) -> u32 {
     ADD | (i32::from(delta) as u32 & ((1 << OPERAND_BITS) - 1)) << OPERAND_BITS
 }
@@ -54,7 +62,7 @@ unsafe fn change_and_wake(word: *mut u32, operation: u32) -> bool {
 pub(crate) struct SharedFutex(Mapping);
 
 impl SharedFutex {
-    /// Maps the first `len` bytes, which must exist.
+    /// Maps the first `len` bytes of the file, which must exist.
     pub(crate) fn new(file: &File, len: usize) -> Result<Self, Error> {
         Mapping::new(file, len).map(Self)
     }
@@ -75,7 +83,7 @@ impl SharedFutex {
         operations.all(|operation| unsafe { change_and_wake(word.cast(), operation) })
     }
 
-    /// A wait until the word at a byte offset no longer has this value.
+    /// Returns the condition for a wait that lasts while the word at a byte offset equals `value`.
     pub(crate) fn until_changed(&self, offset: usize, value: u32) -> Until {
         Until::Changed(self.0.address(offset) as usize, value)
     }

@@ -1,4 +1,4 @@
-//! Threads of a library in a host program.
+//! Starts and identifies threads through pthreads, for a library that runs inside a C program.
 
 use crate::error::Error;
 use quorate_ffi::signal_mask;
@@ -13,7 +13,7 @@ use std::time::{Duration, SystemTime};
 /// Signals 32 and 33, with which glibc cancels a thread and changes the user id of all threads.
 const GLIBC_SIGNALS: signal_mask::Mask = 0b11 << 31;
 
-/// A thread's function, which `pthread_exit` or a cancellation may leave.
+/// A thread's start routine, which `pthread_exit` or a cancellation may unwind.
 type Main = extern "C-unwind" fn(*mut c_void) -> *mut c_void;
 
 // Declared here because the libc crate's declaration takes no function that may unwind.
@@ -26,7 +26,7 @@ unsafe extern "C" {
     ) -> libc::c_int;
 }
 
-/// A new non-blocking close-on-exec eventfd with the value 0.
+/// Creates a non-blocking close-on-exec eventfd with the value 0.
 pub(crate) fn event_fd() -> Result<OwnedFd, Error> {
     // SAFETY: eventfd takes no pointers.
     let fd = unsafe { libc::eventfd(0, libc::EFD_CLOEXEC | libc::EFD_NONBLOCK) };
@@ -43,7 +43,8 @@ pub(crate) fn this_thread() -> usize {
     (unsafe { libc::pthread_self() }) as usize
 }
 
-/// The kernel's id of the calling thread, without a system call; 0 if it is unknown.
+/// Returns the kernel's id of the calling thread, as `gettid` would, but without a system call.
+/// Returns 0 if the id is unknown.
 pub(crate) fn kernel_id() -> u32 {
     // Linux numbers a thread's CPU clock with the inverted id of the thread, above three flags.
     const FLAG_BITS: u32 = 3;
@@ -56,14 +57,15 @@ pub(crate) fn kernel_id() -> u32 {
 /// The signal mask of a new thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Signals {
-    /// Inherited from the calling thread, for threads that run the program's code, which may start
-    /// other programs.
+    /// The new thread inherits the calling thread's mask. This suits threads that run the program's
+    /// code, which may start other programs.
     Inherited,
-    /// All signals are blocked, so that they interrupt the program's own threads.
+    /// The new thread blocks all signals, so that the kernel delivers them to the program's own
+    /// threads.
     Blocked,
 }
 
-/// A new thread's function and name.
+/// The name and the closure that [`Thread::start`] passes to a new thread.
 struct Start {
     name: &'static CStr,
     code: Box<dyn FnOnce() + Send>,
@@ -135,7 +137,7 @@ impl Thread {
         }
     }
 
-    /// Whether this is the calling thread.
+    /// Returns whether this is the calling thread.
     pub fn is_current(&self) -> bool {
         self.0 as usize == this_thread()
     }
@@ -161,6 +163,7 @@ impl Drop for Thread {
     }
 }
 
+/// Names a new thread and runs its closure. `start` is the boxed [`Start`].
 extern "C-unwind" fn run(start: *mut c_void) -> *mut c_void {
     // SAFETY: `Thread::start` has passed the box to this thread.
     let Start { name, code } = *unsafe { Box::from_raw(start.cast::<Start>()) };
