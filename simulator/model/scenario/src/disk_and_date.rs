@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorate_engine::NodeId;
 use serde::{Deserialize, Serialize};
 
-use crate::values::node;
+use crate::toml_values::node;
 
 /// The files that lose in a power cut what was not synced.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -136,7 +136,7 @@ pub struct ClockStep {
 
 /// A time with a sign: `-30s`, `+1h` or `1h`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(try_from = "crate::values::Word", into = "String")]
+#[serde(try_from = "crate::toml_values::Word", into = "String")]
 pub struct Offset {
     /// Microseconds; negative for a step back.
     pub micros: i64,
@@ -168,10 +168,10 @@ impl std::str::FromStr for Offset {
     }
 }
 
-impl TryFrom<crate::values::Word> for Offset {
+impl TryFrom<crate::toml_values::Word> for Offset {
     type Error = &'static str;
 
-    fn try_from(word: crate::values::Word) -> Result<Self, Self::Error> {
+    fn try_from(word: crate::toml_values::Word) -> Result<Self, Self::Error> {
         word.parse()
     }
 }

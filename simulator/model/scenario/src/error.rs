@@ -8,7 +8,7 @@ use thiserror::Error;
 use quorate_conf::ConfigError;
 use quorate_conf::SourceSpan;
 
-use crate::state::DaemonState;
+use crate::daemon_state::DaemonState;
 
 /// An invalid scenario. `Display` is one line, `FILE:LINE:COLUMN: KEY: REASON`;
 /// [`render`](Self::render) adds the source line.

@@ -4,7 +4,7 @@ use std::fmt;
 
 use quorate_engine::NodeId;
 
-use crate::state::DaemonState;
+use crate::daemon_state::DaemonState;
 
 /// The expected state of some nodes; `None` fields are not checked.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -6,9 +6,8 @@ use quorate_engine::NodeId;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::incident::OwnConfig;
-use crate::operation::{Operation, Reload};
-use crate::state::DaemonState;
+use crate::operation::{Operation, OwnConfig, Reload};
+use crate::daemon_state::DaemonState;
 
 /// A request.
 ///

@@ -50,7 +50,7 @@ impl NodeNames {
     /// A group of a partition: a [list](Self::list) in which `qnetd` is the server of the quorum device.
     pub fn group(&self, word: &str) -> Result<Vec<crate::NodeId>, NodeNameError> {
         let item = |item| match self.list(item) {
-            _ if item == crate::values::QNETD => Ok(vec![0]),
+            _ if item == crate::toml_values::QNETD => Ok(vec![0]),
             Ok(ids) if ids.contains(&0) => Err(NodeNameError::Zero),
             Ok(ids) => Ok(ids),
             Err(_) => self.list(word),

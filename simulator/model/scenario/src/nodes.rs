@@ -10,7 +10,7 @@ use crate::log::Record;
 use crate::message::{NodeStatus, Refusal};
 use crate::operation::Operation;
 use crate::scenario::{Scenario, When};
-use crate::state::DaemonState;
+use crate::daemon_state::DaemonState;
 use crate::validate::Situation;
 use crate::{ProgramAction, Target};
 

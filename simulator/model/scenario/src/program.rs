@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::check::Place;
 use crate::error::ScenarioErrorKind;
-use crate::values::node;
+use crate::toml_values::node;
 
 /// The default of [`Properties::within`].
 const WITHIN: Duration = Duration::from_secs(60);

@@ -18,7 +18,7 @@ use crate::operation::{Operation, Reload};
 use crate::program::{Main, Program, Properties};
 use crate::time;
 use crate::trigger::{EventTrigger, Trigger};
-use crate::values;
+use crate::toml_values;
 
 /// A validated scenario: all nodes exist, and every operation is possible after the previous steps.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -209,7 +209,7 @@ fn idle<S: Serializer>(to: S) -> Result<S::Ok, S::Error> {
 
 impl fmt::Display for When {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        values::write_key(self, f)
+        toml_values::write_key(self, f)
     }
 }
 

@@ -6,7 +6,7 @@ use serde::Deserialize as _;
 use serde::de::Error as _;
 
 use crate::error::ScenarioErrorKind;
-use crate::values::Word;
+use crate::toml_values::Word;
 
 /// Parses a time such as `1.5s`, `1m30s` or `2min`, to a microsecond.
 #[must_use]

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use crate::fault::{Call, Function};
 use crate::time;
-use crate::values::nodes;
+use crate::toml_values::nodes;
 
 /// The virtual time after which `on_event` fails, unless it has `or_after`.
 pub const EVENT_TIMEOUT: Duration = Duration::from_secs(600);

@@ -20,9 +20,6 @@ use std::{env, fs, io};
 
 use proc_macro::{Literal, TokenStream};
 
-/// The file name of a shared library, and its content.
-type Library = (String, Vec<u8>);
-
 /// Expands to a `(u64, &[(&str, &[u8])])`: a hash of all libraries, and the file name and content
 /// of each. The list is empty if the code is only checked or documented. Otherwise a missing
 /// library fails the build.
@@ -47,7 +44,7 @@ pub fn include_libraries(_: TokenStream) -> TokenStream {
     code.parse().expect("the code is an expression")
 }
 
-fn libraries() -> io::Result<Vec<Library>> {
+fn libraries() -> io::Result<Vec<link::Library>> {
     if !rustc::generates_code() {
         return Ok(Vec::new());
     }

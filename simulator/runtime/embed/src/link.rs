@@ -6,8 +6,11 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use crate::rustc;
 use crate::table::{self, Recipe};
-use crate::{Library, rustc};
+
+/// The file name of a shared library, and its content.
+pub(crate) type Library = (String, Vec<u8>);
 
 /// Links the libraries that the directory `abi` describes. Temporary files go into `scratch`.
 pub(crate) fn link_all(abi: &Path, scratch: &Path) -> io::Result<Vec<Library>> {

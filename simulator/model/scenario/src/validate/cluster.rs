@@ -7,9 +7,9 @@ use toml::{Spanned, Value};
 
 use super::source::Source;
 use crate::error::{ScenarioError, ScenarioErrorKind};
-use crate::raw::RawCluster;
+use crate::toml_schema::RawCluster;
 use crate::scenario::Scenario;
-use crate::values::number;
+use crate::toml_values::number;
 use quorate_conf::{ClusterConfig, Machine, is_quorum_key};
 
 /// A scenario that has only this cluster.

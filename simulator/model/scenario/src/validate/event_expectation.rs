@@ -5,14 +5,13 @@ use std::ops::Range;
 use quorate_engine::NodeId;
 use toml::{Spanned, Value};
 
-use super::situation::States;
-use super::source::Source;
+use super::source::{Source, States};
 use crate::api::Argument;
 use crate::client_event::{arguments_of, events_of, sources};
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::event_expectation::{EventExpectation, EventKey, ExpectedEvent};
-use crate::raw::RawEvent;
-use crate::values::number;
+use crate::toml_schema::RawEvent;
+use crate::toml_values::number;
 
 /// A list of events in the file.
 pub(super) type RawEventList = Option<Spanned<Vec<Spanned<RawEvent>>>>;

@@ -5,15 +5,15 @@ use std::ops::Range;
 use toml::Spanned;
 
 use super::event_expectation::event_expectations;
-use super::situation::Situation;
+use super::operations::Situation;
 use super::source::Source;
 use crate::condition::{CheckCommand, Condition, ConditionKind, WITHIN, is_empty_command};
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::event_expectation::{EventExpectation, EventKey};
 use crate::expectation::Expectation;
-use crate::raw::{RawExpectation, RawStep};
-use crate::state::DaemonState;
-use crate::values::Ids;
+use crate::toml_schema::{RawExpectation, RawStep};
+use crate::daemon_state::DaemonState;
+use crate::toml_values::Ids;
 
 /// The conditions that the step waits for.
 pub(super) fn conditions(

@@ -4,14 +4,13 @@ use quorate_ipc::Service;
 use quorate_proto::{CsError, ncs_report};
 use toml::{Spanned, Value};
 
-use super::situation::States;
-use super::source::Source;
+use super::source::{Source, States};
 use crate::client_event::NCSSDK;
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::fault::{Action, CallFilter, Fault, Function, connect_errno, service_named};
-use crate::raw::{RawCall, RawEventTrigger, RawFault};
+use crate::toml_schema::{RawCall, RawEventTrigger, RawFault};
 use crate::trigger::{ClusterEvent, EventTrigger, Since, Trigger};
-use crate::values::Word;
+use crate::toml_values::Word;
 
 /// More events would exceed any queue.
 const BURST_MAX: u32 = 10_000;

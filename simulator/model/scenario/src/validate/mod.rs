@@ -5,12 +5,12 @@ mod event_expectation;
 mod expectations;
 mod faults;
 mod programs;
-mod situation;
+mod operations;
 mod source;
 mod steps;
 
 pub use cluster::add_compat;
-pub use situation::Situation;
+pub use operations::Situation;
 
 use std::path::Path;
 
@@ -21,12 +21,11 @@ use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::event_expectation::EventKey;
 use crate::find_files;
 use crate::operation::Operation;
-use crate::raw::{RawFile, RawScenario, STEP_KEYS, gather_operations_of_steps, misplaced_key};
+use crate::toml_schema::{RawFile, RawScenario, STEP_KEYS, gather_operations_of_steps, misplaced_key};
 use crate::scenario::{Allowed, SETTLE, Scenario};
-use crate::state::DaemonState;
-use crate::values::Word;
-use situation::States;
-use source::{Read, Source};
+use crate::daemon_state::DaemonState;
+use crate::toml_values::Word;
+use source::{Read, Source, States};
 
 impl Scenario {
     /// Parses a scenario. `file` is its name in errors; `read` returns the content of files that it

@@ -15,9 +15,9 @@ use crate::disk_and_date::Losses;
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::operation::Operation;
 use crate::program::{Main, Private, Program, Property, PropertyNodes};
-use crate::raw::{RawMain, RawProgram, RawScenario};
+use crate::toml_schema::{RawMain, RawProgram, RawScenario};
 use crate::scenario::{Scenario, Schedule};
-use crate::values::{Id, Word, ids};
+use crate::toml_values::{Id, Word, ids};
 
 /// The end of the year 2200. Clocks count nanoseconds in 63 bits.
 const LAST_DATE: Duration = Duration::from_secs(7_289_654_400);

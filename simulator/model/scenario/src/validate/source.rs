@@ -1,5 +1,6 @@
 //! The text of a scenario, and errors that name a place in it.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Range;
 use std::time::Duration;
@@ -10,11 +11,14 @@ use serde::de::DeserializeOwned;
 use toml::de::{DeTable, Deserializer};
 use toml::{Spanned, Value};
 
-use super::situation::States;
+use crate::daemon_state::DaemonState;
 use crate::error::{ScenarioError, ScenarioErrorKind};
-use crate::raw::OLD_KEYS;
+use crate::toml_schema::OLD_KEYS;
 use crate::time;
-use crate::values::{Word, ids};
+use crate::toml_values::{Word, ids};
+
+/// The state of each node.
+pub(super) type States = BTreeMap<NodeId, DaemonState>;
 
 /// Returns the content of a file.
 pub(super) type Read<'a> = &'a dyn Fn(&str) -> Result<Vec<u8>, String>;

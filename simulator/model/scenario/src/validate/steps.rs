@@ -6,12 +6,12 @@ use toml::Spanned;
 
 use super::expectations::{conditions, expectation};
 use super::faults::FaultChecker;
-use super::situation::Situation;
+use super::operations::Situation;
 use super::source::Source;
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::event_expectation::EventKey;
 use crate::operation::Operation;
-use crate::raw::RawStep;
+use crate::toml_schema::RawStep;
 use crate::scenario::{Step, When};
 
 struct Checker<'a> {

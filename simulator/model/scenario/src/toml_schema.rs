@@ -12,7 +12,7 @@ use toml::{Spanned, Value};
 
 use crate::disk_and_date::Losses;
 use crate::operation::Operation;
-use crate::values::{Id, Ids, Word};
+use crate::toml_values::{Id, Ids, Word};
 
 /// The aliases: keys of earlier releases, which error messages do not offer.
 pub(super) const OLD_KEYS: [&str; 4] = ["before", "number", "ring_number", "running"];

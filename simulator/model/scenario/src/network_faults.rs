@@ -1,10 +1,9 @@
 //! The arguments of operations that concern only some nodes or one direction.
 
-use quorate_conf::ClusterConfig;
 use quorate_engine::NodeId;
 use serde::{Deserialize, Serialize};
 
-use crate::values::{node, nodes};
+use crate::toml_values::{node, nodes};
 
 /// Packets that are dropped until the network heals.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -38,33 +37,13 @@ pub struct PacketLoss {
     pub percent: u8,
 }
 
-/// The result of the heuristics of a node's quorum device.
+/// A link of a node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(
-    deny_unknown_fields,
-    expecting = "a table like { node = 1, pass = false }"
-)]
-pub struct Heuristics {
+#[serde(deny_unknown_fields, expecting = "a table like { node = 2, link = 1 }")]
+pub struct Link {
     /// The node.
     #[serde(with = "node")]
     pub node: NodeId,
-    /// Whether they pass from now on.
-    pub pass: bool,
-}
-
-/// A corosync.conf on the disk of one node.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(
-    deny_unknown_fields,
-    expecting = "a table like { node = 3, file = \"old.conf\" }"
-)]
-pub struct OwnConfig {
-    /// The node.
-    #[serde(with = "node")]
-    pub node: NodeId,
-    /// The file's name.
-    pub file: String,
-    /// Its content, once it is validated.
-    #[serde(skip)]
-    pub loaded: Option<Box<ClusterConfig>>,
+    /// The link's number.
+    pub link: u8,
 }

@@ -10,12 +10,10 @@ use toml::Spanned;
 use super::source::{Read, Source};
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::fault::Fault;
-use crate::operation::{Link, Operation, Reload, Transition};
-use crate::raw::{RawStep, gather_operations};
-use crate::state::DaemonState;
-
-/// The state of each node.
-pub(super) type States = BTreeMap<NodeId, DaemonState>;
+use crate::network_faults::Link;
+use crate::operation::{Operation, Reload, Transition};
+use crate::toml_schema::{RawStep, gather_operations};
+use crate::daemon_state::DaemonState;
 
 /// A cluster, as far as it decides whether an operation is possible.
 #[derive(Clone, Debug)]
