@@ -11,18 +11,19 @@ use super::{CommandResult, Failure};
 /// was skipped.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Check {
-    /// What was expected, as in `node 1: quorate = true`.
+    /// What was expected, as in `node 1: quorate, votes 2`.
     pub name: String,
     /// The line of the scenario that states the expectation, if there is one.
     pub place: Option<Place>,
-    /// The virtual time of the examination.
+    /// The virtual time at which the check was made.
     pub at: Duration,
-    /// What was found instead, or `None` if the check has not failed.
+    /// What the run has found in place of the expected result, or `None` if the check has not
+    /// failed.
     pub failure: Option<String>,
-    /// The reason for which nothing was examined. Such a check has neither held nor failed.
+    /// The reason for which the check was skipped. A skipped check has neither held nor failed.
     pub skipped: Option<String>,
-    /// How the run first met the limit of the simulation that has prevented the check. This varies
-    /// between runs, so a search leaves it out.
+    /// If a limit of the simulation has prevented the check, the event at which the run first met
+    /// that limit. This text varies between runs, so a search leaves it out.
     pub occasion: Option<String>,
     /// The exit status and the output, if the check has run a shell command.
     pub command: Option<CommandResult>,
@@ -33,12 +34,12 @@ pub struct Check {
     pub is_of_exit: bool,
 }
 
-/// A line of a file.
+/// A position in a file, displayed as `FILE:LINE`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Place {
     /// The file's name as given by the user.
     pub file: String,
-    /// The line, from 1.
+    /// The line number, counted from 1.
     pub line: usize,
 }
 
@@ -49,7 +50,8 @@ impl fmt::Display for Place {
 }
 
 impl Check {
-    /// A check without a place and a command.
+    /// Creates a check that has failed if `failure` is given, and has held otherwise. The check
+    /// refers to no line of the scenario and to no shell command.
     #[must_use]
     pub fn new(name: impl Into<String>, at: Duration, failure: Option<String>) -> Self {
         Self {
@@ -65,7 +67,7 @@ impl Check {
         }
     }
 
-    /// A check that has examined nothing, for this reason.
+    /// Creates a check that was skipped for `reason`, and so has neither held nor failed.
     #[must_use]
     pub fn skipped(name: impl Into<String>, at: Duration, reason: impl Into<String>) -> Self {
         Self {
@@ -74,7 +76,8 @@ impl Check {
         }
     }
 
-    /// A check that a limit of the simulation has prevented.
+    /// Creates a check that was skipped because the run has met a limit of the simulation.
+    /// `occasion` says where the run first met the limit.
     #[must_use]
     pub fn limit(
         name: impl Into<String>,
@@ -88,13 +91,14 @@ impl Check {
         }
     }
 
-    /// A skipped check, as text for people.
+    /// Returns the warning that tells the user about a skipped check.
     #[must_use]
     pub fn warning(&self) -> String {
         format!("not examined: {self}")
     }
 
-    /// The failure as a value; `None` if the check has not failed.
+    /// Returns the check's failure in a form that can be compared between runs, or `None` if the
+    /// check has not failed.
     #[must_use]
     pub fn as_failure(&self) -> Option<Failure> {
         let difference = self.failure.clone()?;
@@ -106,7 +110,8 @@ impl Check {
         )
     }
 
-    /// The name, after its place.
+    /// Returns the check's name, preceded by `FILE:LINE: ` if the check comes from a scenario's
+    /// line.
     #[must_use]
     pub fn title(&self) -> String {
         match &self.place {
@@ -116,7 +121,8 @@ impl Check {
     }
 }
 
-/// The check and its failure.
+/// Writes the check's title and why it has failed or was skipped. The output of a failed command
+/// follows on further lines.
 impl fmt::Display for Check {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.title())?;

@@ -1,4 +1,8 @@
-//! Events that clients receive: the callbacks of all services and their arguments.
+//! Records the events that corosync sends to client programs, and what becomes of each event.
+//!
+//! A scenario can expect that a program has received an event, or has run the callback for it. The
+//! simulated daemon therefore decodes what it sends into [`ClientEvent`]s, and collects them in a
+//! [`ClientTrace`]. An [`EventExpectation`](crate::EventExpectation) is compared with that trace.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,35 +13,37 @@ use quorate_ipc::Service;
 use crate::api::{Argument, SERVICES, api};
 use crate::log::Epoch;
 
-/// The name under which libncssdk stands beside corosync's services.
+/// The name by which scenarios refer to libncssdk, as if it were one of corosync's services.
 pub const NCSSDK: &str = "ncssdk";
 
 /// The name of an event, and the names of its arguments.
 type Signature = (&'static str, &'static [&'static str]);
 
+/// libncssdk's only event: the epoch callback, which reports a change of the membership.
 const EPOCH: Signature = ("epoch", &["epoch", "members", "failed", "master"]);
 
-/// An event of a service, as its callback receives it.
+/// An event that a service sends to a client, described as the C callback that it causes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ClientEvent {
     /// The name of the service, or [`NCSSDK`].
     pub service: &'static str,
-    /// The callback: its name in C without the service's, `_fn` and `_notify`.
+    /// The callback's name in C without the service, `_notify` and `_fn`: `cpg_deliver_fn` is
+    /// `deliver`.
     pub name: &'static str,
-    /// The callback's arguments by name; contexts and process ids are left out.
+    /// The name and value of each argument of the callback, apart from contexts and process ids.
     pub arguments: Vec<(&'static str, Argument)>,
 }
 
-/// An event sent to a client.
+/// An event that was sent to a client program, and whether the program has read it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Delivered {
-    /// The client's node.
+    /// The node on which the receiving program runs.
     pub node: NodeId,
-    /// The event.
     pub event: ClientEvent,
-    /// The number of steps that had begun when the client read the event. `None` until it does.
+    /// The number of scenario steps that had begun when the client read the event, or `None` while
+    /// the event is unread.
     pub read_in: Option<usize>,
-    /// What happens when the client reads the event.
+    /// Whether the client's library runs a callback when it reads the event.
     pub handling: Handling,
 }
 
@@ -48,57 +54,63 @@ pub enum Handling {
     Callback,
     /// The library drops the event, because the program's callback is NULL.
     NullCallback,
-    /// The library drops the event, because the program has deleted its tracker.
+    /// The library drops a cmap event, because the program has called `cmap_track_delete`.
     DeletedTracker,
-    /// The event is a part of a long message, whose callback runs with the last part.
+    /// The event is a fragment of a long cpg message. The callback runs only for the last fragment.
     Fragment,
-    /// The library does not say which callbacks the program has.
+    /// A callback may or may not run, because the library does not report which callbacks the
+    /// program has set. Only Quorate's C libraries report that.
     Unknown,
 }
 
-/// How far the programs of a node have got with a service.
+/// How far the programs of a node have got in subscribing to a service's events. A later variant is
+/// further. The error message about a missing callback is chosen by this value.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Usage {
-    /// All their connections have ended.
+    /// All connections to the service have ended.
     Closed,
-    /// They are connected, and have not asked for events.
+    /// A program is connected to the service, but is not subscribed to its events.
     Connected,
-    /// They have asked only for the current state, with `CS_TRACK_CURRENT`.
+    /// A program has asked only for the current state, with `CS_TRACK_CURRENT`.
     AskedOnce,
-    /// They receive events.
+    /// A program is subscribed to the service's events.
     Subscribed,
 }
 
-/// Events and connections of all clients.
+/// The events that the client programs of a run were sent, and the services that they have used.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ClientTrace {
     /// The events, in the order in which they were sent.
     pub events: Vec<Delivered>,
-    /// The services that clients have ever connected to, by node and name.
+    /// For each node and each name of a service that a program has ever connected to there, how far
+    /// the node's programs have got in subscribing.
     pub services: BTreeMap<(NodeId, &'static str), Usage>,
 }
 
-/// The name of each source of events, and its events.
+/// Returns each source of events with the events that it can send. The sources are corosync's
+/// services and libncssdk.
 pub(crate) fn sources() -> impl Iterator<Item = (&'static str, &'static [Signature])> {
     let services = SERVICES.map(|service| (service.name(), api(service).events));
     services.into_iter().chain([(NCSSDK, [EPOCH].as_slice())])
 }
 
-/// The events of a service, or of all services.
+/// Returns the events that the named service can send, or with `None` the events of all services.
 fn events(service: Option<&str>) -> impl Iterator<Item = &'static Signature> {
     let chosen = sources().filter(move |(name, _)| service.is_none_or(|service| service == *name));
     chosen.flat_map(|(_, events)| events)
 }
 
-/// The names of an event's arguments; of every service that has the event, if none is given.
+/// Returns the names of an event's arguments, or `None` if there is no such event. Without a
+/// `service`, the result covers every service that has an event of this name.
 pub(crate) fn arguments_of(service: Option<&str>, event: &str) -> Option<Vec<&'static str>> {
     let matching = events(service).filter(|(name, _)| *name == event);
     let arguments = Vec::from_iter(matching.flat_map(|(_, arguments)| *arguments).copied());
-    // Every event has an argument.
+    // Every event has at least one argument, so an empty list means an unknown event.
     (!arguments.is_empty()).then_some(arguments)
 }
 
-/// The names of a service's events; of all services' events, if none is given.
+/// Returns the names of the events that a service can send, or with `None` the distinct names of
+/// all services' events.
 #[must_use]
 pub fn events_of(service: Option<&str>) -> Vec<&'static str> {
     let mut names = Vec::new();
@@ -111,7 +123,8 @@ pub fn events_of(service: Option<&str>) -> Vec<&'static str> {
 }
 
 impl ClientEvent {
-    /// Decodes a message to a client; `None` if it is not an event.
+    /// Decodes a message that a service sends to a client. Returns `None` if the message is not an
+    /// event.
     #[must_use]
     pub fn decode(service: Service, bytes: &[u8]) -> Option<Self> {
         let api = api(service);
@@ -124,8 +137,8 @@ impl ClientEvent {
         })
     }
 
-    /// The event with the length of a program's message in place of its text, which may be long and
-    /// vary between runs.
+    /// Formats the event for the log. A cpg message is replaced by its size, because its text may
+    /// be long and may vary between runs.
     #[must_use]
     pub fn log_text(mut self) -> String {
         for argument in &mut self.arguments {
@@ -154,7 +167,7 @@ impl From<&Epoch> for ClientEvent {
     }
 }
 
-/// `votequorum quorum quorate true, members 1 2, nodes 1 2 3`
+/// Formats an event like `votequorum quorum quorate true, members 1 2, nodes 1 2 3`.
 impl fmt::Display for ClientEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let arguments = self.arguments.iter();

@@ -1,4 +1,4 @@
-//! Conditions that a step waits for: `connected` and `check`.
+//! Defines the conditions that a step can wait for, with the keys `connected` and `check`.
 
 use std::fmt;
 use std::time::Duration;
@@ -6,59 +6,58 @@ use std::time::Duration;
 use quorate_engine::NodeId;
 use serde::{Deserialize, Serialize};
 
-use crate::event_expectation::list;
+use crate::event_expectation::comma_separated;
 
-/// The default of [`Condition::within`].
+/// How long a step waits for a condition if the step has no key `within`.
 pub(super) const WITHIN: Duration = Duration::from_secs(10);
 
-/// The virtual time between two attempts of a command.
+/// The virtual time after which the failed command of a step's `check` is first tried again.
 pub const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The virtual time that a command may take.
+/// The virtual time that one attempt of a `check` or property command may take.
 pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A condition that must hold within a time after its step.
+/// Something that a step waits for. The run fails if the condition does not come to hold in time.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Condition {
-    /// The line in the scenario.
+    /// The line of the scenario that states the condition.
     pub line: usize,
-    /// The condition.
     pub kind: ConditionKind,
-    /// The virtual time that it may take.
+    /// The virtual time after the step within which the condition must come to hold.
     pub within: Duration,
 }
 
-/// The kinds of conditions.
+/// What a step's [`Condition`] waits for.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ConditionKind {
-    /// Programs are connected to all of these nodes.
+    /// The key `connected`: a program is connected to corosync on each of these nodes.
     Connected(Vec<NodeId>),
-    /// A command exits with 0.
+    /// The key `check`: a shell command exits with 0.
     Command(CheckCommand),
 }
 
 /// A shell command that examines what programs have done.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CheckCommand {
-    /// Its node; `None` for that of the main program.
+    /// The node on which the command runs, or `None` for the node of the main program.
     pub node: Option<NodeId>,
-    /// The command for `sh -c`.
+    /// The command line, which is passed to `sh -c`.
     pub command: String,
 }
 
-/// Whether a shell command has only blanks and comments, and so always succeeds.
+/// Returns whether a shell command consists only of blanks and comments, and so always succeeds.
 #[must_use]
 pub fn is_empty_command(command: &str) -> bool {
     let mut lines = command.lines().map(str::trim);
     lines.all(|line| line.is_empty() || line.starts_with('#'))
 }
 
-/// The result of a [`CheckCommand`].
+/// The exit status and the output of a [`CheckCommand`].
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct CommandResult {
-    /// The exit status, as a shell shows it.
+    /// The exit status as a shell shows it, which is 128 + N if signal N has killed the command.
     pub status: i32,
-    /// What it printed.
+    /// The text that the command has printed.
     pub output: String,
 }
 
@@ -66,7 +65,7 @@ impl fmt::Display for Condition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.kind {
             ConditionKind::Connected(nodes) => {
-                write!(f, "a program connects to node {}", list(nodes))
+                write!(f, "a program connects to node {}", comma_separated(nodes))
             }
             ConditionKind::Command(check) => {
                 if let Some(node) = check.node {

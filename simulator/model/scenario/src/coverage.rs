@@ -1,20 +1,21 @@
-//! What runs have covered, so that a search without a failure says what it has tried.
+//! Counts what runs have exercised, so that a search that finds no failure can say what it has
+//! tried.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-/// How often each thing has happened, by its name.
+/// A set of named counters, such as the number of calls of each function.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Counts(pub BTreeMap<String, u64>);
 
 impl Counts {
-    /// Raises a count.
+    /// Adds `times` to the counter with this name, which starts at 0.
     pub fn add(&mut self, name: impl Into<String>, times: u64) {
         *self.0.entry(name.into()).or_default() += times;
     }
 
-    /// Adds other counts.
+    /// Adds each counter of `other` to the counter with the same name.
     pub fn merge(&mut self, other: Self) {
         for (name, times) in other.0 {
             self.add(name, times);
@@ -22,27 +23,30 @@ impl Counts {
     }
 }
 
-/// What has reached the programs of one run or of many.
+/// The operations, calls, errors and events that the programs have met in one run or in many.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Coverage {
-    /// The operations of steps.
+    /// How often steps have run each kind of operation.
     pub operations: Counts,
-    /// Steps that ran at the call or event that they waited for.
+    /// How often a step with `on_call` or `on_event` has run at the call or event that it waited
+    /// for.
     pub triggers: Counts,
-    /// Calls of programs, by the function's name.
+    /// How often programs have called each function of the C API.
     pub calls: Counts,
-    /// Calls that libncssdk has made for itself, which a search may also disturb.
+    /// How often libncssdk has called each function for its own purposes. A search may inject
+    /// faults into these calls too.
     pub internal_calls: Counts,
-    /// Errors that programs received.
+    /// How often the programs have met each error, such as `CS_ERR_TRY_AGAIN` or lost writes.
     pub errors: Counts,
-    /// Events that programs were sent: `cpg deliver`. Those of a service that they use are listed even with 0.
+    /// How often programs were sent each kind of event, such as `cpg deliver`. All events of a
+    /// service that a program uses are listed, even with a count of 0.
     pub events: Counts,
-    /// The files that have lost writes, as the key `lose_writes` names them.
+    /// The files that have lost writes in a power cut, named as in the key `lose_writes`.
     pub losses: BTreeSet<String>,
 }
 
 impl Coverage {
-    /// Adds the counts of another run, without its files.
+    /// Adds all counters of another run. The set [`Self::losses`] is not merged.
     pub fn merge(&mut self, other: Self) {
         self.operations.merge(other.operations);
         self.triggers.merge(other.triggers);

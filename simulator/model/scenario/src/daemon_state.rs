@@ -1,26 +1,26 @@
-//! The state of a node.
+//! Defines the states that a node's corosync daemon can be in.
 
 use std::fmt;
 
-/// The state of a node's corosync.
+/// Whether a node's corosync daemon is running.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum DaemonState {
-    /// Not running.
+    /// corosync is not running.
     #[default]
     Down,
-    /// Running.
+    /// corosync is running.
     Up,
-    /// Stopping cleanly, but still in the membership.
+    /// corosync is shutting down cleanly, but its node is still in the membership.
     Leaving,
-    /// Stopped by SIGSTOP.
+    /// corosync was stopped by SIGSTOP, and answers nothing until it is resumed.
     Paused,
 }
 
 impl DaemonState {
-    /// All of them.
+    /// Every state that corosync can be in.
     pub const ALL: &[Self] = &[Self::Down, Self::Up, Self::Leaving, Self::Paused];
 
-    /// Its name in scenarios, messages and JSON.
+    /// Returns the state's name in scenarios, messages and JSON.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -31,13 +31,13 @@ impl DaemonState {
         }
     }
 
-    /// The state with this name.
+    /// Returns the state with this [name](Self::name), or `None` if the name is unknown.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|state| state.name() == name)
     }
 
-    /// Whether other nodes get replies from it.
+    /// Returns whether corosync answers the other nodes while it is in this state.
     #[must_use]
     pub fn is_reachable(self) -> bool {
         matches!(self, DaemonState::Up | DaemonState::Leaving)

@@ -1,4 +1,5 @@
-//! The arguments of operations on a node's disk and date.
+//! The arguments of the operations `lose_writes`, `disk_error` and `clock_step`, which affect a
+//! node's disk and date.
 
 use std::fmt;
 use std::path::Path;
@@ -9,20 +10,21 @@ use serde::{Deserialize, Serialize};
 
 use crate::toml_values::node;
 
-/// The files that lose in a power cut what was not synced.
+/// The value of `lose_writes`, which selects the files whose unsynced writes a power cut may lose.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     untagged,
     expecting = "expected true, false, or a list of files like [\"node1/log\"]"
 )]
 pub enum Losses {
-    /// All or none.
+    /// All files if true, and no file if false.
     All(bool),
-    /// These, as [`Self::name`] writes them, and those below them.
+    /// The listed files, and all files below the listed directories. Each entry has the form
+    /// `node1/log`, as [`Self::name`] returns it.
     Only(Vec<String>),
 }
 
-/// An entry of `lose_writes` that does not begin with the directory of a node.
+/// The error for an entry of `lose_writes` that does not begin with the directory of a node.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "'{0}' is on no node; expected the directory of a node and a path below it, like \"node1/log\""
@@ -30,13 +32,14 @@ pub enum Losses {
 pub(crate) struct FileOnNoNode(String);
 
 impl Losses {
-    /// The name of a path below a node's directory: `node1/log`.
+    /// Returns the name by which `lose_writes` refers to a path in a node's directory, such as
+    /// `node1/log`.
     #[must_use]
     pub fn name(node: NodeId, path: &Path) -> String {
         format!("node{node}/{}", path.display())
     }
 
-    /// Whether they include a path below a node's directory.
+    /// Returns whether the file at `path`, relative to a node's directory, may lose writes.
     #[must_use]
     pub fn include(&self, node: NodeId, path: &Path) -> bool {
         match self {
@@ -48,7 +51,7 @@ impl Losses {
         }
     }
 
-    /// Fails with a file that is on none of these nodes.
+    /// Checks that each listed file is in the directory of one of these nodes.
     pub(crate) fn validate(&self, nodes: &[NodeId]) -> Result<(), FileOnNoNode> {
         let Self::Only(files) = self else {
             return Ok(());
@@ -64,31 +67,32 @@ impl Losses {
     }
 }
 
-/// A disk that refuses writes and syncs for some time.
+/// The argument of `disk_error`, which makes the writes and syncs on a node's disk fail for some
+/// time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
     expecting = "a table like { node = 1, error = \"ENOSPC\", for = \"5s\" }"
 )]
 pub struct DiskError {
-    /// The node.
     #[serde(with = "node")]
     pub node: NodeId,
-    /// What the calls fail with.
+    /// The error with which writes and syncs fail.
     pub error: Errno,
-    /// For how long, in virtual time. It replaces an earlier error, which 0 therefore ends.
+    /// How long the disk fails, in virtual time. A new error replaces the node's previous error, so
+    /// a time of 0 ends that error.
     #[serde(rename = "for", with = "crate::time")]
     pub time: Duration,
 }
 
-/// The errors of a disk.
+/// The errors that a scenario can inject into the writes and syncs on a disk.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(try_from = "String")]
 pub enum Errno {
-    /// `ENOSPC`
+    /// `ENOSPC`: the disk is full.
     #[serde(rename = "ENOSPC")]
     NoSpace,
-    /// `EIO`
+    /// `EIO`: the disk has an input/output error.
     #[serde(rename = "EIO")]
     Io,
 }
@@ -120,30 +124,30 @@ impl TryFrom<String> for Errno {
     }
 }
 
-/// A step of a node's `CLOCK_REALTIME`.
+/// The argument of `clock_step`, which makes a node's `CLOCK_REALTIME` jump forwards or backwards.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
     expecting = "a table like { node = 1, by = \"-30s\" }"
 )]
 pub struct ClockStep {
-    /// The node.
     #[serde(with = "node")]
     pub node: NodeId,
-    /// What is added to its date.
+    /// The amount that is added to the node's date.
     pub by: Offset,
 }
 
-/// A time with a sign: `-30s`, `+1h` or `1h`.
+/// A signed duration, which a scenario writes as `-30s`, `+1h` or `1h`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(try_from = "crate::toml_values::Word", into = "String")]
 pub struct Offset {
-    /// Microseconds; negative for a step back.
+    /// The duration in microseconds, which is negative for a jump backwards.
     pub micros: i64,
 }
 
 impl Offset {
-    /// Fifty years, so that today's date stays after 1970.
+    /// The largest permitted offset. It is fifty years, so that a jump backwards from today's date
+    /// cannot end before 1970.
     const LONGEST: Duration = Duration::from_secs(50 * 365 * 24 * 3600);
 }
 

@@ -1,4 +1,4 @@
-//! Errors in scenarios.
+//! Defines the errors for which a scenario is rejected, and how they are shown to the user.
 
 use std::fmt;
 
@@ -10,33 +10,35 @@ use quorate_conf::SourceSpan;
 
 use crate::daemon_state::DaemonState;
 
-/// An invalid scenario. `Display` is one line, `FILE:LINE:COLUMN: KEY: REASON`;
-/// [`render`](Self::render) adds the source line.
+/// The error for a scenario that is invalid or unreadable. `Display` writes one line,
+/// `FILE:LINE:COLUMN: KEY: REASON`, and [`render`](Self::render) adds the offending source line.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum ScenarioError {
     /// An error in the scenario itself.
     #[error("{place}: {}", Reason(.key, .kind))]
     Scenario {
-        /// Its place.
+        /// The file, line and column of the error.
         place: Box<SourceSpan>,
-        /// The key or table, if the reason does not name it.
+        /// The key or table that is wrong. It is `None` if the reason already names the key.
         key: Option<Box<str>>,
-        /// The reason.
+        /// What is wrong with the key or its value.
         kind: ScenarioErrorKind,
     },
     /// An error in a corosync.conf that the scenario names.
     #[error("{0}")]
     Config(#[from] ConfigError),
-    /// The scenario can't be read.
+    /// The scenario's file can't be read.
     #[error("{file}: {reason}")]
     Unreadable {
-        /// The file.
+        /// The path of the scenario's file.
         file: String,
-        /// The cause.
+        /// Why the file can't be read.
         reason: String,
     },
 }
 
+/// Formats the part of an error message that follows the position: `KEY: REASON`, or only `REASON`
+/// if there is no key.
 struct Reason<'a>(&'a Option<Box<str>>, &'a ScenarioErrorKind);
 
 impl fmt::Display for Reason<'_> {
@@ -49,7 +51,7 @@ impl fmt::Display for Reason<'_> {
 }
 
 impl ScenarioError {
-    /// The reason without place and key, for a caller who knows them.
+    /// Returns the message without the position and the key, for a caller that already knows them.
     #[must_use]
     pub fn reason(&self) -> String {
         match self {
@@ -58,7 +60,7 @@ impl ScenarioError {
         }
     }
 
-    /// The error with the source line and a marker.
+    /// Returns the message together with the offending source line and a marker below the error.
     #[must_use]
     pub fn render(&self) -> String {
         match self {
@@ -72,68 +74,69 @@ impl ScenarioError {
 /// The reasons for rejecting a scenario.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum ScenarioErrorKind {
-    /// A reason that only one place gives.
+    /// Any reason that has no variant of its own, because only one place in the code reports it.
     #[error("{0}")]
     Other(String),
-    /// Neither a number of nodes nor a list of unique ids.
+    /// The key `nodes` is neither a permitted number of nodes nor a list of unique ids.
     #[error("expected a number from 1 to 2000, or a list of unique node ids above 0")]
     Nodes,
-    /// Not a name of [`Compat`](quorate_engine::Compat).
+    /// An entry of `compat` names no setting of [`Compat`](quorate_engine::Compat).
     #[error(
         "unknown behaviour; expected uint8-quorum, lost-tracking, wrapping-votes, no-extra-info, \
          dead-members or corosync-3.1"
     )]
     Compat,
-    /// An invalid corosync key or value; the text names the key.
+    /// A key or its value is invalid. The text names the key, so the message does not repeat it.
     #[error("{0}")]
     Key(String),
-    /// More than one of `at`, `after`, `pace`, `on_call` and `on_event`.
+    /// A step has more than one of `at`, `after`, `pace`, `on_call` and `on_event`.
     #[error("only one of at, after, pace, on_call and on_event is permitted")]
     When,
-    /// An invalid time.
+    /// A value cannot be parsed as a duration.
     #[error("expected a time such as \"500ms\", \"1.5s\" or \"2m\"")]
     Time,
-    /// A step without operation, expectation and condition.
+    /// A step has no operation, no expectation and no condition.
     #[error("does nothing; add an operation, expect, connected or check")]
     Empty,
-    /// Neither an id nor a list of ids.
+    /// A value is neither a node id nor a list of node ids.
     #[error("expected a node id or a list of node ids")]
     Ids,
-    /// Not an id.
+    /// A value is not a node id.
     #[error("expected a node id")]
     Id,
-    /// Not a list of lists of ids.
+    /// The value of `partition` is not a list of lists of node ids.
     #[error("expected lists of node ids such as [[1], [2, 3]]")]
     Groups,
-    /// A node that is not in the node list.
+    /// A key names a node that is not in the cluster's node list.
     #[error("node {0} is not in the cluster")]
     UnknownNode(NodeId),
-    /// A node that is listed twice.
+    /// A key names the same node twice.
     #[error("node {0} is listed twice")]
     Twice(NodeId),
-    /// An operation that is not possible in the node's state after the previous steps.
+    /// An operation is impossible in the state in which the previous steps have left a node, as
+    /// when a step starts a running node.
     #[error("node {node} is {state} at this point")]
     State {
-        /// The node.
+        /// The node on which the operation is impossible.
         node: NodeId,
-        /// Its state.
+        /// The state of the node's corosync before the operation.
         state: DaemonState,
     },
-    /// `power_on` for a node that no step has powered off.
+    /// A step has `power_on` for a node that is up, because no earlier step has powered it off.
     #[error(
         "node {0} is up at this point; if a program fences it, add a step `power_off = {0}` before this one"
     )]
     HasPower(NodeId),
-    /// `false` for a key that only permits `true`.
+    /// A key that only permits `true`, such as `heal`, is `false`.
     #[error("expected true; remove the key otherwise")]
     OnlyTrue,
-    /// An empty expectation.
+    /// An expectation has nothing to check.
     #[error("expects nothing; add a condition")]
     NoExpectation,
-    /// An unknown service.
+    /// The key `service` names neither a service of corosync nor libncssdk.
     #[error("expected \"votequorum\", \"quorum\", \"cmap\", \"cfg\", \"cpg\" or \"ncssdk\"")]
     Service,
-    /// 0 for a number that starts at 1.
+    /// A number that is counted from 1, such as `nth`, is 0.
     #[error("expected a number above 0")]
     Zero,
 }

@@ -1,4 +1,4 @@
-//! The expected state of nodes.
+//! Defines what a step's key `expect` can require of the quorum, membership and state of nodes.
 
 use std::fmt;
 
@@ -6,28 +6,29 @@ use quorate_engine::NodeId;
 
 use crate::daemon_state::DaemonState;
 
-/// The expected state of some nodes; `None` fields are not checked.
+/// The state that a step expects some nodes to be in. A field that is `None` is not checked.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Expectation {
-    /// The line in the scenario.
+    /// The line of the scenario that states the expectation.
     pub line: usize,
-    /// The nodes; empty for all nodes that are up.
+    /// The nodes that are checked. An empty list means all nodes that are up.
     pub nodes: Vec<NodeId>,
-    /// Whether the node is quorate.
+    /// Whether each checked node is quorate.
     pub quorate: Option<bool>,
-    /// The total votes, as shown by `corosync-quorumtool`.
+    /// The total votes of the members, as `corosync-quorumtool` shows them.
     pub votes: Option<u32>,
-    /// Its expected votes.
+    /// The expected votes that each checked node reports.
     pub expected: Option<u32>,
-    /// Its quorum.
+    /// The number of votes that each checked node requires to be quorate.
     pub quorum: Option<u32>,
-    /// The members of the node's ring.
+    /// The members of each checked node's ring.
     pub members: Option<Vec<NodeId>>,
-    /// The state of the node's corosync.
+    /// The state of each checked node's corosync.
     pub state: Option<DaemonState>,
 }
 
-/// `Debug` output without type names.
+/// Formats an expected or actual value for a message, as its `Debug` output in lower case and
+/// without the wrapper `NodeId(..)`. A list of nodes becomes `[1, 2]`.
 pub fn text(value: &dyn fmt::Debug) -> String {
     format!("{value:?}")
         .replace("NodeId(", "")
@@ -35,7 +36,8 @@ pub fn text(value: &dyn fmt::Debug) -> String {
         .to_lowercase()
 }
 
-/// The expectation as the name of a check.
+/// Formats the expectation as the name of its check, like `quorate, votes 2`. The text is empty if
+/// nothing is expected.
 impl fmt::Display for Expectation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut parts = Vec::new();
@@ -49,11 +51,9 @@ impl fmt::Display for Expectation {
         ] {
             parts.extend(number.map(|number| format!("{name} {number}")));
         }
-        parts.extend(
-            self.members
-                .as_ref()
-                .map(|members| format!("members {}", text(members))),
-        );
+        if let Some(members) = &self.members {
+            parts.push(format!("members {}", text(members)));
+        }
         parts.extend(self.state.map(|state| text(&state)));
         f.write_str(&parts.join(", "))
     }

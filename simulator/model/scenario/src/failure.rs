@@ -1,6 +1,8 @@
-//! Why a run fails, as a value. The words for each failure are here too.
+//! Describes why a run has failed, as a value that can be compared between runs.
 //!
-//! A [`Failure`] leaves out times, line numbers and output, so the same bug has the same value in another history.
+//! A search has to tell whether two runs with different steps have hit the same bug, and their
+//! messages are too detailed for that. A [`Failure`] leaves out times, line numbers and output, so
+//! one bug gives the same value in both runs. This file also has the message for each failure.
 
 use std::fmt;
 use std::time::Duration;
@@ -9,39 +11,42 @@ use serde::{Deserialize, Serialize};
 
 use crate::Allowed;
 
-/// Why a run fails.
+/// The reason why a run has failed, without the details that vary between runs.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Failure {
-    /// A program has failed, on any of its nodes.
+    /// The named program has failed. The node is left out, because one bug can strike on any node.
     Program { name: String, end: ProgramEnd },
-    /// A program has not used corosync as a cluster's daemon must.
+    /// The named program has used corosync wrongly on this node, for example by not reconnecting.
     Misuse {
         name: String,
         node: u32,
         misuse: Misuse,
     },
-    /// The command of a property has not succeeded. The key is `invariant`, `progress` or `eventually`.
+    /// The shell command of a property has not succeeded. `key` is `invariant`, `progress` or
+    /// `eventually`.
     Property { key: String, command: String },
     /// The main program has not ended with the scenario's `exit_code`.
     ExitStatus { expected: i32, found: i32 },
-    /// The run has taken longer than this real time.
+    /// The run has exceeded its timeout, which is given in real time.
     Timeout(Duration),
     /// The cluster itself has violated an invariant, as when two partitions are quorate.
     ClusterInvariant,
-    /// Any other check has found this difference.
+    /// A check that no other variant covers has failed. `difference` is what the check has found in
+    /// place of the expected result.
     Check { name: String, difference: String },
 }
 
 /// How a program has failed.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum ProgramEnd {
-    /// The status as a shell shows it, and the name of the signal that it stands for.
+    /// The program's exit status as a shell shows it, and the name of the signal if the status
+    /// stands for one.
     Status(i32, Option<String>),
-    /// The summary line of a sanitizer's report.
+    /// A sanitizer has reported an error in the program. The text is the report's summary line.
     Sanitizer(String),
 }
 
-/// A mistake in the use of corosync. The strings are names of services.
+/// A mistake that a program makes as a client of corosync. The strings are names of services.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Misuse {
     /// No process of the program has connected.
@@ -52,12 +57,13 @@ pub enum Misuse {
     NotResubscribed(String),
     /// The program has read none of the service's events.
     IgnoresEvents(String),
-    /// Events wait on all of the program's connections.
+    /// The program has stopped dispatching: unread events wait on all of its connections.
     StoppedReading,
 }
 
 impl Failure {
-    /// Whether two failures can come from one bug. The node of a misuse and the length of a timeout do not matter.
+    /// Returns whether two failures can come from one bug. The node of a misuse and the length of a
+    /// timeout do not matter.
     #[must_use]
     pub fn is_like(&self, other: &Self) -> bool {
         match (self, other) {
@@ -76,7 +82,7 @@ impl Failure {
 }
 
 impl Misuse {
-    /// The word by which a scenario permits the mistake.
+    /// Returns the entry of `allow` by which a scenario permits this mistake.
     #[must_use]
     pub fn allowed_by(&self) -> Allowed {
         match self {
@@ -86,7 +92,7 @@ impl Misuse {
         }
     }
 
-    /// What a correct program does, as the name of a check.
+    /// Returns what a correct program does instead of this mistake, for use as the name of a check.
     #[must_use]
     pub fn rule(&self) -> &'static str {
         match self {
@@ -122,7 +128,7 @@ impl fmt::Display for Failure {
     }
 }
 
-/// A sentence without its subject.
+/// Formats the end of a program as a sentence without its subject, like `ended with 1`.
 impl fmt::Display for ProgramEnd {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

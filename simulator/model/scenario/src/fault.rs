@@ -1,6 +1,8 @@
-//! Fault injection: errors, delays and lost replies of a simulated corosync.
+//! Defines the faults that a scenario injects into the calls of programs: errors, delays and lost
+//! replies.
 //!
-//! A [`Fault`] selects calls and says what happens to them.
+//! A [`Fault`] is one table `[[fault]]`. It selects calls by their node, service, [`Function`] and
+//! [number](CallFilter), and its [`Action`] says what happens to these calls.
 
 use std::fmt;
 use std::time::Duration;
@@ -11,12 +13,14 @@ use quorate_proto::{CsError, ncs_report};
 
 use crate::api::{MCAST, SERVICES, api};
 
-/// A function of corosync's C API that sends the daemon a request, or a function of Novell's SDK.
+/// A C function that a scenario can name in a fault or in `on_call`. It is either a function of
+/// corosync's libraries that contacts the daemon, or a function of Novell's SDK (libncssdk).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Function {
-    /// The service of corosync, or `None` for a function of the SDK.
+    /// The service of corosync that the function talks to, or `None` for a function of Novell's
+    /// SDK.
     pub service: Option<Service>,
-    /// Its name in C.
+    /// The function's name in C.
     pub name: &'static str,
 }
 
@@ -27,13 +31,15 @@ impl serde::Serialize for Function {
 }
 
 impl Function {
-    /// The function with this name; `None` if it does not exist or sends no request.
+    /// Returns the function with this name in C, or `None` if the name is unknown or the function
+    /// never contacts the daemon.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Self::all().find(|function| function.name == name)
     }
 
-    /// All functions of corosync's libraries that send a request, and those of the SDK.
+    /// Returns all functions of corosync's libraries that connect or send a request, and then the
+    /// functions of Novell's SDK.
     pub fn all() -> impl Iterator<Item = Self> {
         let of_service = |service| {
             let requests = api(service).functions.iter().map(|(name, _)| *name);
@@ -49,7 +55,7 @@ impl Function {
             .chain(Self::of_sdk())
     }
 
-    /// All functions of Novell's SDK.
+    /// Returns all functions of Novell's SDK.
     pub fn of_sdk() -> impl Iterator<Item = Self> {
         ncs_report::FUNCTIONS.into_iter().map(|name| Function {
             service: None,
@@ -57,13 +63,15 @@ impl Function {
         })
     }
 
-    /// Whether this is a function of Novell's SDK.
+    /// Returns whether the function belongs to Novell's SDK, and not to one of corosync's
+    /// libraries.
     #[must_use]
     pub fn is_of_sdk(self) -> bool {
         self.service.is_none()
     }
 
-    /// Whether this is a function of the SDK that can return this error of the SDK.
+    /// Returns whether this function can return the SDK error with this name. The result is false
+    /// for all of corosync's functions.
     pub(crate) fn can_return(self, error: &str) -> bool {
         match error {
             "NCS_TRYLOCK_HELD" => self.name == "NCS_TryLock",
@@ -72,7 +80,7 @@ impl Function {
         }
     }
 
-    /// The function that connects to a service, such as `votequorum_initialize`.
+    /// Returns the function that connects to a service, such as `votequorum_initialize`.
     #[must_use]
     pub fn connecting(service: Service) -> Self {
         let name = api(service).initialize;
@@ -82,7 +90,8 @@ impl Function {
         }
     }
 
-    /// The function that sends this request; `None` if the service does not know the request.
+    /// Returns the function that has sent an encoded request, which begins with the request's id.
+    /// Returns `None` if the service does not know the request.
     #[must_use]
     pub fn of_request(service: Service, bytes: &[u8]) -> Option<Self> {
         let id = i32::from_ne_bytes(*bytes.first_chunk()?);
@@ -94,14 +103,14 @@ impl Function {
         })
     }
 
-    /// Whether it connects.
+    /// Returns whether the function opens a connection to its service, as `cpg_initialize` does.
     #[must_use]
     pub fn connects(self) -> bool {
         self.service.map(Function::connecting) == Some(self)
     }
 
-    /// Whether a busy corosync can refuse its request with `CS_ERR_TRY_AGAIN`. The model's flow
-    /// control and the faults of a search both follow this rule.
+    /// Returns whether a busy corosync can refuse the function's request with `CS_ERR_TRY_AGAIN`.
+    /// The simulated flow control and the faults that a search generates both follow this rule.
     #[must_use]
     pub fn is_refusable(self) -> bool {
         self.service.map(api).is_some_and(|api| {
@@ -110,13 +119,15 @@ impl Function {
         })
     }
 
-    /// Whether flow control refuses its request. votequorum is exempt, and refuses by itself.
+    /// Returns whether corosync's flow control refuses the function's request while the send queue
+    /// is full. votequorum is exempt from flow control, and refuses requests by itself.
     #[must_use]
     pub fn is_flow_controlled(self) -> bool {
         self.is_refusable() && self.service != Some(Service::VoteQuorum)
     }
 
-    /// Whether the client receives events after it; `None` if it changes nothing.
+    /// Returns `Some(true)` if the function subscribes the client to events, `Some(false)` if it
+    /// unsubscribes the client, and `None` if it does neither.
     #[must_use]
     pub fn subscribes(self) -> Option<bool> {
         let ends_with = |words: [&str; 3]| words.iter().any(|word| self.name.ends_with(word));
@@ -127,7 +138,8 @@ impl Function {
         }
     }
 
-    /// Whether it only asks for the present state, so that a program may poll with it.
+    /// Returns whether the function only asks for the present state, so that a program may poll
+    /// with it.
     #[must_use]
     pub fn is_query(self) -> bool {
         ["_get", "_iter_init", "_iteration_initialize", "_trackstart"]
@@ -135,82 +147,84 @@ impl Function {
             .any(|part| self.name.contains(part))
     }
 
-    /// Whether the daemon replies to it.
+    /// Returns whether the daemon replies to the function's request, which it does for all
+    /// functions but `cpg_mcast_joined`.
     #[must_use]
     pub fn has_reply(self) -> bool {
         self.name != MCAST
     }
 }
 
-/// The service with this name.
+/// Returns the corosync service with this name, such as `cpg`.
 #[must_use]
 pub fn service_named(name: &str) -> Option<Service> {
     SERVICES.into_iter().find(|service| service.name() == name)
 }
 
-/// A fault that is applied to clients' calls.
+/// A validated table `[[fault]]`, which selects calls of programs and says what happens to them.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Fault {
-    /// The name that steps of a scenario use; empty if none does.
+    /// The name by which `fault_on` and `fault_off` refer to the fault. It is empty if the fault
+    /// has no name.
     pub name: String,
-    /// The nodes; empty for all.
+    /// The nodes on which the fault applies. An empty list means all nodes.
     pub nodes: Vec<NodeId>,
-    /// The service; `None` for all.
+    /// The service whose calls the fault applies to, or `None` for all services.
     pub service: Option<Service>,
-    /// The function; `None` for all.
+    /// The function whose calls the fault applies to, or `None` for all functions.
     pub function: Option<Function>,
-    /// Which of the matching calls.
+    /// Which of the calls with a matching node, service and function are affected.
     pub calls: CallFilter,
-    /// Whether it is on at the start.
+    /// Whether the fault is switched on at the start of the run.
     pub on: bool,
-    /// What happens to the call.
+    /// What the fault does to each affected call.
     pub action: Action,
 }
 
-/// Selects calls by their number, counted over all clients from 1 when the fault is switched on.
+/// Selects which of the calls that match a fault are affected. Calls are numbered over all clients,
+/// from 1 at the moment when the fault is switched on.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum CallFilter {
-    /// The first and the last.
+    /// The calls from the first number to the second, both included.
     Range(u64, u64),
-    /// Every n-th.
+    /// Each call whose number is a multiple of this value.
     Every(u64),
-    /// Each with this probability in millionths.
+    /// Each call with this probability, which is given in millionths.
     Probability(u32),
 }
 
-/// What happens to a call.
+/// What an injected fault does to a program's call.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Action {
-    /// It is not executed and returns this error.
+    /// The call is not executed, and returns this error.
     Error(CsError),
-    /// A call of the SDK is not executed, and returns the error with this name.
+    /// A call of Novell's SDK is not executed, and returns the error with this name.
     SdkError(&'static str),
-    /// It reaches the daemon after this virtual time.
+    /// The call reaches the daemon only after this virtual time.
     Delay(Duration),
-    /// It is not executed, and the connection is closed.
+    /// The call is not executed, and the connection is closed.
     DropRequest,
-    /// It is executed, and the connection is closed in place of the reply.
+    /// The call is executed, but the connection is closed in place of the reply.
     DropReply,
-    /// It is executed, and the reply is held until the fault is switched off.
+    /// The call is executed, but its reply is held back until the fault is switched off.
     Stall,
-    /// Before it is executed, all connections to the service on that node receive their last events
-    /// again, this many times.
+    /// Before the call is executed, all connections to the same service on the same node receive
+    /// their last events again, this many times.
     Burst(u32),
-    /// Calls are not affected; events are held until the fault is switched off.
+    /// Events are held back until the fault is switched off. Calls are not affected.
     HoldEvents,
 }
 
-/// A client's call, as it reaches the daemon.
+/// A program's call of a C function, as faults and `on_call` see it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Call {
-    /// The node of the daemon.
+    /// The node whose daemon receives the call.
     pub node: NodeId,
-    /// The function.
     pub function: Function,
 }
 
 impl Fault {
-    /// Whether it applies to this service on this node.
+    /// Returns whether the fault applies to this service on this node, whatever the function.
     #[must_use]
     pub fn concerns(&self, node: NodeId, service: Service) -> bool {
         let of_function = self.function.and_then(|function| function.service);
@@ -221,7 +235,8 @@ impl Fault {
         self.nodes.is_empty() || self.nodes.contains(&node)
     }
 
-    /// Whether it counts this call.
+    /// Returns whether the call has the fault's node, service and function, and the fault's action
+    /// is possible for it. Only such calls are numbered for [`Self::calls`].
     #[must_use]
     pub fn matches(&self, call: &Call) -> bool {
         let Call { node, function } = *call;
@@ -229,7 +244,7 @@ impl Fault {
             Action::SdkError(error) => function.can_return(error),
             _ if function.is_of_sdk() => false,
             Action::HoldEvents => false,
-            // A fault of all functions applies to those that the action is possible for.
+            // A fault that names no function skips the calls for which its action is impossible.
             Action::Error(error) if function.connects() => connect_errno(error).is_some(),
             Action::Error(_) => function.has_reply(),
             Action::Stall | Action::DropReply => function.has_reply() && !function.connects(),
@@ -242,7 +257,8 @@ impl Fault {
     }
 }
 
-/// Completes a sentence that begins with the function's name.
+/// Formats the action as the end of a sentence that begins with the function's name, like `is
+/// delayed by 1s`.
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -258,7 +274,8 @@ impl fmt::Display for Action {
     }
 }
 
-/// The errno in the handshake that makes a client library return `error`.
+/// Returns the errno that the daemon must send in the connection handshake so that the client
+/// library returns `error`. Returns `None` if a fault cannot make a connect call return `error`.
 #[must_use]
 pub fn connect_errno(error: CsError) -> Option<i32> {
     match error {

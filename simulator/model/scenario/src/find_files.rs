@@ -1,14 +1,17 @@
-//! Lets the directory of a find stand for the scenario or the log in it.
+//! Lets a user pass the directory of a find in place of the scenario or the log in it.
+//!
+//! A *find* is a failure that `quorate search` has found, and has stored in a directory of its own.
 
 use std::path::{Path, PathBuf};
 
-/// The name of the scenario in the directory of a find.
+/// The name of the scenario file in the directory in which a search stores a failure.
 pub const SCENARIO: &str = "scenario.toml";
 
-/// The name of the event log in the directory of a find.
+/// The name of the event log in the directory in which a search stores a failure.
 pub const LOG: &str = "log.jsonl";
 
-/// The file with this name if `path` is the directory of a find, and otherwise `path` itself.
+/// Returns `path/name` if `path` is a directory in which a search has stored a failure, which is
+/// recognized by its `scenario.toml`. Returns any other path unchanged.
 #[must_use]
 pub fn resolve(path: &Path, name: &str) -> PathBuf {
     if !path.as_os_str().is_empty() && path.join(SCENARIO).is_file() {

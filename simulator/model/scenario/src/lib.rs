@@ -1,9 +1,12 @@
-//! What can be said about a cluster: operations, scenarios, the event log and control messages. Nothing here runs one.
+//! The data types that all parts of the simulator share: operations on a cluster, scenarios, the
+//! verdict of a run, the event log and the messages on the control socket. This crate parses and
+//! validates them, but runs no cluster.
 //!
-//! Internal to Quorate, except [`Scenario::parse`], [`Scenario::load`] and the [messages](message): any release may change
-//! the rest.
+//! Internal to Quorate, except [`Scenario::parse`], [`Scenario::load`] and the [messages](message):
+//! any release may change the rest.
 //!
-//! Scenarios are written in TOML. quorate-scenario(5) describes all keys.
+//! A scenario is a TOML file that describes a cluster, what happens to it, and the expected
+//! results. quorate-scenario(5) describes all keys.
 //!
 //! ```toml
 //! [cluster]
@@ -20,6 +23,10 @@
 //!     { node = [2, 3], quorate = true, votes = 2 },
 //! ]
 //! ```
+//!
+//! `toml_schema.rs` deserializes such a file, and the module `validate` turns the result into a
+//! [`Scenario`]. Each [`Step`] of a scenario can have an [`Operation`], which is applied to a
+//! cluster through the trait [`Nodes`]. The result of a run is a [`Verdict`].
 #![forbid(unsafe_code)]
 
 pub mod api;
@@ -27,8 +34,7 @@ mod check;
 pub mod client_event;
 mod condition;
 mod coverage;
-mod repairs;
-mod omit_defaults;
+mod daemon_state;
 mod disk_and_date;
 mod error;
 mod event_expectation;
@@ -36,24 +42,25 @@ mod expectation;
 mod failure;
 pub mod fault;
 pub mod find_files;
-mod network_faults;
 mod libraries;
 pub mod log;
 pub mod message;
+mod network_faults;
 mod node_names;
 mod nodes;
 mod observations;
+mod omit_defaults;
 mod operation;
 mod program;
 mod quorum_device;
-mod toml_schema;
+mod repairs;
 mod scenario;
 pub mod search_path;
-mod daemon_state;
 mod time;
+mod toml_schema;
+mod toml_values;
 mod trigger;
 mod validate;
-mod toml_values;
 mod verdict;
 
 pub use check::{Check, Place};
@@ -62,25 +69,25 @@ pub use condition::{
     is_empty_command,
 };
 pub use coverage::{Counts, Coverage};
-pub use repairs::Damage;
+pub use daemon_state::DaemonState;
 pub use disk_and_date::{ClockStep, DiskError, Errno, Losses, Offset};
 pub use error::{ScenarioError, ScenarioErrorKind};
 pub use event_expectation::{EventExpectation, EventKey, EventWindow, ExpectedEvent};
 pub use expectation::{Expectation, text as expected_text};
 pub use failure::{Failure, Misuse, ProgramEnd};
-pub use network_faults::{Cut, Link, PacketLoss};
-pub use quorum_device::{Device, DeviceAction, Heuristics};
 pub use libraries::{Libraries, OriginalUses, Vendor};
+pub use network_faults::{Cut, Link, PacketLoss};
 pub use node_names::{NodeNameError, NodeNames};
 pub use nodes::{KNET_BACKOFF, Nodes, SimulatedOnly};
 pub use observations::{Behaviour, Observations, Point, PointKind};
 pub use operation::*;
 pub use program::*;
 pub use quorate_engine::NodeId;
-pub use toml_schema::STEP_KEYS;
+pub use quorum_device::{Device, DeviceAction, Heuristics};
+pub use repairs::Damage;
 pub use scenario::*;
-pub use daemon_state::DaemonState;
 pub use time::parse as parse_time;
+pub use toml_schema::STEP_KEYS;
 pub use trigger::{ClusterEvent, EVENT_TIMEOUT, EventTrigger, Since, Trigger};
 pub use validate::{Situation, add_compat};
 pub use verdict::{FailedProgram, Timeliness, Verdict};

@@ -1,4 +1,5 @@
-//! Whose client libraries a program uses: corosync's or Quorate's.
+//! Chooses between corosync's client libraries and Quorate's, and detects which ones a program has
+//! really used.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -11,18 +12,19 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::ScenarioErrorKind;
 
-/// The client libraries that a cluster gives its programs.
+/// The choice of client libraries for the programs of a test cluster, as made by `--libraries` or
+/// the key `libraries`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Libraries {
-    /// Those that a program finds by itself, and Quorate's where it finds none.
+    /// A program uses the libraries that it finds by itself, and Quorate's where it finds none.
     #[default]
     Installed,
-    /// Quorate's.
+    /// A program uses Quorate's libraries, even if corosync's are installed.
     Quorate,
 }
 
 impl Libraries {
-    /// Its name in scenarios and options.
+    /// Returns the word that selects this choice in scenarios and on the command line.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -46,21 +48,24 @@ impl FromStr for Libraries {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Vendor {
-    /// The original.
+    /// corosync's original library.
     Corosync,
-    /// The replacement.
+    /// Quorate's drop-in replacement.
     Quorate,
 }
 
 impl Vendor {
-    /// Examines a file such as `libcpg.so.4`. Only the originals require libqb.
+    /// Determines who has built a library file such as `libcpg.so.4`. Only corosync's libraries
+    /// depend on libqb, so this looks for that name in the file.
     ///
     /// # Errors
     ///
     /// If the file cannot be read.
     pub fn of_file(library: &Path) -> io::Result<Self> {
+        // The leading NUL makes this match only the start of an entry in the ELF string table.
         const LIBQB: &[u8] = b"\0libqb.so.";
-        // The names of required libraries precede the code, and end within the first 5 KiB in the originals.
+        // The names of required libraries precede the code. In corosync's libraries they end within
+        // the first 5 KiB, so it is enough to read the head of the file.
         const HEAD: u64 = 32 << 10;
         let mut head = Vec::new();
         File::open(library)?.take(HEAD).read_to_end(&mut head)?;
@@ -81,18 +86,22 @@ impl fmt::Display for Vendor {
     }
 }
 
-/// The programs that have connected with corosync's libraries, after someone has asked for Quorate's.
+/// A record of the programs that have connected with corosync's original libraries although the
+/// user has asked for Quorate's.
 ///
-/// They are the lines of a file in the cluster's directory, so that `quorate exec` can report them as well as the server.
+/// The record is a file in the cluster's directory, with one program name in each line. That way
+/// `quorate exec` can warn about these programs as well as the cluster's server can.
 #[derive(Debug)]
 pub struct OriginalUses {
     file: PathBuf,
-    /// The length of the lines that belong to earlier commands.
+    /// The offset in the file at which reports begin. The lines before it belong to earlier
+    /// commands.
     start: usize,
 }
 
 impl OriginalUses {
-    /// All uses in the cluster of this directory.
+    /// Refers to the whole record of the cluster with this directory. This does not turn recording
+    /// on.
     #[must_use]
     pub fn of(cluster: &Path) -> Self {
         Self {
@@ -101,7 +110,8 @@ impl OriginalUses {
         }
     }
 
-    /// Turns recording on, and leaves out what was recorded so far.
+    /// Turns recording on for the cluster with this directory. The result reports only the programs
+    /// that are recorded after this call.
     ///
     /// # Errors
     ///
@@ -113,22 +123,25 @@ impl OriginalUses {
         Ok(uses)
     }
 
-    /// Whether recording is on.
+    /// Returns whether recording is on, which is the case once the record's file exists.
     #[must_use]
     pub fn are_recorded(&self) -> bool {
         self.file.exists()
     }
 
-    /// Records the process with this directory in `/proc`, if recording is on.
+    /// Appends the name of a process to the record, if recording is on. `process` is the directory
+    /// `/proc/PID`.
     pub fn add(&self, process: &Path) {
         if let Ok(mut file) = File::options().append(true).open(&self.file) {
             let name = std::fs::read(process.join("comm"));
-            // A full file system also fails the connection, which is reported.
+            // The error can be ignored: a full file system also makes the connection fail, and that
+            // is reported.
             let _ = file.write_all(name.as_deref().unwrap_or(b"?\n"));
         }
     }
 
-    /// One message for each program.
+    /// Returns a warning for each distinct program in the record, with advice on how to make it use
+    /// Quorate's libraries.
     #[must_use]
     pub fn warnings(&self) -> BTreeSet<String> {
         let bytes = std::fs::read(&self.file).unwrap_or_default();

@@ -1,4 +1,7 @@
-//! Messages on the control socket.
+//! Defines the requests and replies on the control socket of a served cluster.
+//!
+//! `quorate ctl` and the test libraries use this socket to change the cluster, to advance its
+//! virtual time and to read its [`Status`].
 
 use std::collections::BTreeMap;
 
@@ -6,101 +9,112 @@ use quorate_engine::NodeId;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::operation::{Operation, OwnConfig, Reload};
 use crate::daemon_state::DaemonState;
+use crate::operation::{Operation, OwnConfig, Reload};
 
-/// A request.
+/// A request to the server of a test cluster, sent on the control socket.
 ///
-/// Programs may `match` on all variants, so this enum is frozen, and `tests/stable_types.rs` checks that. A new operation
-/// needs no variant, because [`Self::Change`] carries it as text. Any other new request belongs in an internal enum of
-/// `quorate-control-protocol`.
+/// Programs may `match` on all variants, so this enum is frozen, and `tests/stable_types.rs` checks
+/// that. A new operation needs no variant, because [`Self::Change`] carries the operation as text.
+/// Any other new request belongs in an internal enum of `quorate-control-protocol`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(tag = "request", rename_all = "snake_case", deny_unknown_fields)]
 pub enum Request {
-    /// Changes the cluster.
+    /// Applies one operation to the cluster, such as killing a node.
     Change {
         /// The operation, in the syntax of a scenario step: `kill = 3`.
         step: String,
-        /// The content of each file that the step names.
+        /// The content of each file that the step names, by the file's name.
         #[serde(default)]
         files: BTreeMap<String, Vec<u8>>,
     },
-    /// Powers a node off and on, also if that ends the requesting process.
+    /// Powers a node off and on again. The node is powered on even if the power cut kills the
+    /// requesting process.
     Reboot {
-        /// The node.
+        /// The id of the node to reboot.
         node: u32,
     },
-    /// Requests the [`Status`].
+    /// Asks for the cluster's [`Status`].
     Status {
-        /// Return only events with a higher number than this.
+        /// The status contains only the events whose number is higher than this.
         #[serde(default)]
         events_after: u64,
     },
-    /// Advances to the next scheduled event.
+    /// Advances virtual time to the cluster's next scheduled event.
     Step,
-    /// Advances virtual time. The reply is sent afterwards.
+    /// Advances virtual time by a duration. The reply is sent when that time has passed.
     Advance {
-        /// Microseconds, at most a day.
+        /// The virtual time to advance by, in microseconds. It may be at most a day.
         us: u64,
     },
     /// Waits until the cluster and all programs are idle, except the requesting process and its
     /// ancestors. With manual pace, virtual time passes meanwhile.
     Wait {
-        /// Timeout in real time, in milliseconds.
+        /// How long to wait at most, in milliseconds of real time.
         limit_ms: u64,
     },
-    /// Waits until programs have a number of connections to a node, then as [`Request::Wait`]. The
-    /// requesting process and its ancestors are not counted.
+    /// Waits until programs have a number of connections to a node, and then waits as
+    /// [`Request::Wait`] does. Connections of the requesting process and its ancestors are not
+    /// counted.
     WaitConnected {
-        /// The node.
+        /// The id of the node that programs are to connect to.
         node: u32,
-        /// The minimum over all services of the node.
+        /// The least number of connections to wait for, summed over all services of the node.
         connections: u32,
-        /// Timeout in real time, in milliseconds.
+        /// How long to wait at most, in milliseconds of real time.
         limit_ms: u64,
     },
-    /// Makes a child of the requesting process a program of a node. Virtual time waits for it and its descendants, and
-    /// they are killed when a request powers the node off or the cluster stops. The reply is sent when all programs are
-    /// blocked.
+    /// Makes a child of the requesting process a program of a node. Virtual time then waits for the
+    /// child and its descendants, and they are killed when a request powers the node off or the
+    /// cluster stops. The reply is sent when all programs are blocked.
     Attach {
-        /// The node.
+        /// The id of the node that the child is to belong to.
         node: u32,
-        /// The process id.
+        /// The process id of the child.
         process: u32,
     },
-    /// As [`Request::Advance`], but replies only when all programs are blocked.
+    /// Advances virtual time as [`Request::Advance`] does, but replies only when all programs are
+    /// blocked.
     AdvanceUntil {
-        /// Microseconds, at most a day.
+        /// The virtual time to advance by, in microseconds. It may be at most a day.
         us: u64,
-        /// An attached process whose exit ends the request early.
+        /// The id of an [attached](Request::Attach) process whose exit ends the request early.
         #[serde(default)]
         exit: Option<u32>,
     },
-    /// Makes a manual pace advance with real time as well, until this connection is closed. There is no reply.
+    /// Makes the virtual time of a cluster with manual pace also advance with real time, until this
+    /// connection is closed. There is no reply.
     FollowRealTime,
-    /// Stops the cluster. The connection is closed when all its files are removed.
+    /// Stops the cluster. The server closes the connection when it has removed all the cluster's
+    /// files.
     Stop,
 }
 
-/// The request for an operation that names no file.
+/// Creates the request that applies an operation. The operation must not name a file, because the
+/// request contains none.
 impl From<&Operation> for Request {
     fn from(operation: &Operation) -> Self {
-        let (step, files) = (operation.to_string(), BTreeMap::new());
-        Self::Change { step, files }
+        Self::Change {
+            step: operation.to_string(),
+            files: BTreeMap::new(),
+        }
     }
 }
 
 impl Request {
-    /// Replaces corosync.conf on one node.
+    /// Creates the request that replaces corosync.conf on one node with a file of this name and
+    /// content.
     #[must_use]
     pub fn own_config(node: NodeId, file: &str, content: Vec<u8>) -> Self {
         let files = [(file.to_owned(), content)].into();
-        let (file, loaded) = (file.to_owned(), None);
+        let file = file.to_owned();
+        let loaded = None;
         let step = Operation::OwnConfig(OwnConfig { node, file, loaded }).to_string();
         Self::Change { step, files }
     }
 
-    /// The request to reload a corosync.conf with this name and content.
+    /// Creates the request that replaces corosync.conf on all nodes with a file of this name and
+    /// content, and reloads it.
     #[must_use]
     pub fn reload(file: &str, content: Vec<u8>) -> Self {
         Self::Change {
@@ -110,7 +124,7 @@ impl Request {
     }
 }
 
-/// A reply.
+/// The answer of a test cluster's server to a [`Request`].
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 #[serde(tag = "reply", rename_all = "snake_case")]
 pub enum Reply {
@@ -118,173 +132,180 @@ pub enum Reply {
     Done {
         /// Virtual time since the cluster was created, in microseconds.
         time_us: u64,
-        /// For [`Request::Step`]: whether there was an event. For [`Request::AdvanceUntil`]: whether the process has exited.
+        /// After [`Request::Step`], whether there was an event to advance to. After
+        /// [`Request::AdvanceUntil`], whether the awaited process has exited.
         happened: bool,
     },
-    /// The cluster's state.
+    /// The answer to [`Request::Status`].
     Status(Box<Status>),
     /// The request failed and changed nothing.
     Refused(Refusal),
 }
 
 impl Reply {
-    /// A [`Refusal`].
+    /// Creates the reply that refuses a request, with this kind of error and this message.
     pub fn refused(kind: ErrorKind, text: impl Into<String>) -> Self {
         Self::Refused(Refusal::new(kind, text))
     }
 }
 
-/// Why a request failed.
+/// The reason why a test cluster has refused a request.
 #[derive(Clone, PartialEq, Eq, Debug, Error, Serialize, Deserialize)]
 #[error("{text}")]
 pub struct Refusal {
-    /// The kind of error.
+    /// The category of the error, for programs to act on.
     pub kind: ErrorKind,
-    /// The message. Quoted text of files is escaped, since programs print it.
+    /// The message for the user. Text that is quoted from files is escaped, because programs print
+    /// the message.
     pub text: String,
 }
 
 impl Refusal {
-    /// Escapes the text.
+    /// Creates a refusal, and escapes its text so that the text is safe to print on a terminal.
     pub fn new(kind: ErrorKind, text: impl Into<String>) -> Self {
         let text = quorate_conf::escape(&text.into()).into_owned();
         Self { kind, text }
     }
 }
 
-/// Kinds of errors.
+/// The categories of reasons for which a test cluster refuses a request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ErrorKind {
-    /// The request is invalid: an unknown node or operation.
+    /// The request is invalid, for example because it names an unknown node or operation.
     Invalid,
-    /// The cluster's state does not permit it: the node is down.
+    /// The cluster's state does not permit the request, for example because the node is down.
     State,
-    /// The timeout expired.
+    /// The request's timeout expired before the awaited state was reached.
     Timeout,
     /// The operating system or the server failed.
     System,
 }
 
-/// The state of a cluster.
+/// A snapshot of a test cluster: its nodes, network, connections and recent events.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Status {
     /// The cluster's name.
     pub name: String,
-    /// The server's process id.
+    /// The process id of the server that runs the cluster.
     pub process: u32,
     /// Virtual time since the cluster was created, in microseconds.
     pub time_us: u64,
-    /// Virtual seconds per real second; 0 with manual pace.
+    /// The number of virtual seconds that pass in a real second. It is 0 with manual pace.
     pub speed: f64,
-    /// The random seed.
+    /// The seed of the cluster's random decisions.
     pub seed: u64,
-    /// Whether the cluster is idle: all rings have formed, no message or timeout is pending.
+    /// Whether the cluster is idle, which means that all rings have formed and no message or
+    /// timeout is pending.
     pub idle: bool,
-    /// The network partitions; one group if there is no partition.
+    /// The node ids in each partition of the network. A network without a partition is one group.
     pub groups: Vec<Vec<u32>>,
-    /// All nodes, ascending.
+    /// The status of each node, in ascending order of ids.
     pub nodes: Vec<NodeStatus>,
-    /// The connections of programs, oldest first.
+    /// The open connections of programs to the nodes, the oldest first.
     pub connections: Vec<Connection>,
-    /// The number of violated quorum invariants.
+    /// How often the cluster itself has broken a rule of quorum, as by having two quorate
+    /// partitions.
     pub violations: usize,
-    /// The number of scenario steps that have not run.
+    /// The number of the scenario's steps that have not run yet.
     pub steps_left: usize,
-    /// The scenario's expectations that did not hold.
+    /// A message for each of the scenario's expectations that did not hold.
     pub failures: Vec<String>,
-    /// Why the event log is incomplete, if it is.
+    /// The error that has left the event log incomplete, or `None` if the log is complete.
     pub log_error: Option<String>,
-    /// The most recent events, oldest first: at most 256.
+    /// The cluster's most recent events, the oldest first. There are at most 256.
     pub events: Vec<Event>,
 }
 
-/// A node as it sees itself and its partition.
+/// The state of one node, and the node's own view of its partition.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct NodeStatus {
     /// The node id.
     pub id: u32,
     /// The node's name.
     pub name: String,
-    /// Whether it is down because it has lost power, and so has no programs either.
+    /// Whether the node is down because it has lost power, in which case its programs have ended
+    /// too.
     #[serde(default)]
     pub powered_off: bool,
-    /// `up`, `down`, `leaving` or `paused`. The following fields are empty or 0 if it is down.
+    /// The state of the node's corosync: `up`, `down`, `leaving` or `paused`. If it is `down`, the
+    /// fields about the ring, the votes and the quorum device are empty or 0.
     pub running: String,
-    /// Whether its partition is quorate.
+    /// Whether the node considers its partition quorate.
     pub quorate: bool,
-    /// The ring's id.
+    /// The id of the ring (corosync's membership) that the node is in.
     pub ring: RingId,
-    /// The members of the ring.
+    /// The ids of the nodes in this node's ring.
     pub members: Vec<u32>,
-    /// The node's votes.
+    /// The number of votes that the node itself has.
     pub votes: u32,
-    /// The node's expected votes.
+    /// The number of votes that the node expects the whole cluster to have.
     pub expected_votes: u32,
-    /// The highest expected votes of all members.
+    /// The highest value of expected votes among the members of the node's ring.
     pub highest_expected: u32,
-    /// The votes present.
+    /// The sum of the votes that are present in the node's partition.
     pub total_votes: u32,
-    /// The votes required for quorum.
+    /// The number of votes that a partition requires to be quorate.
     pub quorum: u32,
-    /// The node's flags, as in `struct votequorum_info`.
+    /// The node's `VOTEQUORUM_INFO_*` flags, as in `struct votequorum_info`.
     pub flags: u32,
-    /// The quorum device, if one is registered.
+    /// The node's quorum device, if one is registered.
     pub qdevice: Option<Qdevice>,
 }
 
 impl NodeStatus {
-    /// [`Self::running`] as a type. A state that this release does not know counts as down.
+    /// Returns the state of the node's corosync, parsed from [`Self::running`]. A state that this
+    /// release does not know counts as down.
     #[must_use]
     pub fn state(&self) -> DaemonState {
         DaemonState::named(&self.running).unwrap_or_default()
     }
 }
 
-/// The id of a ring.
+/// The id of a ring, which is corosync's term for one membership of the cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct RingId {
-    /// The ring's representative.
+    /// The id of the ring's representative, which is the node that has formed the ring.
     pub node: u32,
-    /// The sequence number.
+    /// The ring's sequence number, which rises with each new membership.
     pub seq: u64,
 }
 
-/// A registered quorum device.
+/// A quorum device that is registered with a node's votequorum.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Qdevice {
-    /// The node's name.
+    /// The name under which the device has registered.
     pub name: String,
-    /// The votes that it can cast.
+    /// The number of votes that the device can cast.
     pub votes: u32,
-    /// Whether it polls within its timeout.
+    /// Whether the device has polled votequorum within its timeout.
     pub alive: bool,
-    /// Whether it votes for its node.
+    /// Whether the device casts its votes for its node.
     pub casts_vote: bool,
 }
 
-/// A program's connection to a node.
+/// A program's open connection to one service of a node's corosync.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Connection {
-    /// The node.
+    /// The id of the node that the program is connected to.
     pub node: u32,
-    /// The service.
+    /// The name of the service, such as `cpg`.
     pub service: String,
     /// The program's process id.
     pub process: u32,
-    /// The program's name, empty if unknown.
+    /// The program's name, or an empty string if the name is unknown.
     pub program: String,
 }
 
-/// An event of the cluster.
+/// An entry of the cluster's event log, as [`Status`] reports it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Event {
-    /// The event's number, counted from 1.
+    /// The event's position among all events of the cluster, counted from 1.
     pub number: u64,
-    /// Virtual time in microseconds.
+    /// The virtual time of the event, in microseconds since the cluster was created.
     pub time_us: u64,
-    /// The node, if it concerns one.
+    /// The id of the node that the event concerns, or `None` if it concerns the whole cluster.
     pub node: Option<u32>,
-    /// The description.
+    /// A description of the event for people to read.
     pub text: String,
 }

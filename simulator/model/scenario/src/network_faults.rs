@@ -1,49 +1,48 @@
-//! The arguments of operations that concern only some nodes or one direction.
+//! The arguments of the operations `cut`, `packet_loss`, `link_down` and `link_up`, which break or
+//! restore a part of the network.
 
 use quorate_engine::NodeId;
 use serde::{Deserialize, Serialize};
 
 use crate::toml_values::{node, nodes};
 
-/// Packets that are dropped until the network heals.
+/// The argument of `cut`, which drops all packets from some nodes to others until the next `heal`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
     expecting = "a table like { from = 3, to = [1, 2] }"
 )]
 pub struct Cut {
-    /// The senders.
+    /// The nodes whose outgoing packets are dropped.
     #[serde(with = "nodes")]
     pub from: Vec<NodeId>,
-    /// The receivers.
+    /// The nodes that no longer receive the packets of the nodes in `from`.
     #[serde(with = "nodes")]
     pub to: Vec<NodeId>,
-    /// Whether the other direction is cut too.
+    /// Whether the packets from `to` to `from` are dropped too.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub both_ways: bool,
 }
 
-/// A node that loses a share of its packets until the network heals.
+/// The argument of `packet_loss`, which drops a share of a node's packets until the next `heal`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
     expecting = "a table like { node = 1, percent = 10 }"
 )]
 pub struct PacketLoss {
-    /// The node.
     #[serde(with = "node")]
     pub node: NodeId,
-    /// From 0 to 100.
+    /// The percentage of the node's packets that are dropped, from 0 to 100.
     pub percent: u8,
 }
 
-/// A link of a node.
+/// The argument of `link_down` and `link_up`: one of a node's redundant network links.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "a table like { node = 2, link = 1 }")]
 pub struct Link {
-    /// The node.
     #[serde(with = "node")]
     pub node: NodeId,
-    /// The link's number.
+    /// The link's number, which is the N of `ringN_addr` in corosync.conf.
     pub link: u8,
 }

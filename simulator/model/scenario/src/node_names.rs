@@ -1,4 +1,4 @@
-//! Nodes in arguments: ids, names and ranges.
+//! Parses the ways in which a command line can name nodes: ids, names, ranges and lists of them.
 
 use std::collections::BTreeSet;
 
@@ -7,10 +7,10 @@ use quorate_engine::NodeId;
 
 use crate::message::Status;
 
-/// The most nodes of a cluster, and so of a range.
-const MAX_NODES: u32 = 2000;
+/// The maximum number of nodes in a cluster, and therefore in a range of ids.
+pub(crate) const MAX_NODES: u32 = 2000;
 
-/// A word of the user that does not name nodes.
+/// The error for a command-line argument that cannot be read as a node or a list of nodes.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum NodeNameError {
     #[error("'{0}': expected the id or the name of a node")]
@@ -21,45 +21,48 @@ pub enum NodeNameError {
     Zero,
 }
 
-/// The ids and names of a cluster's nodes.
+/// The ids and names of a cluster's nodes, for resolving the nodes that a command line names.
 #[derive(Debug, Default)]
 pub struct NodeNames(Vec<(u32, String)>);
 
 impl NodeNames {
-    /// Those of a configuration.
+    /// Takes the ids and names from the node list of a corosync.conf.
     #[must_use]
     pub fn of_config(config: &ClusterConfig) -> Self {
         let nodes = config.nodes().iter();
         Self(nodes.map(|node| (node.id.0, node.name.clone())).collect())
     }
 
-    /// Those of a served cluster.
+    /// Takes the ids and names from the status that a served cluster has reported.
     #[must_use]
     pub fn of_status(status: Status) -> Self {
         let nodes = status.nodes.into_iter();
         Self(nodes.map(|node| (node.id, node.name)).collect())
     }
 
-    /// The id that a word is or names. Whether the cluster has an id is for the caller to say.
+    /// Parses a node id, or looks up the id of a node's name. A number is accepted even if the
+    /// cluster has no such node, so the caller has to check that.
     pub fn node(&self, word: &str) -> Result<u32, NodeNameError> {
         let named = self.0.iter().find(|(_, name)| name == word);
         let id = word.parse().ok().or(named.map(|(id, _)| *id));
         id.ok_or_else(|| NodeNameError::Node(word.to_owned()))
     }
 
-    /// A group of a partition: a [list](Self::list) in which `qnetd` is the server of the quorum device.
-    pub fn group(&self, word: &str) -> Result<Vec<crate::NodeId>, NodeNameError> {
+    /// Parses one group of a partition. That is a [list](Self::list) of nodes in which the word
+    /// `qnetd` stands for the server of the quorum device, and becomes [`NodeId::QDEVICE`].
+    pub fn group(&self, word: &str) -> Result<Vec<NodeId>, NodeNameError> {
         let item = |item| match self.list(item) {
-            _ if item == crate::toml_values::QNETD => Ok(vec![0]),
+            _ if item == crate::toml_values::QNETD => Ok(vec![NodeId::QDEVICE.0]),
             Ok(ids) if ids.contains(&0) => Err(NodeNameError::Zero),
             Ok(ids) => Ok(ids),
+            // Parsing the whole word fails too, and gives an error that quotes all of it.
             Err(_) => self.list(word),
         };
         let ids: Vec<Vec<u32>> = word.split(',').map(item).collect::<Result<_, _>>()?;
-        Ok(ids.into_iter().flatten().map(crate::NodeId).collect())
+        Ok(ids.into_iter().flatten().map(NodeId).collect())
     }
 
-    /// The ids of a list such as `1,3-5,alpha`.
+    /// Parses a comma-separated list of ids, ranges and names, such as `1,3-5,alpha`.
     pub fn list(&self, word: &str) -> Result<Vec<u32>, NodeNameError> {
         let item = |item: &str| {
             let ends = item.split_once('-');
@@ -71,13 +74,13 @@ impl NodeNames {
             }
         };
         let items: Option<Vec<Vec<u32>>> = word.split(',').map(item).collect();
-
         items
             .map(|items| items.concat())
             .ok_or_else(|| NodeNameError::List(word.to_owned()))
     }
 
-    /// The nodes of a [list](Self::list), each once; `all` if the word is "all" and no node has that name.
+    /// Parses a [list](Self::list) of nodes and removes duplicates. Returns the nodes in `all` if
+    /// the word is "all" and no node has that name.
     pub fn list_or_all(&self, word: &str, all: &[NodeId]) -> Result<Vec<NodeId>, NodeNameError> {
         let mut seen = BTreeSet::new();
         match self.list(word) {

@@ -1,4 +1,8 @@
-//! What a scenario needs of the cluster that it is played on, which is simulated or real.
+//! Defines the interface through which a scenario is played on a cluster.
+//!
+//! The same scenario runs on simulated nodes and, with `--real`, on real corosync daemons. Both
+//! kinds of cluster implement the trait [`Nodes`]. Real nodes cannot do everything, and
+//! [`Scenario::simulated_only`] finds the parts of a scenario that require the simulation.
 
 use std::time::Duration;
 
@@ -6,80 +10,96 @@ use quorate_conf::ClusterConfig;
 use quorate_engine::NodeId;
 use quorate_proto::CsError;
 
+use crate::daemon_state::DaemonState;
 use crate::log::Record;
 use crate::message::{NodeStatus, Refusal};
 use crate::operation::Operation;
 use crate::scenario::{Scenario, When};
-use crate::daemon_state::DaemonState;
 use crate::validate::Situation;
-use crate::{ProgramAction, Target};
+use crate::{EventExpectation, ProgramAction, Target};
 
-/// The nodes of a cluster.
+/// A simulated or real cluster, as the code that plays a scenario sees it: something to query and
+/// to apply operations to.
 pub trait Nodes {
-    /// The time since the cluster was created.
+    /// Returns the time since the cluster was created.
     fn now(&self) -> Duration;
-    /// The last corosync.conf.
+    /// Returns the cluster's most recently loaded corosync.conf.
     fn config(&self) -> &ClusterConfig;
-    /// The corosync.conf on a node's disk.
+    /// Returns the corosync.conf on one node's disk, which differs from [`Self::config`] after
+    /// `own_config`.
     fn file_of(&self, _node: NodeId) -> &ClusterConfig {
         self.config()
     }
-    /// All nodes, ascending.
+    /// Returns the ids of all nodes, in ascending order.
     fn ids(&self) -> Vec<NodeId>;
-    /// The state of a node's corosync; `None` if there is no such node.
+    /// Returns the state of a node's corosync, or `None` if there is no such node.
     fn daemon_state(&self, node: NodeId) -> Option<DaemonState>;
-    /// What a node's votequorum says, without its id, name and state; `None` if it does not run.
+    /// Returns what a node's votequorum reports, or `None` if corosync does not run there. The
+    /// node's id, name and state are not filled in.
     fn votequorum(&self, node: NodeId) -> Option<NodeStatus>;
-    /// A number that changes whenever a node installs a membership.
+    /// Returns a number that changes whenever any node installs a new membership.
     fn rings(&self) -> u64;
-    /// The nodes that reach each other.
+    /// Returns the partitions of the network, each as the list of nodes that can reach each other.
     fn groups(&self) -> Vec<Vec<NodeId>>;
-    /// Whether a simulated fault of the network separates two nodes. Real faults need no attention.
+    /// Returns whether a simulated fault of the network separates two nodes. A real cluster returns
+    /// false, because its faults act on the programs' packets without the caller's help.
     fn are_cut_apart(&self, _one: NodeId, _other: NodeId) -> bool {
         false
     }
-    /// Whether nothing changes without a further step or call.
+    /// Returns whether the cluster is idle, which means that nothing changes without a further step
+    /// or call.
     fn is_idle(&self) -> bool;
-    /// The violations of quorum's invariants so far.
+    /// Returns a message for each time that the cluster has broken a rule of quorum, as by having
+    /// two quorate partitions.
     fn violations(&self) -> Vec<String>;
-    /// The times at which two partitions were quorate for a while only. The simulation counts them among the violations.
+    /// Returns a message for each time that two partitions were both quorate, but only for a while.
+    /// The simulated cluster also lists these among its [violations](Self::violations).
     fn overlaps(&self) -> Vec<String> {
         Vec::new()
     }
-    /// When the nodes have broken extended virtual synchrony, and how. Only the simulation can tell.
+    /// Returns the time and a description of each violation of extended virtual synchrony, which is
+    /// corosync's guarantee about the delivery of messages. Only the simulation can detect these.
     fn synchrony_errors(&self) -> Vec<(Duration, String)> {
         Vec::new()
     }
-    /// Removes and returns the events since the last call.
+    /// Removes and returns the log records that have accumulated since the last call.
     fn take_log(&mut self) -> Vec<Record>;
-    /// Removes and returns what operations have done to programs, which the caller has to carry out.
+    /// Removes and returns the starts, signals and power cuts that operations have ordered for
+    /// programs. The cluster does not control programs, so the caller has to carry these out.
     fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)>;
-    /// Removes and returns the operations on disks and dates, and the power cuts, which the caller has to carry out.
+    /// Removes and returns the operations that affect the nodes' disks and dates, including power
+    /// cuts. The caller has to carry these out.
     fn take_machine_operations(&mut self) -> Vec<Operation> {
         Vec::new()
     }
-    /// What decides which operations are possible now.
+    /// Returns a snapshot of the nodes' states and the configuration, against which an operation
+    /// can be validated.
     fn situation(&self) -> Situation;
-    /// Runs an operation. Returns the answer of votequorum, if the operation is a request to it.
+    /// Applies an operation to the cluster. If the operation is a request to votequorum, the result
+    /// is votequorum's answer.
     fn apply(&mut self, operation: &Operation) -> Result<CsError, Refusal>;
-    /// As [`Self::apply`], for an operation that another one of links follows at the same instant.
+    /// Applies a change of a link that another change of a link follows at the same instant. Unlike
+    /// [`Self::apply`], this accepts a state of the links that the simulation cannot model, because
+    /// that state does not last.
     fn apply_passing(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
         self.apply(operation)
     }
-    /// Writes a warning to the log.
+    /// Writes a warning about a node to the event log.
     fn warn(&mut self, node: NodeId, text: String);
-    /// Skips to the time of a step. Returns false if it has passed, although time can be stopped.
+    /// Advances virtual time to the time at which a step is due. Returns false if the step is late,
+    /// because that time has already passed. A real cluster cannot control time, and returns true.
     fn reach(&mut self, time: Duration) -> bool;
 
-    /// Runs an operation without the nodes whose state does not permit it, and logs which those are.
+    /// Applies an operation only to those of its nodes whose state permits it, and logs a warning
+    /// for each node that is left out. An operation that has no list of nodes is skipped
+    /// altogether.
     fn apply_where_possible(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
-        let (transition, mut operation) = (operation.transition(), operation.clone());
+        let transition = operation.transition();
+        let mut operation = operation.clone();
         for node in transition.nodes {
-            let Some(state) = self
-                .daemon_state(node)
-                .filter(|state| !transition.from.contains(state))
-            else {
-                continue;
+            let state = match self.daemon_state(node) {
+                Some(state) if !transition.from.contains(&state) => state,
+                _ => continue,
             };
             self.warn(
                 node,
@@ -94,12 +114,13 @@ pub trait Nodes {
     }
 }
 
-/// The time for which knet is slow to leave a link that has come up: it multiplies the link's timeout by
-/// `KNET_LINK_PONG_TIMEOUT_BACKOFF`, 10, and lowers that factor by one each second.
+/// How long knet, corosync's network layer, is slow to declare a link down after the link has come
+/// up. knet multiplies the link's timeout by `KNET_LINK_PONG_TIMEOUT_BACKOFF`, which is 10, and
+/// lowers that factor by one each second.
 pub const KNET_BACKOFF: Duration = Duration::from_secs(10);
 
 impl Operation {
-    /// Whether only the simulation can do it.
+    /// Returns whether the operation requires the simulation, and so is refused with `--real`.
     #[must_use]
     pub fn is_simulated_only(&self) -> bool {
         match self {
@@ -110,47 +131,38 @@ impl Operation {
     }
 }
 
-/// A part of a scenario that only the simulation can do.
+/// A key of a scenario that requires the simulation, and so is refused with `--real`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SimulatedOnly {
-    /// The file, with the line if it has one.
+    /// Where the key is: `FILE:LINE` for a key of a step, and otherwise only the scenario's file.
     pub place: String,
-    /// Its key: `on_call`.
+    /// The key that requires the simulation, such as `on_call`.
     pub key: String,
 }
 
 impl Scenario {
-    /// The first part that only the simulation can do.
+    /// Returns the first key of the scenario that real nodes cannot carry out, or `None` if the
+    /// scenario can run with `--real`.
     #[must_use]
     pub fn simulated_only(&self) -> Option<SimulatedOnly> {
-        let key = |text: String| text.split(' ').next().unwrap_or_default().to_owned();
-        let of_operation = |it: &Operation| it.is_simulated_only().then(|| it.key());
-        let of_step = self.steps.iter().find_map(|step| {
-            let trigger = matches!(step.when, When::Call(_) | When::Event(_))
-                .then(|| key(step.when.to_string()));
-            let received = step
-                .received
-                .first()
-                .map(|events| events.key.name().to_owned());
-            let found = trigger
-                .or(step.operation.as_ref().and_then(of_operation))
-                .or(received)?;
-            Some(SimulatedOnly {
-                place: self.place(step.line).to_string(),
-                key: found,
-            })
-        });
-        let fault = (!self.faults.is_empty()).then(|| "[[fault]]".to_owned());
-        let received = self
-            .received
-            .first()
-            .map(|events| events.key.name().to_owned());
-        let other = fault
-            .or(received)
-            .or(self.setup.iter().find_map(of_operation));
-        of_step.or(other.map(|key| SimulatedOnly {
-            place: self.file.clone(),
-            key,
-        }))
+        let operation_key = |it: &Operation| it.is_simulated_only().then(|| it.key());
+        let events_key = |events: &[EventExpectation]| Some(events.first()?.key.name().to_owned());
+        for step in &self.steps {
+            let key = match step.when {
+                When::Call(_) => Some("on_call".to_owned()),
+                When::Event(_) => Some("on_event".to_owned()),
+                _ => step.operation.as_ref().and_then(operation_key),
+            };
+            if let Some(key) = key.or(events_key(&step.received)) {
+                let place = self.place(step.line).to_string();
+                return Some(SimulatedOnly { place, key });
+            }
+        }
+        // No line is reported for the parts outside the steps.
+        let fault_key = (!self.faults.is_empty()).then(|| "[[fault]]".to_owned());
+        let setup_key = self.setup.iter().find_map(operation_key);
+        let key = fault_key.or(events_key(&self.received)).or(setup_key)?;
+        let place = self.file.clone();
+        Some(SimulatedOnly { place, key })
     }
 }

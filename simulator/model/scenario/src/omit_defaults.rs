@@ -1,29 +1,37 @@
-//! Removes the keys of a scenario that have their default. The parser alone knows the defaults, so it is asked.
+//! Shortens the text of a scenario by removing the keys that have their default value.
+//!
+//! Only the parser knows the defaults, and some depend on other keys. So each key is removed in
+//! turn, and stays removed if the text still parses to the same scenario.
 
 use crate::scenario::Scenario;
 
 impl Scenario {
-    /// The text without the lines `key = value` that change nothing. One that is invalid or names a file stays as it is.
+    /// Returns a scenario's text without the lines `key = value` that have no effect. A scenario
+    /// that is invalid, or that needs a file from disk, is returned unchanged.
     #[must_use]
     pub fn without_defaults(text: &str) -> String {
-        // An empty line in place of a key keeps the numbers of the others, which are a part of the scenario.
+        // A removed line is `None`, and is parsed as an empty line. That preserves the other lines'
+        // numbers, which are a part of the scenarios being compared.
         let parse = |lines: &[Option<&str>]| {
             let text = String::from_iter(lines.iter().map(|line| line.unwrap_or("\n")));
             Self::parse("", &text, &|name| Err(name.to_owned())).ok()
         };
         let mut lines = Vec::from_iter(text.split_inclusive('\n').map(Some));
-        let whole = parse(&lines);
-        let is_key = |word: &str| {
-            // To a search, `false` for these keys means more than their absence.
-            !["stalls", "slow_children"].contains(&word)
-                && word
-                    .chars()
-                    .all(|letter| letter.is_ascii_lowercase() || letter == '_')
+        let Some(original) = parse(&lines) else {
+            return text.to_owned();
+        };
+        let is_removable = |key: &str| {
+            let is_key_letter = |letter: char| letter.is_ascii_lowercase() || letter == '_';
+            // A search may add these two keys if they are absent, but not if they are `false`.
+            !["stalls", "slow_children"].contains(&key) && key.chars().all(is_key_letter)
         };
         for (at, line) in text.split_inclusive('\n').enumerate() {
-            if whole.is_some() && line.split_once(" = ").is_some_and(|(key, _)| is_key(key)) {
+            let key = line.split_once(" = ").map(|(key, _)| key);
+            if key.is_some_and(is_removable) {
                 lines[at] = None;
-                lines[at] = (parse(&lines) != whole).then_some(line);
+                if parse(&lines).as_ref() != Some(&original) {
+                    lines[at] = Some(line);
+                }
             }
         }
         lines.into_iter().flatten().collect()

@@ -1,7 +1,15 @@
-//! What can be done to a cluster, and in which state of its nodes.
+//! Defines the operations that can be applied to a cluster, and the states of nodes that they
+//! require.
 //!
-//! One definition reads and writes an operation for scenarios, `quorate ctl`, the control socket, libquorate and
-//! `quorate search`: a variant is a key of a step, and its content is the key's value.
+//! Scenarios, `quorate ctl`, the control socket, libquorate and `quorate search` all read and write
+//! operations. They share one syntax, which serde derives from [`Operation`]: a variant's name is a
+//! key of a step, and the variant's content is that key's value.
+//!
+//! ```text
+//! kill = [2, 3]                        Operation::Kill
+//! link_down = { node = 2, link = 1 }   Operation::LinkDown
+//! heal = true                          Operation::Heal
+//! ```
 
 use std::fmt;
 use std::time::Duration;
@@ -10,35 +18,37 @@ use quorate_conf::{ClusterConfig, Value, key_value};
 use quorate_engine::NodeId;
 use serde::{Deserialize, Serialize};
 
+use crate::daemon_state::DaemonState::{self, Down, Leaving, Paused, Up};
 use crate::disk_and_date::{ClockStep, DiskError, Losses};
 use crate::error::ScenarioErrorKind;
 use crate::network_faults::{Cut, Link, PacketLoss};
-use crate::quorum_device::{Device, Heuristics};
 use crate::program::{Signalling, Target};
-use crate::daemon_state::DaemonState::{self, Down, Leaving, Paused, Up};
+use crate::quorum_device::{Device, Heuristics};
 use crate::toml_values::{self, Literal, groups, node, nodes, only_true, optional_node};
 
-/// An operation of a step. `Display` writes it as in a scenario: `kill = 3`.
+/// A change that a step makes to the cluster or its programs. `Display` writes the operation as in
+/// a scenario, like `kill = 3`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Operation {
-    /// Starts corosync.
+    /// Starts corosync on these nodes.
     Up(#[serde(with = "nodes")] Vec<NodeId>),
-    /// Kills corosync (SIGKILL).
+    /// Kills corosync on these nodes (SIGKILL). Their programs keep running.
     Kill(#[serde(with = "nodes")] Vec<NodeId>),
-    /// Stops corosync cleanly (SIGTERM).
+    /// Stops corosync cleanly on these nodes (SIGTERM).
     Leave(#[serde(with = "nodes")] Vec<NodeId>),
-    /// Kills corosync and starts it at once.
+    /// Kills corosync on these nodes, and starts it again at once.
     Restart(#[serde(with = "nodes")] Vec<NodeId>),
-    /// Kills corosync and the programs on the nodes.
+    /// Cuts the power of these nodes, which kills corosync and the programs at the same instant.
     PowerOff(#[serde(with = "nodes")] Vec<NodeId>),
-    /// Starts corosync and the programs on the nodes.
+    /// Starts corosync and the programs on these nodes.
     PowerOn(#[serde(with = "nodes")] Vec<NodeId>),
-    /// Pauses corosync (SIGSTOP).
+    /// Pauses corosync on these nodes (SIGSTOP).
     Pause(#[serde(with = "nodes")] Vec<NodeId>),
-    /// Resumes corosync (SIGCONT).
+    /// Resumes a paused corosync on these nodes (SIGCONT).
     Resume(#[serde(with = "nodes")] Vec<NodeId>),
-    /// Splits the network into these groups. [`NodeId::QDEVICE`] is `corosync-qnetd`, which all nodes reach if no group has it.
+    /// Splits the network into these groups of nodes. [`NodeId::QDEVICE`] stands for
+    /// `corosync-qnetd`. If no group contains that server, all nodes can reach it.
     Partition(#[serde(with = "groups")] Vec<Vec<NodeId>>),
     /// Drops the packets from some nodes to others.
     Cut(Cut),
@@ -47,20 +57,20 @@ pub enum Operation {
     /// Ends all partitions, cuts and packet losses.
     #[serde(with = "only_true")]
     Heal,
-    /// Cuts a link of a node.
+    /// Cuts one of a node's network links.
     LinkDown(Link),
-    /// Restores a link of a node.
+    /// Restores one of a node's network links.
     LinkUp(Link),
-    /// Changes the votes of a node.
+    /// Changes the votes of a node, as `votequorum_setvotes` does.
     SetVotes(Votes),
-    /// Changes the expected votes.
+    /// Changes the cluster's expected votes, as `votequorum_setexpected` does.
     SetExpected(ExpectedVotes),
     /// Controls a node's quorum device.
     Qdevice(Device),
-    /// Kills `corosync-qnetd`.
+    /// Kills `corosync-qnetd`, the server of the quorum devices.
     #[serde(with = "only_true")]
     QnetdDown,
-    /// Starts it again.
+    /// Starts `corosync-qnetd`, the server of the quorum devices, again.
     #[serde(with = "only_true")]
     QnetdUp,
     /// Sets the result of a quorum device's heuristics.
@@ -71,40 +81,45 @@ pub enum Operation {
     Reload(Reload),
     /// Sets or removes a cmap key.
     SetKey(Key),
-    /// Raises a node's stored ring sequence number.
+    /// Raises the ring sequence number that a node has stored, so that its next ring gets a higher
+    /// id.
     #[serde(alias = "ring_number")]
     RingSeq(RingSeq),
     /// Sends a signal to programs.
     Signal(Signalling),
     /// Starts programs that have ended.
     StartProgram(Target),
-    /// Refuses multicasts by flow control for some time.
+    /// Turns on the flow control of nodes for some time, so that they refuse the programs'
+    /// multicasts.
     FlowControl(FlowControl),
-    /// Says which files lose writes in later power cuts. A scenario has it as a key of the file.
+    /// Selects the files whose unsynced writes later power cuts may lose. A scenario sets this with
+    /// the top-level key `lose_writes`.
     LoseWrites(Losses),
     /// Lets the writes and syncs of a node fail for some time.
     DiskError(DiskError),
-    /// Steps the date of a node.
+    /// Makes a node's date jump forwards or backwards.
     ClockStep(ClockStep),
-    /// Switches the faults of this name on.
+    /// Switches on all `[[fault]]` tables with this name.
     FaultOn(String),
-    /// Switches them off.
+    /// Switches off all `[[fault]]` tables with this name.
     FaultOff(String),
 }
 
-/// Which state of its nodes an operation requires and leaves.
+/// The state of corosync that an operation requires on its nodes, and the state that it leaves them
+/// in.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Transition {
-    /// The nodes.
+    /// The nodes that the operation concerns.
     pub nodes: Vec<NodeId>,
-    /// Each must be in one of these states.
+    /// The operation is possible only if each of its nodes is in one of these states.
     pub from: &'static [DaemonState],
-    /// Their state afterwards; `None` if it stays.
+    /// The state of the nodes after the operation, or `None` if their state does not change.
     pub to: Option<DaemonState>,
 }
 
 impl Operation {
-    /// The table that the validator, the search and the cluster follow.
+    /// Returns the nodes that the operation concerns, the states that they must be in, and their
+    /// state afterwards. The validator, the search and the cluster all follow this one table.
     #[must_use]
     pub fn transition(&self) -> Transition {
         const ANY: &[DaemonState] = DaemonState::ALL;
@@ -152,7 +167,8 @@ impl Operation {
         Transition { nodes, from, to }
     }
 
-    /// Its nodes, if it does the same to each node of a list.
+    /// Returns the operation's list of nodes for editing, if the operation does the same thing to
+    /// each node of a list, as `kill` does.
     pub fn nodes_mut(&mut self) -> Option<&mut Vec<NodeId>> {
         match self {
             Self::Up(nodes)
@@ -168,7 +184,8 @@ impl Operation {
         }
     }
 
-    /// Whether it concerns disks or dates, which only programs in virtual time follow.
+    /// Returns whether the operation affects disks or dates. Only programs that run in virtual time
+    /// notice such an operation.
     #[must_use]
     pub fn requires_virtual_time(&self) -> bool {
         matches!(
@@ -177,13 +194,14 @@ impl Operation {
         )
     }
 
-    /// Its key in a scenario: `kill`.
+    /// Returns the operation's key in a scenario, such as `kill`.
     #[must_use]
     pub fn key(&self) -> String {
         self.to_string().chars().take_while(|c| *c != ' ').collect()
     }
 
-    /// The programs that it requires to exist.
+    /// Returns the programs that the operation signals or starts, so that the caller can check that
+    /// they exist. Returns `None` for all other operations.
     #[must_use]
     pub fn target(&self) -> Option<Target> {
         match self {
@@ -200,19 +218,19 @@ impl fmt::Display for Operation {
     }
 }
 
-/// The votes of a node.
+/// The argument of `set_votes`, which changes the votes of a node or of the quorum device.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
     expecting = "a table like { node = 1, votes = 2 }"
 )]
 pub struct Votes {
-    /// The node; 0 is the quorum device.
+    /// The node whose votes are changed. The id 0 stands for the quorum device.
     #[serde(with = "node")]
     pub node: NodeId,
-    /// Its votes.
+    /// The new number of votes.
     pub votes: u32,
-    /// The node that sends the request, if it is another one.
+    /// The node that sends the request to votequorum, or `None` if `node` sends it itself.
     #[serde(
         default,
         with = "optional_node",
@@ -222,98 +240,100 @@ pub struct Votes {
 }
 
 impl Votes {
-    /// The node that sends the request.
+    /// Returns the node that sends the request to votequorum.
     #[must_use]
     pub fn sender(&self) -> NodeId {
         self.on.unwrap_or(self.node)
     }
 }
 
-/// The expected votes of a cluster.
+/// The argument of `set_expected`, which changes the expected votes of the cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
     expecting = "a table like { node = 1, votes = 2 }"
 )]
 pub struct ExpectedVotes {
-    /// The node that sends the request.
+    /// The node that sends the request to votequorum.
     #[serde(with = "node")]
     pub node: NodeId,
-    /// The expected votes.
+    /// The new number of expected votes.
     pub votes: u32,
 }
 
-/// A stored ring sequence number.
+/// The argument of `ring_seq`, which raises the ring sequence number that a node has stored on
+/// disk.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "a table like { node = 1, seq = 96 }")]
 pub struct RingSeq {
-    /// The node.
     #[serde(with = "node")]
     pub node: NodeId,
-    /// The sequence number.
+    /// The value to which the stored sequence number is raised, unless it is higher already.
     #[serde(alias = "number")]
     pub seq: u64,
 }
 
-/// Nodes whose send queues count as full.
+/// The argument of `flow_control`, which makes nodes behave for some time as if their send queues
+/// were full.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
     expecting = "a table like { node = 1, for = \"10s\" }"
 )]
 pub struct FlowControl {
-    /// One node or more.
+    /// The nodes whose flow control is turned on. The key is `node`, although it can be a list.
     #[serde(with = "nodes")]
     pub node: Vec<NodeId>,
-    /// For how long, in virtual time.
+    /// How long the flow control stays on, in virtual time.
     #[serde(rename = "for", with = "crate::time")]
     pub time: Duration,
 }
 
-/// A corosync.conf on the disk of one node.
+/// The argument of `own_config`, which gives one node a different corosync.conf from the others.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
     expecting = "a table like { node = 3, file = \"old.conf\" }"
 )]
 pub struct OwnConfig {
-    /// The node.
     #[serde(with = "node")]
     pub node: NodeId,
-    /// The file's name.
+    /// The name of the file that replaces the node's corosync.conf.
     pub file: String,
-    /// Its content, once it is validated.
+    /// The parsed content of the file. It is `None` until the operation has been validated.
     #[serde(skip)]
     pub loaded: Option<Box<ClusterConfig>>,
 }
 
-/// A new corosync.conf.
+/// The argument of `reload`, which gives all nodes a new corosync.conf.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Reload {
-    /// The file's name.
+    /// The name of the file that replaces corosync.conf.
     pub file: String,
-    /// Once it is validated: the node on whose ring it is reloaded unless the node is down, and the content.
+    /// The node that starts the reload on its ring, and the parsed content of the file. If that
+    /// node is down, the file is only replaced. This is `None` until the operation has been
+    /// validated.
     #[serde(skip)]
     pub loaded: Option<(NodeId, Box<ClusterConfig>)>,
 }
 
 impl Reload {
-    /// A file that has not been read.
+    /// Creates a reload of the named file, which is read only when the operation is validated.
     #[must_use]
     pub fn of(file: impl Into<String>) -> Self {
-        let (file, loaded) = (file.into(), None);
-        Self { file, loaded }
+        let file = file.into();
+        Self { file, loaded: None }
     }
 
-    /// The nodes of its node list.
+    /// Returns the nodes that the new file lists, or nothing if the file has not been read yet.
     pub fn nodes(&self) -> impl Iterator<Item = NodeId> {
         let nodes = self.loaded.iter().flat_map(|(_, config)| config.nodes());
         nodes.map(|node| node.id)
     }
 }
 
-/// A change of a cmap key.
+/// The argument of `set_key`, which sets or deletes a cmap key on one node.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
@@ -330,7 +350,8 @@ pub struct Key {
 }
 
 impl Key {
-    /// Sets a key, or removes it. A value that looks like a number is one.
+    /// Creates a change that sets a cmap key to `value`, or with `None` deletes the key. A value
+    /// that can be parsed as an integer becomes a number.
     #[must_use]
     pub fn new(node: NodeId, key: &str, value: Option<&str>) -> Self {
         let literal = |text: &str| {
@@ -345,11 +366,12 @@ impl Key {
         }
     }
 
-    /// The node, the key, and its value with the key's type; `None` removes the key.
+    /// Returns the node, the key's name, and the value converted to the type that cmap uses for
+    /// this key. The value is `None` if the key is to be deleted.
     ///
     /// # Errors
     ///
-    /// If the value does not fit the key.
+    /// If the value does not fit the key, or if not exactly one of `value` and `delete` is given.
     pub fn typed(&self) -> Result<(NodeId, &str, Option<Value>), ScenarioErrorKind> {
         let value = match (&self.value, self.delete) {
             (None, Some(true)) => None,

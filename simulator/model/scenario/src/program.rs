@@ -13,50 +13,57 @@ use crate::check::Place;
 use crate::error::ScenarioErrorKind;
 use crate::toml_values::node;
 
-/// The default of [`Properties::within`].
+/// How long `progress` and `eventually` are each retried if the scenario has no key `within`.
 const WITHIN: Duration = Duration::from_secs(60);
 
-/// A table `[[program]]`.
+/// A program that a run starts on some of its nodes, as a table `[[program]]` describes it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Program {
-    /// Its name in steps and in the output.
+    /// The name by which steps and the output refer to the program.
     pub name: String,
-    /// The program and its arguments.
+    /// The executable and its arguments.
     pub words: Vec<OsString>,
-    /// Each of them runs it.
+    /// The nodes on which the program runs, with one instance on each.
     pub nodes: Vec<NodeId>,
-    /// The time after which it is started again if it has failed.
+    /// How long after a failure the program is started again, or `None` if it is not restarted.
     pub restart_after: Option<Duration>,
-    /// The time between SIGTERM at the end of the run and SIGKILL, if the scenario sets it.
+    /// How long the program may take to end after the SIGTERM at the end of the run, before it gets
+    /// SIGKILL. `None` selects the default.
     pub stop_timeout: Option<Duration>,
-    /// What it requires of its nodes, if they have namespaces for it.
+    /// The private directories and accounts that the program requires. If this is set, the
+    /// program's nodes get Linux namespaces of their own.
     pub private: Option<Private>,
-    /// Whether it is the test's client: a search sends it no signals, and its use of corosync is not judged.
+    /// Whether the program is a client of the test, and not under test itself. A search sends it no
+    /// signals, and its use of corosync is not checked.
     pub is_client: bool,
-    /// Whether a program on the command line takes its place.
+    /// Whether a program that is given on the command line replaces this program's command.
     pub is_replaceable: bool,
 }
 
-/// The table `[main]`: the program that `quorate run` otherwise takes from its command line.
+/// The table `[main]`, which names the program that `quorate run` otherwise takes from its command
+/// line.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Main {
-    /// The program and its arguments.
+    /// The executable and its arguments.
     pub words: Vec<OsString>,
-    /// Its node; `None` for the first.
+    /// The node on which the main program runs, or `None` for the first node.
     pub node: Option<NodeId>,
 }
 
-/// What a node has of its own. It applies to all programs and checks of the node.
+/// The directories and accounts that a node has in its own Linux namespaces, in place of the
+/// machine's. They apply to all programs and checks on the node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Private {
-    /// Absolute paths of directories.
+    /// The absolute paths of the directories of which the node has a private copy.
     pub paths: Vec<PathBuf>,
-    /// Accounts that are further names of root: `USER` or `USER:GROUP`.
+    /// The accounts that exist on the node as aliases of root, each written as `USER` or
+    /// `USER:GROUP`.
     pub users: Vec<String>,
 }
 
 impl Private {
-    /// The sum of what these programs require of a node; `None` if it needs no namespaces.
+    /// Merges the private directories and accounts that the programs on a node require. Returns
+    /// `None` if no program requires any namespaces there.
     #[must_use]
     pub fn of_node(programs: &[Program], node: NodeId) -> Option<Self> {
         let here = programs
@@ -73,7 +80,8 @@ impl Private {
 }
 
 impl Program {
-    /// A program that is named after its file, and is not restarted.
+    /// Creates a program with default settings: it is named after its executable, and is not
+    /// restarted.
     #[must_use]
     pub fn new(words: Vec<OsString>, nodes: Vec<NodeId>) -> Self {
         let name = words.first().and_then(|word| Path::new(word).file_name());
@@ -91,16 +99,20 @@ impl Program {
     }
 }
 
-/// Shell commands that examine what programs have done. Each holds if it exits with 0.
+/// The shell commands that state what the programs of a scenario must achieve. A property holds if
+/// its command exits with 0.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Properties {
-    /// They hold at any moment.
+    /// The commands that must succeed at any moment of the run.
     pub invariants: Vec<Property>,
-    /// They come to hold on the quorate nodes after the last step, while partitions and dead nodes stay.
+    /// The commands that must come to succeed on the quorate nodes after the last step, while
+    /// partitions and dead nodes stay as they are.
     pub progress: Vec<Property>,
-    /// They come to hold once the cluster is whole again after that.
+    /// The commands that must come to succeed at the end, once the network is healed and all nodes
+    /// run again.
     pub eventually: Vec<Property>,
-    /// The virtual time that each of these two phases may take.
+    /// The virtual time for which `progress` and `eventually` are each retried before the run
+    /// fails.
     pub within: Duration,
 }
 
@@ -116,19 +128,20 @@ impl Default for Properties {
 }
 
 impl Properties {
-    /// Whether there is none.
+    /// Returns whether the scenario has no property of any kind.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.invariants.is_empty() && !self.follow_repairs()
     }
 
-    /// Whether the run repairs the cluster after the last step, and waits for one of them.
+    /// Returns whether there is a `progress` or `eventually` property. Only then does the run
+    /// repair the cluster after the last step.
     #[must_use]
     pub fn follow_repairs(&self) -> bool {
         !(self.progress.is_empty() && self.eventually.is_empty())
     }
 
-    /// The three lists, each with its key.
+    /// Returns the three lists of properties, each with its key in a scenario.
     #[must_use]
     pub fn lists(&self) -> [(&'static str, &[Property]); 3] {
         [
@@ -139,44 +152,46 @@ impl Properties {
     }
 }
 
-/// One of the [`Properties`].
+/// One shell command of the key `invariant`, `progress` or `eventually`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Property {
-    /// The command for `sh -c`.
+    /// The command line, which is passed to `sh -c`.
     pub command: String,
-    /// Its line, unless it is an option of the command line.
+    /// The line of the scenario that states the property, or `None` if the property comes from the
+    /// command line.
     pub place: Option<Place>,
-    /// Where the command runs.
+    /// The nodes on which the command runs.
     pub nodes: PropertyNodes,
 }
 
-/// The nodes on which a property is examined.
+/// The nodes on which the command of a property runs.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub enum PropertyNodes {
-    /// All for `progress`, otherwise that of the main program, with or without power.
+    /// The property names no nodes. `progress` then runs on all nodes, and the other properties run
+    /// on the main program's node, even if that node has no power.
     #[default]
     Default,
-    /// All that have power.
+    /// All nodes that have power.
     All,
-    /// Those of the list that have power.
+    /// The listed nodes, as far as they have power.
     Listed(Vec<NodeId>),
 }
 
-/// The programs of a node that a step concerns.
+/// Selects the programs that a step signals or starts: one named program of a node, or all of the
+/// node's programs.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
     expecting = "a table like { node = 1, program = \"name\" }"
 )]
 pub struct Target {
-    /// The node.
     #[serde(with = "node")]
     pub node: NodeId,
-    /// The program's name; `None` for all.
+    /// The name of the selected program, or `None` for all programs of the node.
     pub program: Option<String>,
 }
 
-/// An operation names a program that its node does not have.
+/// The error for an operation that names a program which its node does not have.
 #[derive(Debug, thiserror::Error)]
 pub enum TargetError {
     #[error("node {0} has no program")]
@@ -190,24 +205,25 @@ pub enum TargetError {
 }
 
 impl Target {
-    /// All programs of a node.
+    /// Selects all programs of a node.
     #[must_use]
     pub fn all(node: NodeId) -> Self {
         let program = None;
         Self { node, program }
     }
 
-    /// Whether it includes the program of this name on this node.
+    /// Returns whether the program with this name on this node is selected.
     #[must_use]
     pub fn includes(&self, node: NodeId, name: &str) -> bool {
         self.node == node && self.program.as_ref().is_none_or(|program| program == name)
     }
 
-    /// Fails unless it includes one of these programs, each a node and a name.
+    /// Checks that the target selects at least one of the existing `programs`, each of which is
+    /// given as its node and its name.
     ///
     /// # Errors
     ///
-    /// With the programs that the node has.
+    /// If no program is selected. The error lists the programs that the node has.
     pub fn find<'a>(
         &self,
         programs: impl Iterator<Item = (NodeId, &'a str)>,
@@ -229,24 +245,22 @@ impl Target {
     }
 }
 
-/// A signal for programs of a node.
+/// The argument of the operation `signal`, which sends a signal to programs on one node.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
     expecting = "a table like { node = 1, signal = \"KILL\" }"
 )]
 pub struct Signalling {
-    /// The node.
     #[serde(with = "node")]
     pub node: NodeId,
-    /// The signal.
     pub signal: Signal,
-    /// The program's name; `None` for all.
+    /// The name of the program that receives the signal, or `None` for all programs of the node.
     pub program: Option<String>,
 }
 
 impl Signalling {
-    /// The programs that receive it.
+    /// Returns the programs that receive the signal.
     #[must_use]
     pub fn target(&self) -> Target {
         let (node, program) = (self.node, self.program.clone());
@@ -254,26 +268,27 @@ impl Signalling {
     }
 }
 
-/// The signals that steps send. Their names are those of kill(1), with or without `SIG`.
+/// A signal that a step can send to a program. A scenario names it as for kill(1), with or without
+/// `SIG`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE", try_from = "String")]
 pub enum Signal {
-    /// Ends all processes of the program at once.
+    /// SIGKILL, which ends all processes of the program at once.
     Kill,
-    /// Asks the program to end.
+    /// SIGTERM, which asks the program to end.
     Term,
-    /// Freezes all its processes.
+    /// SIGSTOP, which freezes all processes of the program.
     Stop,
-    /// Lets them continue.
+    /// SIGCONT, which lets the frozen processes of the program continue.
     Cont,
 }
 
 impl Signal {
-    /// All of them.
+    /// Every signal that a step can send.
     pub const ALL: [Self; 4] = [Self::Kill, Self::Term, Self::Stop, Self::Cont];
 }
 
-/// `SIGKILL`
+/// Formats the signal's full name, such as `SIGKILL`.
 impl fmt::Display for Signal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -306,15 +321,16 @@ impl TryFrom<String> for Signal {
     }
 }
 
-/// What an operation does to programs. The cluster leaves it to its caller.
+/// What an operation does to the programs of a node. The cluster does not control processes, so it
+/// hands these actions to its caller.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ProgramAction {
-    /// Ends them at one instant, for good.
+    /// Kills the programs at one instant, and does not restart them automatically.
     PowerOff,
-    /// Starts those that do not run.
+    /// Starts the programs that are not running.
     Start,
-    /// Sends a signal to those that run.
+    /// Sends a signal to the programs that are running.
     Signal(Signal),
-    /// Shows them a new corosync.conf, if their node is private.
+    /// Updates the corosync.conf that the programs see, if their node has its own mount namespace.
     Configure,
 }

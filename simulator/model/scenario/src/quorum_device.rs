@@ -6,48 +6,50 @@ use serde::{Deserialize, Serialize};
 use crate::error::ScenarioErrorKind;
 use crate::toml_values::node;
 
-/// An action of a node's quorum device.
+/// The argument of `qdevice`: a node, and what to do to that node's quorum device.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(try_from = "DeviceTable", into = "DeviceTable")]
 pub struct Device {
-    /// The node.
     pub node: NodeId,
-    /// The action.
     pub action: DeviceAction,
 }
 
-/// An operation on a node's simulated quorum device. Like `corosync-qdevice`, it registers, polls
-/// at half of its timeout, and polls at once after a membership change.
+/// What a step does to a node's simulated quorum device. Like `corosync-qdevice`, the device
+/// registers with votequorum, polls at half of its timeout, and polls at once after a membership
+/// change.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum DeviceAction {
-    /// Starts and registers the device.
+    /// Starts and registers the device. If the device already runs, only its vote is changed.
     Start {
-        /// Whether it votes for its node.
+        /// Whether the device casts its vote for its node.
         vote: bool,
     },
-    /// Changes the device's vote.
+    /// Changes whether a running device casts its vote for its node.
     Vote(bool),
-    /// Sets `votequorum_qdevice_master_wins`.
+    /// Makes the device call `votequorum_qdevice_master_wins` with this value.
     MasterWins(bool),
-    /// Freezes the device (SIGSTOP), or lets it continue.
+    /// Freezes the device as SIGSTOP does if true, and lets it continue if false.
     Hang(bool),
-    /// Kills the device; it stays registered.
+    /// Kills the device, which stays registered with votequorum.
     Stop,
     /// Unregisters and stops the device.
     Unregister,
-    /// Enables and starts the service `corosync-qdevice`, or disables it and stops it cleanly.
+    /// Enables and starts the service `corosync-qdevice` if true. Disables the service and stops it
+    /// cleanly if false.
     Enabled(bool),
 }
 
 impl DeviceAction {
-    /// Whether it requires devices that the scenario controls, in place of `corosync-qdevice`.
+    /// Returns whether the action takes control of the device's vote or registration. A scenario
+    /// with such an action drives its devices itself, and `corosync-qnetd` does not decide their
+    /// votes.
     #[must_use]
     pub fn replaces_qnetd(self) -> bool {
         !matches!(self, Self::Hang(_) | Self::Stop | Self::Enabled(_))
     }
 }
 
-/// A [`Device`] in a scenario, with one of the optional keys.
+/// A [`Device`] as a scenario writes it: a table with the node and exactly one of the other keys.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
@@ -68,25 +70,23 @@ impl TryFrom<DeviceTable> for Device {
     type Error = ScenarioErrorKind;
 
     fn try_from(table: DeviceTable) -> Result<Self, Self::Error> {
-        let flag = |key: Option<bool>, action| key.map(|is_set| is_set.then_some(action));
         let given = [
-            table.vote.map(|vote| Some(DeviceAction::Start { vote })),
-            table
-                .master_wins
-                .map(|on| Some(DeviceAction::MasterWins(on))),
-            table.hang.map(|on| Some(DeviceAction::Hang(on))),
-            flag(table.stop, DeviceAction::Stop),
-            flag(table.unregister, DeviceAction::Unregister),
-            table.enabled.map(|on| Some(DeviceAction::Enabled(on))),
+            table.vote.map(|vote| DeviceAction::Start { vote }),
+            table.master_wins.map(DeviceAction::MasterWins),
+            table.hang.map(DeviceAction::Hang),
+            table.stop.and(Some(DeviceAction::Stop)),
+            table.unregister.and(Some(DeviceAction::Unregister)),
+            table.enabled.map(DeviceAction::Enabled),
         ];
-        let [Some(action)] = Vec::from_iter(given.into_iter().flatten())[..] else {
-            return Err(
-                "requires exactly one of vote, master_wins, hang, stop, unregister and enabled"
-                    .into(),
-            );
-        };
+        // The keys `stop` and `unregister` have no opposite, so they accept only `true`.
+        let has_false_flag = table.stop == Some(false) || table.unregister == Some(false);
+        let reason =
+            "requires exactly one of vote, master_wins, hang, stop, unregister and enabled";
         let node = table.node;
-        Ok(Self { node, action })
+        match Vec::from_iter(given.into_iter().flatten())[..] {
+            [action] if !has_false_flag => Ok(Self { node, action }),
+            _ => Err(reason.into()),
+        }
     }
 }
 
@@ -108,16 +108,16 @@ impl From<Device> for DeviceTable {
     }
 }
 
-/// The result of the heuristics of a node's quorum device.
+/// The argument of `heuristics`, which sets the result of the health checks (heuristics) that a
+/// node's quorum device runs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
     expecting = "a table like { node = 1, pass = false }"
 )]
 pub struct Heuristics {
-    /// The node.
     #[serde(with = "node")]
     pub node: NodeId,
-    /// Whether they pass from now on.
+    /// Whether the node's heuristics pass from this step on.
     pub pass: bool,
 }

@@ -1,7 +1,12 @@
-//! What operations have broken around the nodes, and the operations that repair it.
+//! Tracks which faults the steps of a scenario have left in place, and lists the operations that
+//! repair them.
 //!
-//! A run repairs this before its properties `progress` and `eventually`, and a search repairs it at the end of an episode.
-//! The state of corosync itself follows from [`Operation::transition`].
+//! Programs can only be expected to recover once the faults have ended. So a run makes repairs
+//! before it checks the properties `progress` and `eventually`, and a search makes them after each
+//! group of failures that it generates.
+//!
+//! Whether corosync itself runs on a node is not tracked here. That follows from
+//! [`Operation::transition`].
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,12 +15,14 @@ use quorate_engine::NodeId;
 
 use crate::{DaemonState, Device, DeviceAction, DiskError, Errno, Link, Operation};
 
-/// The faults of the network, the disks, the quorum devices and the requests.
+/// The faults of the network, the disks, the quorum devices and the programs' requests that
+/// operations have caused and not yet undone.
 #[derive(Clone, Debug, Default)]
 pub struct Damage {
-    /// The `[[fault]]`s that steps have switched on, the oldest first.
+    /// The names of the `[[fault]]` tables that steps have switched on, the oldest first.
     pub faults: Vec<String>,
-    /// The nodes whose disks may still fail.
+    /// The nodes that have had a `disk_error`. Its duration is not tracked, so the disk may still
+    /// fail.
     pub failing_disks: BTreeSet<NodeId>,
     /// Whether corosync-qnetd has been killed.
     pub is_qnetd_down: bool,
@@ -23,14 +30,15 @@ pub struct Damage {
     pub hung_devices: BTreeSet<NodeId>,
     /// The links that are cut, the oldest first.
     pub links_down: Vec<Link>,
-    /// The groups of the last partition or cut; empty if the network is whole.
+    /// The groups of nodes that the last `partition` or `cut` has separated. The list is empty if
+    /// there was none since the last `heal`.
     pub groups: Vec<Vec<NodeId>>,
-    /// Whether a node loses a share of its packets.
+    /// Whether any node loses a share of its packets.
     pub loses_packets: bool,
 }
 
 impl Damage {
-    /// Takes the effect of an operation into account.
+    /// Records the fault that an operation causes, or forgets the fault that it repairs.
     pub fn follow(&mut self, operation: &Operation) {
         match operation {
             Operation::FaultOn(name) if !self.faults.contains(name) => {
@@ -63,7 +71,7 @@ impl Damage {
             }
             _ => {}
         }
-        // A device ends with its node's corosync.
+        // A quorum device exits when its node's corosync ends, so it is no longer frozen.
         let transition = operation.transition();
         if transition.to == Some(DaemonState::Down) || matches!(operation, Operation::Restart(_)) {
             self.hung_devices
@@ -71,8 +79,9 @@ impl Damage {
         }
     }
 
-    /// The operations that let the programs' requests and writes succeed again.
+    /// Returns the operations that let the programs' requests and disk writes succeed again.
     pub fn call_repairs(&self) -> impl Iterator<Item = Operation> {
+        // A disk error with a duration of 0 ends the previous error.
         let disks = self.failing_disks.iter().map(|&node| DiskError {
             node,
             error: Errno::Io,
@@ -82,12 +91,12 @@ impl Damage {
         faults.chain(disks.map(Operation::DiskError))
     }
 
-    /// The operation that starts corosync-qnetd, if it is down.
+    /// Returns the operation that starts corosync-qnetd, if that server is down.
     pub fn server_repair(&self) -> Option<Operation> {
         self.is_qnetd_down.then_some(Operation::QnetdUp)
     }
 
-    /// The operations that let frozen quorum devices continue.
+    /// Returns the operations that let frozen quorum devices continue.
     pub fn device_repairs(&self) -> impl Iterator<Item = Operation> {
         let action = DeviceAction::Hang(false);
         self.hung_devices
@@ -95,7 +104,8 @@ impl Damage {
             .map(move |&node| Operation::Qdevice(Device { node, action }))
     }
 
-    /// The operations that make the network whole.
+    /// Returns the operations that end all partitions, cuts and packet losses, and restore all
+    /// links.
     pub fn network_repairs(&self) -> impl Iterator<Item = Operation> {
         let heal = (self.loses_packets || !self.groups.is_empty()).then_some(Operation::Heal);
         heal.into_iter()

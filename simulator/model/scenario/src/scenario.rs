@@ -1,4 +1,7 @@
-//! A validated scenario and its steps.
+//! Defines a scenario and its steps, in the validated form that the simulator runs.
+//!
+//! The module `validate` builds these types from a TOML file, whose keys are described in
+//! quorate-scenario(5).
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -10,59 +13,66 @@ use serde::{Serialize, Serializer};
 
 use crate::check::Place;
 use crate::condition::{Condition, ConditionKind};
-use crate::event_expectation::EventExpectation;
+use crate::event_expectation::{EventExpectation, EventKey};
 use crate::expectation::Expectation;
 use crate::fault::{Call, Fault, Function};
 use crate::libraries::Libraries;
 use crate::operation::{Operation, Reload};
 use crate::program::{Main, Program, Properties};
 use crate::time;
-use crate::trigger::{EventTrigger, Trigger};
 use crate::toml_values;
+use crate::trigger::{EventTrigger, Trigger};
 
-/// A validated scenario: all nodes exist, and every operation is possible after the previous steps.
+/// A test cluster, what happens to it, and the expected results. A parsed scenario is valid: all
+/// nodes that it names exist, and every operation is possible after the previous steps.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Scenario {
-    /// Its name.
+    /// The scenario's name in reports. The default is the name of its file.
     pub name: String,
-    /// The file's name in errors.
+    /// The name of the scenario's file, as error messages show it.
     pub file: String,
-    /// The cluster's configuration.
+    /// The corosync.conf with which the cluster starts.
     pub config: ClusterConfig,
     /// The seed of all random decisions.
     pub seed: u64,
-    /// Enabled behaviour of the original.
+    /// The defects and version-specific behaviours of corosync that the simulation is to reproduce.
     pub compat: Compat,
     /// Whether all nodes start at time 0.
     pub start: bool,
-    /// Whether a quorum device of model `net` votes as `corosync-qnetd` decides.
+    /// Whether quorum devices of model `net` vote as `corosync-qnetd` decides. It is false if the
+    /// scenario's steps control the devices' votes.
     pub qnetd: bool,
-    /// Whether knet's links follow the network at once, as in a replay.
+    /// Whether knet's links go down and up at the instant when the network changes, and not after
+    /// their timeouts. A replay sets this, because its recording already has the delayed times.
     pub has_instant_links: bool,
-    /// Operations before programs start, each on an idle cluster.
+    /// The operations that run before the programs start. Each waits until the cluster is idle.
     pub setup: Vec<Operation>,
-    /// Faults for the requests of programs.
+    /// The faults that are injected into the calls of programs.
     pub faults: Vec<Fault>,
-    /// The programs that it runs.
+    /// The programs of the tables `[[program]]`, which the run starts on its nodes.
     pub programs: Vec<Program>,
-    /// The main program, unless the command line has one.
+    /// The main program of the table `[main]`. A program on the command line replaces its command.
     pub main: Option<Main>,
-    /// Where its programs are if the working directory does not have them, relative to the scenario.
+    /// The directory in which programs run if the working directory does not contain them. The path
+    /// is relative to the scenario's file.
     pub directory: Option<String>,
-    /// The release whose search has written the scenario: `quorate 0.1.1`.
+    /// The release whose search has written the scenario, such as `quorate 0.1.1`.
     pub found_by: Option<String>,
     /// The real time that a run may take.
     pub timeout: Option<Duration>,
-    /// The programs' client libraries.
+    /// Whether the programs use the installed client libraries or Quorate's.
     pub libraries: Libraries,
-    /// What the programs must achieve.
+    /// The shell commands that state what the programs must achieve.
     pub properties: Properties,
-    /// Whether the programs that steps have stopped stay so while `progress` is examined on the other nodes.
+    /// Whether the programs that steps have stopped with SIGSTOP stay stopped while `progress` is
+    /// checked on the other nodes.
     pub progress_while_stopped: bool,
-    /// Whether the programs that steps have ended stay down while `progress` is examined on the
+    /// Whether the programs that steps have ended stay down while `progress` is checked on the
     /// other nodes.
     pub progress_while_ended: bool,
-    /// `schedule = "seeded"`, `stalls = true` or a `[[program]]` makes it seeded.
+    /// Whether the kernel or the seed decides the order in which threads run. The seed does if the
+    /// scenario has `schedule = "seeded"`, `stalls = true`, `slow_children = true` or a
+    /// `[[program]]`.
     pub schedule: Schedule,
     /// Whether some of the processes that programs fork start late.
     pub has_slow_children: bool,
@@ -70,56 +80,64 @@ pub struct Scenario {
     pub seeded_random: bool,
     /// Whether checks and properties can read the event log in the shared directory.
     pub shares_log: bool,
-    /// The steps.
+    /// The steps, in the order in which they run.
     pub steps: Vec<Step>,
-    /// The expected exit code of the program.
+    /// The exit code that the main program is expected to end with, if the scenario states one.
     pub exit_code: Option<i32>,
-    /// The expected number of violated invariants; `None` for any.
+    /// How often the cluster itself is expected to break a rule of quorum, or `None` if any number
+    /// is accepted.
     pub violations: Option<usize>,
-    /// The node of the checks and properties that name none, unless `[main]` names one.
+    /// The node on which checks and properties run if they name no node and `[main]` names none
+    /// either.
     pub default_node: Option<NodeId>,
-    /// Whether the scenario has the key `violations`.
+    /// Whether the scenario sets the key `violations` explicitly, and does not just get its
+    /// default.
     pub names_violations: bool,
-    /// Whether a split that the programs end by fencing is no violation. That holds with
-    /// `two_node`, unless the scenario has the key `violations`.
+    /// Whether two quorate partitions are no violation as long as the programs end the split by
+    /// fencing a node. That is the case with `two_node`, unless the scenario has the key
+    /// `violations`.
     pub relies_on_fencing: bool,
-    /// The events that programs are expected to have received in the end.
+    /// The expectations of the table `[expect]` about the events and callbacks of the whole run.
     pub received: Vec<EventExpectation>,
-    /// How programs may end that would otherwise have failed.
+    /// The behaviours that the key `allow` accepts, and that would otherwise fail the run or cause
+    /// a warning.
     pub allow: Vec<Allowed>,
-    /// What the programs' clocks show at the beginning, the present if `None`.
+    /// The date that the programs' clocks show at virtual time 0, or `None` for the present.
     pub date: Option<SystemTime>,
-    /// How much virtual time programs get before a step that waits until they are idle, if they wait with a
-    /// timeout.
+    /// The virtual time that programs get to react to a change. A step that waits until programs
+    /// are idle also waits for their timeouts, if these expire within this time.
     pub settle: Duration,
-    /// Lines of the files that it names which have no effect.
+    /// Warnings about lines that have no effect in the files that the scenario names.
     pub warnings: Vec<String>,
 }
 
-/// The default of [`Scenario::settle`]: daemons commonly retry after a second or a few.
+/// The default of [`Scenario::settle`]. It is long enough for a daemon's retry, which commonly
+/// comes after one or a few seconds.
 pub const SETTLE: Duration = Duration::from_secs(5);
 
-/// Behaviour of a program that is a failure unless the scenario allows it.
+/// An entry of a scenario's key `allow`: a behaviour of a program or of the cluster that the run
+/// reports unless the scenario allows it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Allowed {
-    /// It never connects to corosync.
+    /// A program never connects to corosync.
     NoConnection,
-    /// It loses corosync and does not connect again.
+    /// A program loses its connection to corosync, and does not connect or subscribe again.
     LostConnection,
-    /// It reads none of the events that it is sent.
+    /// A program reads none of the events that it is sent, or stops reading them.
     UnreadEvents,
-    /// It exits with an error, and `restart_after` starts it again.
+    /// A program exits with an error, and `restart_after` starts it again.
     Restart,
-    /// Of the cluster: two partitions are quorate until an old vote of a quorum device expires.
+    /// Two partitions are both quorate until an old vote of a quorum device expires.
     DeviceOverlap,
-    /// A process crashes while its program continues.
+    /// One process of a program crashes while the rest of the program continues.
     WorkerCrash,
-    /// Of a cluster with `two_node`: a split ends before the programs could fence.
+    /// A cluster with `two_node` splits, and the split ends before the programs could fence a node.
     BriefSplit,
 }
 
 impl Allowed {
-    /// What a cluster without a scenario allows: every use of corosync, but no crash.
+    /// Returns what a run allows if the user has given no scenario: everything but a crashed worker
+    /// process and a brief split. In particular, any use of corosync is accepted.
     #[must_use]
     pub fn without_scenario() -> Vec<Self> {
         Self::ALL
@@ -128,20 +146,21 @@ impl Allowed {
             .collect()
     }
 
-    /// What a served cluster without a scenario allows. It only warns of a misuse of corosync, and
-    /// a user who has allowed nothing is to see those warnings.
+    /// Returns what a served cluster allows if the user has given no scenario. The list leaves out
+    /// the misuses of corosync, because a served cluster only warns of them, and a user who has
+    /// allowed nothing should see those warnings.
     #[must_use]
     pub fn served_without_scenario() -> Vec<Self> {
         vec![Self::DeviceOverlap]
     }
 
-    /// Tells the user how to allow it.
+    /// Returns the advice that tells the user how to allow this behaviour in a scenario.
     #[must_use]
     pub fn advice(self) -> String {
         format!("add `allow = [\"{}\"]` to `[expect]`", self.name())
     }
 
-    /// All of them.
+    /// Every behaviour that a scenario can allow.
     pub const ALL: [Self; 7] = [
         Self::NoConnection,
         Self::LostConnection,
@@ -152,7 +171,7 @@ impl Allowed {
         Self::BriefSplit,
     ];
 
-    /// Its name in scenarios.
+    /// Returns the word for this behaviour in a scenario's key `allow`.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -167,42 +186,44 @@ impl Allowed {
     }
 }
 
-/// A step.
+/// One step of a scenario: a time, an optional operation, and what is expected afterwards.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Step {
-    /// Its first line.
+    /// The line of the scenario at which the step begins.
     pub line: usize,
-    /// The time.
+    /// The time, call or event at which the step runs.
     pub when: When,
-    /// The operation, if there is one.
+    /// The change that the step makes, or `None` if the step only checks or waits.
     pub operation: Option<Operation>,
-    /// The expected state of nodes after it.
+    /// The states that nodes are expected to be in after the operation.
     pub expect: Vec<Expectation>,
-    /// The events that programs are expected to have received.
+    /// The step's expectations about the events that programs have received, and the callbacks that
+    /// have run.
     pub received: Vec<EventExpectation>,
-    /// The conditions that must hold before the next step, in this order.
+    /// The conditions that the step waits for, in this order, before the next step can run.
     pub conditions: Vec<Condition>,
 }
 
-/// The time of a step. `Display` writes it as in a scenario: `after = "1s"`.
+/// Says when a step runs. `Display` writes the value as in a scenario, like `after = "1s"`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum When {
-    /// A virtual time.
+    /// The step runs at this virtual time since the start of the cluster.
     At(#[serde(with = "time")] Duration),
-    /// A time after the previous step.
+    /// The step runs this long after the previous step.
     After(#[serde(with = "time")] Duration),
-    /// When the cluster and all programs are idle.
+    /// The step runs when the cluster and all programs are idle.
     #[serde(rename = "pace", serialize_with = "idle")]
     Idle,
-    /// When a program calls a function, before corosync handles the call.
+    /// The step runs when a program calls a function, before corosync handles the call.
     #[serde(rename = "on_call")]
     Call(Trigger),
-    /// When something happens on a node.
+    /// The step runs when an event such as a delivery or a new membership happens on a node.
     #[serde(rename = "on_event")]
     Event(EventTrigger),
 }
 
+/// Serializes [`When::Idle`] as the value in `pace = "idle"`.
 fn idle<S: Serializer>(to: S) -> Result<S::Ok, S::Error> {
     to.serialize_str("idle")
 }
@@ -214,7 +235,7 @@ impl fmt::Display for When {
 }
 
 impl Step {
-    /// A step that expects nothing.
+    /// Creates a step without expectations and conditions.
     #[must_use]
     pub fn new(line: usize, when: When, operation: Option<Operation>) -> Self {
         Self {
@@ -227,7 +248,8 @@ impl Step {
         }
     }
 
-    /// The step as a table `[[step]]`, without its expectations and conditions.
+    /// Formats the step's time and operation as a table `[[step]]`. Expectations and conditions are
+    /// left out.
     #[must_use]
     pub fn to_toml(&self) -> String {
         let operation = self
@@ -238,26 +260,28 @@ impl Step {
     }
 }
 
-/// Who decides the order in which programs run.
+/// Says whether the kernel or the seed decides the order in which the programs' threads run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Schedule {
     /// The kernel runs the programs, and their requests are answered as they arrive.
     #[default]
     Plain,
-    /// The seed decides, so that a run repeats:
+    /// The seed decides the order of threads, so that a run can be repeated exactly:
     ///
-    /// * In virtual time, the simulation acts only while all programs are blocked, and wakes one thread at a time (lockstep).
-    /// * Programs start, receive signals and end one at a time. They have the host name of their node, and their starts,
-    ///   ends and output are events of the log.
+    /// * In virtual time, the simulation acts only while all programs are blocked, and wakes one
+    ///   thread at a time (lockstep).
+    /// * Programs start, receive signals and end one at a time. They have the host name of their
+    ///   node, and their starts, ends and output are events of the log.
     /// * The seed decides what corosync leaves open when a ring breaks.
-    /// * A search varies the kinds of steps, their timing and the seed from one history to the next.
+    /// * A search varies the kinds of steps, their timing and the seed from one run to the next.
     Seeded,
-    /// As `Seeded`, and a thread is sometimes held at a lock, a `fork` or a call of corosync.
+    /// The seed decides as with [`Self::Seeded`], and also delays a thread now and then at a lock,
+    /// a `fork` or a call of corosync.
     SeededWithStalls,
 }
 
 impl Schedule {
-    /// Whether the seed decides, with or without stalls.
+    /// Returns whether the seed decides the order of threads, with or without stalls.
     #[must_use]
     pub fn is_seeded(self) -> bool {
         self != Self::Plain
@@ -265,7 +289,7 @@ impl Schedule {
 }
 
 impl Scenario {
-    /// A line of the file.
+    /// Returns the position of a line of the scenario's file, for use in messages.
     #[must_use]
     pub fn place(&self, line: usize) -> Place {
         Place {
@@ -274,14 +298,16 @@ impl Scenario {
         }
     }
 
-    /// Whether it expects events of programs.
+    /// Returns whether any step or the table `[expect]` has an expectation about events or
+    /// callbacks.
     #[must_use]
     pub fn expects_events(&self) -> bool {
         let mut steps = self.steps.iter();
         !self.received.is_empty() || steps.any(|step| !step.received.is_empty())
     }
 
-    /// The calls of Novell's SDK that a fault or an `on_call` can apply to.
+    /// Returns each pair of a node and a function of Novell's SDK to which a fault or an `on_call`
+    /// of the scenario can apply.
     #[must_use]
     pub fn watched_sdk_calls(&self) -> Vec<Call> {
         let is_watched = |call: &Call| {
@@ -297,7 +323,8 @@ impl Scenario {
             .collect()
     }
 
-    /// The nodes of the configurations that steps load.
+    /// Returns the nodes of every corosync.conf that a step reloads. The list can contain
+    /// duplicates, and nodes that the cluster has from the start.
     #[must_use]
     pub fn added_nodes(&self) -> Vec<NodeId> {
         let steps = self.steps.iter().filter_map(|step| step.operation.as_ref());
@@ -308,7 +335,8 @@ impl Scenario {
         reloads.flat_map(Reload::nodes).collect()
     }
 
-    /// The nodes of its configuration, then the [added ones](Self::added_nodes).
+    /// Returns every node that the cluster ever has, each once: the initial nodes, and then those
+    /// that [reloads add](Self::added_nodes).
     #[must_use]
     pub fn nodes(&self) -> Vec<NodeId> {
         let first = self.config.nodes().iter().map(|node| node.id);
@@ -319,7 +347,7 @@ impl Scenario {
             .collect()
     }
 
-    /// The operations of the setup and of the steps.
+    /// Returns the operations of the setup and then of the steps.
     pub fn operations(&self) -> impl Iterator<Item = &Operation> {
         let steps = self.steps.iter().filter_map(|step| step.operation.as_ref());
         self.setup.iter().chain(steps)
@@ -333,28 +361,28 @@ impl Scenario {
         self.programs.push(program);
     }
 
-    /// The libraries that programs get unless a key or an option chooses them. Only Quorate's
-    /// libraries tell a run which callbacks a program has.
+    /// Returns the libraries that programs get unless a key or an option chooses them. A scenario
+    /// that expects `callbacks` gets Quorate's libraries, because only these tell a run which
+    /// callbacks a program has.
     #[must_use]
     pub fn default_libraries(&self) -> Libraries {
         let of_steps = self.steps.iter().flat_map(|step| &step.received);
-        if of_steps
-            .chain(&self.received)
-            .any(|events| events.key == crate::EventKey::Callbacks)
-        {
+        let mut expectations = of_steps.chain(&self.received);
+        if expectations.any(|events| events.key == EventKey::Callbacks) {
             Libraries::Quorate
         } else {
             Libraries::Installed
         }
     }
 
-    /// Whether steps or properties have commands, which only `quorate run` runs.
+    /// Returns whether the scenario has shell commands in steps or properties. Only `quorate run`
+    /// executes such commands.
     #[must_use]
     pub fn has_commands(&self) -> bool {
         self.commands().next().is_some()
     }
 
-    /// The shell commands of the steps' key `check`.
+    /// Returns the shell commands in the steps' key `check`.
     pub fn checks(&self) -> impl Iterator<Item = &str> {
         let conditions = self.steps.iter().flat_map(|step| &step.conditions);
         conditions.filter_map(|condition| match &condition.kind {
@@ -363,7 +391,7 @@ impl Scenario {
         })
     }
 
-    /// The shell commands of steps and properties.
+    /// Returns all shell commands of the scenario: the steps' checks, and then the properties.
     pub fn commands(&self) -> impl Iterator<Item = &str> {
         let lists = self.properties.lists().into_iter();
         let properties = lists.flat_map(|(_, list)| list);

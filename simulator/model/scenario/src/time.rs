@@ -1,4 +1,6 @@
-//! Times in scenarios.
+//! Parses and formats the durations in scenarios, such as `1.5s`.
+//!
+//! The module also serves as `#[serde(with = "time")]` for a field of type `Duration`.
 
 use std::time::Duration;
 
@@ -8,21 +10,23 @@ use serde::de::Error as _;
 use crate::error::ScenarioErrorKind;
 use crate::toml_values::Word;
 
-/// Parses a time such as `1.5s`, `1m30s` or `2min`, to a microsecond.
+/// Parses a duration such as `1.5s`, `1m30s` or `2min`, and rounds it down to a microsecond.
+/// Returns `None` if the text is invalid.
 #[must_use]
 pub fn parse(text: &str) -> Option<Duration> {
-    // humantime reads "5M" as five months, and people mean minutes.
+    // The unit "M" is refused, because humantime reads "5M" as five months and people mean minutes.
     let mut units = text.split(|c: char| !c.is_alphabetic());
     if units.any(|unit| unit == "M") {
         return None;
     }
-    with_fraction(text).or_else(|| {
+    parse_decimal(text).or_else(|| {
         let micros = humantime::parse_duration(text).ok()?.as_micros();
         micros.try_into().ok().map(Duration::from_micros)
     })
 }
 
-/// Writes a time in the largest of `s`, `ms` and `us` that is exact.
+/// Formats a duration as a whole number, in the largest of the units `s`, `ms` and `us` that loses
+/// no microsecond.
 pub(crate) fn text(time: Duration) -> String {
     let micros = time.as_micros();
     match (micros % 1_000_000, micros % 1000) {
@@ -40,8 +44,9 @@ pub(crate) fn deserialize<'de, D: serde::Deserializer<'de>>(from: D) -> Result<D
     parse(&Word::deserialize(from)?).ok_or_else(|| D::Error::custom(ScenarioErrorKind::Time))
 }
 
-/// A number and one of `us`, `ms`, `s`, `m` and `h`. humantime refuses some fractions, such as `0.0001h`.
-fn with_fraction(text: &str) -> Option<Duration> {
+/// Parses a decimal number followed by one of `us`, `ms`, `s`, `m` and `h`. This is not left to
+/// humantime, because that crate refuses some fractions, such as `0.0001h`.
+fn parse_decimal(text: &str) -> Option<Duration> {
     let digits = text.find(|c: char| !c.is_ascii_digit() && c != '.')?;
     let (number, unit) = text.split_at(digits);
     let micros: u64 = match unit.trim() {
@@ -56,6 +61,8 @@ fn with_fraction(text: &str) -> Option<Duration> {
     if fraction.is_empty() || fraction.len() > 6 {
         return None;
     }
+    // Integer arithmetic keeps the result exact: the ".25" of "1.25s" is 25 * 1,000,000 / 100
+    // microseconds.
     let scale = 10u64.pow(u32::try_from(fraction.len()).ok()?);
     let part = fraction.parse::<u64>().ok()?.checked_mul(micros)? / scale;
     let total = whole.parse::<u64>().ok()?.checked_mul(micros)?;

@@ -1,4 +1,8 @@
-//! The TOML structure of a scenario, before validation.
+//! Mirrors the TOML structure of a scenario file in types that serde can deserialize.
+//!
+//! Each `Raw` struct is one table, and each field is a key of quorate-scenario(5). Little is
+//! checked here. Many values stay `Spanned`, or even an untyped `Value`, so that the module
+//! `validate` can report an error in the user's terms and at the right line and column.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -14,12 +18,15 @@ use crate::disk_and_date::Losses;
 use crate::operation::Operation;
 use crate::toml_values::{Id, Ids, Word};
 
-/// The aliases: keys of earlier releases, which error messages do not offer.
+/// The names of keys in earlier releases. They are still accepted as aliases, but error messages do
+/// not suggest them.
 pub(super) const OLD_KEYS: [&str; 4] = ["before", "number", "ring_number", "running"];
 
-/// An expected event of a program.
+/// The table of one expected event, such as `{ event = "quorum", quorate = false }`. It is a map
+/// because the permitted keys depend on the event.
 pub(super) type RawEvent = BTreeMap<String, Spanned<Value>>;
 
+/// The top-level keys and tables of a scenario file, before validation.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "tables")]
 pub(super) struct RawScenario {
@@ -53,8 +60,9 @@ pub(super) struct RawScenario {
     pub(super) setup: Vec<Spanned<RawStep>>,
     #[serde(default)]
     pub(super) step: Vec<Spanned<RawStep>>,
-    pub(super) expect: Option<RawFinal>,
-    /// The content of files that the scenario names, if they are not on disk.
+    pub(super) expect: Option<RawFinalExpectations>,
+    /// The table `[files]`, with the content of files that the scenario names. These take
+    /// precedence over files on disk.
     #[serde(default)]
     pub(super) files: BTreeMap<String, RawFile>,
 }
@@ -103,12 +111,13 @@ pub(super) struct RawCluster {
     pub(super) compat: Vec<Spanned<Word>>,
     #[serde(default)]
     pub(super) quorum: BTreeMap<String, Spanned<Value>>,
-    /// Host names for `config`, in the form of `/etc/hosts`.
+    /// The name of a file in the form of `/etc/hosts`, which resolves the host names in `config`.
     pub(super) hosts: Option<Spanned<String>>,
-    /// Whether `config` is for other machines; see [`Machine::other`](quorate_conf::Machine::other).
+    /// Whether the corosync.conf in `config` was written for other machines; see
+    /// [`Machine::other`](quorate_conf::Machine::other).
     #[serde(default)]
     pub(super) other_machine: bool,
-    /// Whether all nodes start at time 0 (default true).
+    /// Whether all nodes start at time 0. The default is true.
     pub(super) start: Option<bool>,
 }
 
@@ -139,7 +148,7 @@ pub(super) struct RawFault {
     deny_unknown_fields,
     expecting = "a table like { function = \"votequorum_getinfo\", nth = 3 }"
 )]
-pub(super) struct RawCall {
+pub(super) struct RawCallTrigger {
     pub(super) function: Spanned<Word>,
     pub(super) nth: Option<Spanned<u64>>,
     pub(super) node: Option<Spanned<Value>>,
@@ -169,21 +178,22 @@ pub(super) struct RawStep {
     pub(super) at: Option<Spanned<Word>>,
     pub(super) after: Option<Spanned<Word>>,
     pub(super) pace: Option<Spanned<Word>>,
-    pub(super) on_call: Option<Spanned<RawCall>>,
+    pub(super) on_call: Option<Spanned<RawCallTrigger>>,
     pub(super) on_event: Option<Spanned<RawEventTrigger>>,
     pub(super) expect: Option<Spanned<RawExpectations>>,
     pub(super) connected: Option<Spanned<Value>>,
     pub(super) check: Option<Spanned<String>>,
-    /// The node of `check`.
+    /// The node on which the command of `check` runs.
     pub(super) node: Option<Spanned<Id>>,
-    /// The time for `connected` and `check`.
+    /// How long the step waits for `connected` and `check` to hold.
     pub(super) within: Option<Spanned<Word>>,
-    /// All other keys; see [`gather_operations`].
+    /// The step's operations, of which a valid step has at most one. [`gather_operations`] has
+    /// moved them under the empty key before deserialization.
     #[serde(default, rename = "")]
     pub(super) operations: Vec<Spanned<Operation>>,
 }
 
-/// The keys of a step that are not operations.
+/// The keys of a `[[step]]` that are not operations. Any other key is parsed as an operation.
 pub const STEP_KEYS: [&str; 10] = [
     "at",
     "after",
@@ -197,8 +207,14 @@ pub const STEP_KEYS: [&str; 10] = [
     "within",
 ];
 
-/// Moves the operations of a step to [`RawStep::operations`], in the order of the file. `#[serde(flatten)]` would lose
-/// their places.
+/// Rearranges a parsed step so that serde finds its operations in [`RawStep::operations`], in the
+/// order of the file. `#[serde(flatten)]` would do that too, but would lose the positions that
+/// error messages need.
+///
+/// ```text
+/// before:  { at = "1s", kill = 3 }
+/// after:   { at = "1s", "" = [{ kill = 3 }] }
+/// ```
 pub(super) fn gather_operations(step: &mut DeTable<'_>) {
     let keys = std::mem::take(step).into_iter();
     let (own, mut others): (Vec<_>, Vec<_>) =
@@ -215,8 +231,10 @@ pub(super) fn gather_operations(step: &mut DeTable<'_>) {
     step.insert(Spanned::new(0..0, "".into()), operations);
 }
 
-/// Keys of the file that no table has. `[cluster.quorum]` and `[files]` would accept them without an effect.
-const KEYS_OF_FILE: [&str; 15] = [
+/// The keys that are valid only at the top level of a scenario. If the user writes one below a
+/// table header, TOML assigns it to that table, and `[cluster.quorum]` and `[files]` would accept
+/// it without an effect.
+const TOP_LEVEL_KEYS: [&str; 15] = [
     "default_node",
     "invariant",
     "progress",
@@ -234,31 +252,32 @@ const KEYS_OF_FILE: [&str; 15] = [
     "date",
 ];
 
-/// The place and name of a key of the file that stands below a table.
+/// Returns the position and the name of a top-level key that the scenario has inside a table by
+/// mistake, if there is one.
 pub(super) fn misplaced_key(text: &str) -> Option<(Range<usize>, &'static str)> {
-    fn below(value: &DeValue<'_>) -> Option<(Range<usize>, &'static str)> {
+    fn find_in(value: &DeValue<'_>) -> Option<(Range<usize>, &'static str)> {
         match value {
-            DeValue::Array(values) => values.iter().find_map(|value| below(value.get_ref())),
+            DeValue::Array(values) => values.iter().find_map(|value| find_in(value.get_ref())),
             DeValue::Table(table) => table.iter().find_map(|(key, value)| {
-                let known = KEYS_OF_FILE
+                let known = TOP_LEVEL_KEYS
                     .into_iter()
                     .find(|known| known == key.get_ref());
                 known
                     .map(|known| (key.span(), known))
-                    .or_else(|| below(value.get_ref()))
+                    .or_else(|| find_in(value.get_ref()))
             }),
             _ => None,
         }
     }
-    // Parsing takes much longer than this search.
-    KEYS_OF_FILE.iter().find(|key| text.contains(**key))?;
+    // Parsing takes much longer than a text search, so skip it if no such key occurs at all.
+    TOP_LEVEL_KEYS.iter().find(|key| text.contains(**key))?;
     let file = DeTable::parse(text).ok()?;
     file.get_ref()
         .values()
-        .find_map(|value| below(value.get_ref()))
+        .find_map(|value| find_in(value.get_ref()))
 }
 
-/// Applies [`gather_operations`] to the steps of a scenario.
+/// Applies [`gather_operations`] to each `[[step]]` and `[[setup]]` of a parsed scenario.
 pub(super) fn gather_operations_of_steps(scenario: &mut DeTable<'_>) {
     for (key, steps) in scenario.iter_mut() {
         if let ("step" | "setup" | "before", DeValue::Array(steps)) =
@@ -294,7 +313,7 @@ pub(super) struct RawExpectation {
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "a table: [expect]")]
-pub(super) struct RawFinal {
+pub(super) struct RawFinalExpectations {
     pub(super) exit_code: Option<i32>,
     pub(super) violations: Option<Spanned<Value>>,
     #[serde(default)]
@@ -304,8 +323,9 @@ pub(super) struct RawFinal {
     pub(super) received_exactly: Option<Spanned<Vec<Spanned<RawEvent>>>>,
 }
 
-/// One table or a list of tables. A table outside a list has an empty span. An untagged enum would
-/// lose keys and places in errors.
+/// The value of a step's key `expect`, which is one table or a list of tables. A single table gets
+/// an empty span. `Deserialize` is written by hand, because the errors of an untagged enum would
+/// name neither the key nor its position.
 #[derive(Debug)]
 pub(super) struct RawExpectations(pub(super) Vec<Spanned<RawExpectation>>);
 

@@ -1,4 +1,8 @@
-//! Reads and writes the values of scenarios.
+//! Deserializes and serializes the kinds of TOML values that many keys of a scenario share, such as
+//! node ids.
+//!
+//! serde's own errors speak of Rust's types. So the deserializers here first accept any TOML value
+//! and then convert it, which lets them say in the user's terms what was expected.
 
 use std::fmt;
 use std::ops::Deref;
@@ -10,20 +14,21 @@ use toml::Value;
 
 use super::error::ScenarioErrorKind;
 
-/// A keyword. A value of another type becomes the empty string, so that the check of the keyword
-/// reports the permitted ones.
+/// A string that validation parses later, such as a keyword or a duration. A TOML value of another
+/// type becomes the empty string, so that the user gets the error which lists the permitted values
+/// and not one about types.
 #[derive(Debug)]
 pub struct Word(String);
 
-/// A node id.
+/// A node id in a scenario. It is a type of its own so that it can be wrapped in `Spanned`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Id(pub(super) NodeId);
 
-/// A list of node ids.
+/// A list of node ids in a scenario. A single id without brackets is refused.
 #[derive(Debug)]
 pub(super) struct Ids(pub(super) Vec<NodeId>);
 
-/// The value of a key of corosync.conf or cmap, where `true` and `false` are 1 and 0.
+/// The value of a cmap key as a scenario writes it. `true` and `false` become the numbers 1 and 0.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(untagged)]
 pub(super) enum Literal {
@@ -54,12 +59,8 @@ impl<'de> Deserialize<'de> for Id {
 
 impl<'de> Deserialize<'de> for Ids {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        read_value(
-            deserializer,
-            list,
-            "expected a list of node ids such as [1, 2]",
-        )
-        .map(Ids)
+        let reason = "expected a list of node ids such as [1, 2]";
+        read_value(deserializer, list, reason).map(Ids)
     }
 }
 
@@ -75,8 +76,10 @@ impl<'de> Deserialize<'de> for Literal {
     }
 }
 
-/// Defines a module for `#[serde(with = …)]` by a function that reads a TOML value and one that returns what to write.
-macro_rules! spelling {
+/// Defines a module `$name` for use in `#[serde(with = …)]`. `$read` converts a TOML value to
+/// `$type`, or returns `None`, which causes the error `$error`. `$write` converts `$type` back to a
+/// TOML value.
+macro_rules! serde_module {
     ($name:ident: $type:ty, $read:expr, $error:ident, $write:expr) => {
         pub(super) mod $name {
             use super::*;
@@ -98,18 +101,21 @@ macro_rules! spelling {
     };
 }
 
-spelling!(node: NodeId, id, Id, |node| node.0.into());
-spelling!(optional_node: Option<NodeId>, |value| id(value).map(Some), Id, |node| node.unwrap_or_default().0.into());
-spelling!(nodes: Vec<NodeId>, ids, Ids, |nodes| match nodes[..] {
+serde_module!(node: NodeId, id, Id, |node| node.0.into());
+serde_module!(optional_node: Option<NodeId>, |value| id(value).map(Some), Id, |node| node.unwrap_or_default().0.into());
+// One node is written as `3`, and several as `[2, 3]`.
+serde_module!(nodes: Vec<NodeId>, ids, Ids, |nodes| match nodes[..] {
     [node] => node.0.into(),
     _ => array(nodes),
 });
-spelling!(groups: Vec<Vec<NodeId>>, |value| value.as_array()?.iter().map(group).collect(), Groups, |groups| {
+// The groups of a partition are written as `[[1, "qnetd"], [2, 3]]`.
+serde_module!(groups: Vec<Vec<NodeId>>, |value| value.as_array()?.iter().map(group).collect(), Groups, |groups| {
     let member = |node: &NodeId| if *node == NodeId::QDEVICE { QNETD.into() } else { node.0.into() };
     Value::Array(groups.iter().map(|group| Value::Array(group.iter().map(member).collect())).collect())
 });
 
-/// An operation without an argument: `heal = true`.
+/// Serializes and deserializes an operation that has no argument, and is written like `heal =
+/// true`.
 pub(super) mod only_true {
     use super::*;
 
@@ -127,18 +133,21 @@ fn array(nodes: &[NodeId]) -> Value {
     Value::Array(nodes.iter().map(|node| node.0.into()).collect())
 }
 
-/// Writes a variant of an enum as a key with its value, and tables in that value inline.
+/// Writes an enum's variant as one TOML key with its value, like `link_up = { node = 2, link = 1
+/// }`.
 pub(super) fn write_key(variant: &impl Serialize, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     let mut table = String::new();
     let written = variant.serialize(toml::ser::ValueSerializer::new(&mut table));
     written.map_err(|_| fmt::Error)?;
+    // The serializer has written an inline table, `{ key = value }`, whose braces are removed here.
     let key = table
         .strip_prefix('{')
         .and_then(|key| key.strip_suffix('}'));
     f.write_str(key.ok_or(fmt::Error)?.trim())
 }
 
-/// Reads a value, or fails with this error.
+/// Deserializes any TOML value and converts it with `read`. Fails with `error` if `read` returns
+/// `None`.
 fn read_value<'de, D: Deserializer<'de>, T>(
     deserializer: D,
     read: impl Fn(&Value) -> Option<T>,
@@ -160,9 +169,11 @@ fn list(value: &Value) -> Option<Vec<NodeId>> {
     value.as_array()?.iter().map(id).collect()
 }
 
-/// The name of `corosync-qnetd` in a partition.
+/// The word that stands for the server `corosync-qnetd` in a group of a partition.
 pub(crate) const QNETD: &str = "qnetd";
 
+/// Reads one group of a partition. The server of the quorum device must be written as "qnetd", and
+/// not as the id 0 that represents it.
 fn group(value: &Value) -> Option<Vec<NodeId>> {
     let member = |value: &Value| match value.as_str() {
         Some(QNETD) => Some(NodeId::QDEVICE),
@@ -171,10 +182,7 @@ fn group(value: &Value) -> Option<Vec<NodeId>> {
     value.as_array()?.iter().map(member).collect()
 }
 
-/// A node id or a list of them.
+/// Reads a value that is either one node id or a list of node ids.
 pub(super) fn ids(value: &Value) -> Option<Vec<NodeId>> {
-    match id(value) {
-        Some(id) => Some(vec![id]),
-        None => list(value),
-    }
+    id(value).map(|id| vec![id]).or_else(|| list(value))
 }

@@ -1,4 +1,5 @@
-//! Steps that are timed by what happens, not by the clock: `on_call` and `on_event`.
+//! Defines the triggers `on_call` and `on_event`, which run a step when something happens and not
+//! at a given time.
 
 use std::fmt;
 use std::time::Duration;
@@ -10,83 +11,86 @@ use crate::fault::{Call, Function};
 use crate::time;
 use crate::toml_values::nodes;
 
-/// The virtual time after which `on_event` fails, unless it has `or_after`.
+/// The virtual time after which a step with `on_event` fails if its event has not come. It does not
+/// apply to a step with `or_after`.
 pub const EVENT_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// A call that a step waits for.
+/// The value of `on_call`: the call of a C function at which a step runs.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Trigger {
-    /// The function.
+    /// The function whose call the step waits for.
     pub function: Function,
-    /// The number of the call, counted from 1 after the previous step.
+    /// Which of the matching calls runs the step, counted from 1 after the previous step.
     #[serde(skip_serializing_if = "is_first")]
     pub nth: u64,
-    /// The nodes of the program; empty for all nodes.
+    /// The nodes whose programs' calls count. An empty list means all nodes.
     #[serde(rename = "node", with = "nodes", skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<NodeId>,
-    /// What has to happen before calls count.
+    /// The change that has to happen before calls are counted, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<Since>,
-    /// The time since the previous step at which the step runs without the call.
+    /// If the call has not come this long after the previous step, the step runs anyway.
     #[serde(serialize_with = "some_time", skip_serializing_if = "Option::is_none")]
     pub or_after: Option<Duration>,
 }
 
 impl Trigger {
-    /// Whether the call is of the awaited function, and on one of the awaited nodes.
+    /// Returns whether the call is of the awaited function, and on one of the awaited nodes.
     #[must_use]
     pub fn matches(&self, call: &Call) -> bool {
         self.function == call.function && (self.nodes.is_empty() || self.nodes.contains(&call.node))
     }
 }
 
-/// A change that begins a round of messages. Counting from it leaves out the ordinary traffic before the round.
+/// The value of `since` in `on_call`: a change that makes programs exchange a round of messages.
+/// Counting calls from that change leaves out the ordinary traffic before the round.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Since {
-    /// The caller's node enters a new ring that has other nodes too.
+    /// The node of the calling program enters a new ring that has other nodes too.
     Membership,
     /// A program on any node calls `cpg_join`.
     Join,
 }
 
-/// An event of the cluster that a step waits for.
+/// The value of `on_event`: the event of the cluster at which a step runs.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct EventTrigger {
-    /// The kind of event.
+    /// The kind of event that the step waits for.
     pub event: ClusterEvent,
-    /// Its number, counted from 1 after the previous step.
+    /// Which of the matching events runs the step, counted from 1 after the previous step.
     #[serde(skip_serializing_if = "is_first")]
     pub nth: u64,
-    /// The nodes whose events count; empty for all nodes.
+    /// The nodes whose events count. An empty list means all nodes.
     #[serde(rename = "node", with = "nodes", skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<NodeId>,
-    /// The time between the event and the step.
+    /// The virtual time between the event and the step.
     #[serde(with = "time", skip_serializing_if = "Duration::is_zero")]
     pub delay: Duration,
-    /// The time since the previous step at which the step runs without the event.
+    /// If the event has not come this long after the previous step, the step runs anyway.
     #[serde(serialize_with = "some_time", skip_serializing_if = "Option::is_none")]
     pub or_after: Option<Duration>,
 }
 
-/// What happens on a node.
+/// A kind of event on a node that a step can wait for with `on_event`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ClusterEvent {
-    /// A message of cpg is delivered.
+    /// A cpg message is delivered on the node.
     Delivery,
-    /// The node enters a new ring.
+    /// The node enters a new ring, which is corosync's term for a membership.
     Membership,
-    /// A phase of its ring's synchronization ends.
+    /// The node ends one of the phases in which it synchronizes with a new ring.
     SyncPhase,
-    /// A program begins to sync files, while power cuts lose writes.
+    /// A program begins to sync files to disk. This event requires `lose_writes`.
     Fsync,
-    /// A thread of a program begins a stall that is long enough for other threads to react to a step.
+    /// The scheduler begins to delay a program's thread, for long enough that other threads can
+    /// react to a step. This event requires `stalls`.
     Stall,
 }
 
 impl ClusterEvent {
-    /// All of them.
+    /// Every kind of event that `on_event` can wait for.
     pub const ALL: [Self; 5] = [
         Self::Delivery,
         Self::Membership,
@@ -102,10 +106,12 @@ impl fmt::Display for ClusterEvent {
     }
 }
 
+/// Serializes an optional duration. The field must be skipped if it is `None`.
 fn some_time<S: Serializer>(wait: &Option<Duration>, to: S) -> Result<S::Ok, S::Error> {
     time::serialize(&wait.unwrap_or_default(), to)
 }
 
+/// Returns whether `nth` has its default value, so that serialization can leave it out.
 fn is_first(nth: &u64) -> bool {
     *nth == 1
 }

@@ -8,16 +8,16 @@
 //!
 //! | the check fails if | it comes from |
 //! |---|---|
-//! | a step's `expect`, `received` or `callbacks` does not hold | `player/expectations.rs` |
-//! | `exit_code` or another key of `[expect]` does not hold | `player/expectations.rs` |
-//! | the cluster violates an invariant, as by two quorate partitions | `player/expectations.rs` |
-//! | a step's `check` or `connected` does not come to hold | `player/conditions.rs` |
-//! | a step is late or impossible, or its trigger does not come | `player/mod.rs` |
+//! | a step's `expect`, `received` or `callbacks` does not hold | `player/steps/expectations.rs` |
+//! | `exit_code` or another key of `[expect]` does not hold | `player/steps/expectations.rs` |
+//! | the cluster breaks an invariant (two quorate partitions) | `player/steps/expectations.rs` |
+//! | a step's `check` or `connected` does not come to hold | `player/steps/conditions.rs` |
+//! | a step is late or impossible, or its trigger does not come | `player/steps/mod.rs` |
 //! | `invariant`, `progress` or `eventually` does not hold | `run/properties.rs` |
 //! | `--timeout` expires | `run/mod.rs` |
 //! | the main program exits with 0 before the steps are over | `run/exits.rs` |
 //! | a program does not connect, reconnect, or read its events | `supervisor/usage.rs` |
-//! | two threads multicast on one handle at once | `run/src/examine.rs` |
+//! | two threads multicast on one handle at once | `event-loop/src/examine.rs` |
 //! | `--replay` or `--check-determinism` shows a difference | `cli/src/run/mod.rs` |
 //!
 //! The other checks are about the [exits](Check::is_of_exit) of programs. A skipped check never
@@ -50,7 +50,8 @@ pub struct Verdict {
     pub failed_program: Option<FailedProgram>,
     /// Messages for the user about failed programs, an interrupt, or a queue that has overflowed.
     pub messages: Vec<String>,
-    /// What the run has told the user on its way, as that a program keeps it in real time.
+    /// The notices that the run has printed while it ran, for example that a program forces it to
+    /// run in real time.
     pub notices: Vec<String>,
     /// The repairs that the run has made after the last step, with their virtual times.
     pub repairs: Vec<(Duration, Operation)>,
@@ -59,9 +60,11 @@ pub struct Verdict {
     pub is_log_incomplete: bool,
     /// The end of the programs' output, which explains failures.
     pub output: String,
-    /// In a search, the labelled lines of output that lead to the first failure.
+    /// The lines of output that lead up to the first failure, each labelled with its origin. Only
+    /// the runs of a search fill this in.
     pub excerpt: String,
-    /// In a search, the last lines that programs have printed before the first failure.
+    /// The last lines that programs have printed before the first failure. Only the runs of a
+    /// search fill this in.
     pub last_words: String,
     /// The number of steps that had run when the last program ended, or `None` if a program
     /// outlasted the scenario.
@@ -79,7 +82,8 @@ pub struct Verdict {
 pub struct FailedProgram {
     /// The number of steps that had run when the program failed.
     pub steps_run: usize,
-    /// The program's last line if it has exited or aborted, and so has probably said why.
+    /// The last line that the program has printed, if it has exited or aborted. That line probably
+    /// says why.
     pub last_line: String,
     /// The lines of a sanitizer's report, or nothing if there is no report.
     pub sanitizer_report: String,
@@ -87,7 +91,7 @@ pub struct FailedProgram {
     pub has_outlasted_stop: bool,
     /// Where the program has crashed, as in `renew at lease.c:12`.
     pub crash_site: Option<String>,
-    /// A line for each frame of the program's crash.
+    /// The backtrace of the program's crash, with one line for each frame.
     pub backtrace: String,
 }
 
@@ -125,8 +129,8 @@ impl Verdict {
         self.checks.iter().filter(|check| check.failure.is_some())
     }
 
-    /// Returns the failed checks other than the exits of programs. Any of them gives the status
-    /// 123.
+    /// Returns the failed checks other than the exits of programs. Any such check makes `quorate
+    /// run` exit with 123.
     pub fn failed_expectations(&self) -> impl Iterator<Item = &Check> {
         self.failures().filter(|check| !check.is_of_exit)
     }

@@ -1,4 +1,4 @@
-//! The functions and events of libcfg.
+//! Lists the functions and callbacks of libcfg, under the names that scenarios use for them.
 
 use quorate_proto::cfg::{Event, request_id as id};
 

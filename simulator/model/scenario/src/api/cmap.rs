@@ -1,4 +1,4 @@
-//! The functions and events of libcmap.
+//! Lists the functions and callbacks of libcmap, under the names that scenarios use for them.
 
 use quorate_proto::cmap::{Event, request_id as id, track};
 
@@ -10,7 +10,7 @@ pub(super) const API: Api = Api {
         ("cmap_set", id::SET),
         ("cmap_delete", id::DELETE),
         ("cmap_get", id::GET),
-        // Also sent by cmap_dec.
+        // cmap_dec sends this request too.
         ("cmap_inc", id::ADJUST_INT),
         ("cmap_iter_init", id::ITER_INIT),
         ("cmap_iter_next", id::ITER_NEXT),

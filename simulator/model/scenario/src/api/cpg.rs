@@ -1,10 +1,10 @@
-//! The functions and events of libcpg.
+//! Lists the functions and callbacks of libcpg, under the names that scenarios use for them.
 
 use quorate_proto::cpg::{Address, Event, request_id as id};
 
 use super::table::{Api, Argument, EventParts};
 
-/// The one function that corosync does not reply to.
+/// The name of the only function whose request corosync does not reply to.
 pub(crate) const MCAST: &str = "cpg_mcast_joined";
 
 pub(super) const API: Api = Api {
@@ -13,7 +13,7 @@ pub(super) const API: Api = Api {
         ("cpg_join", id::JOIN),
         ("cpg_leave", id::LEAVE),
         (MCAST, id::MCAST),
-        // One for each fragment of a long message.
+        // libcpg sends this request for each fragment of a long message.
         (MCAST, id::PARTIAL_MCAST),
         ("cpg_membership_get", id::MEMBERSHIP),
         ("cpg_local_get", id::LOCAL_GET),

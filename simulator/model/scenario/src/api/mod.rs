@@ -1,4 +1,7 @@
-//! The functions and events of corosync's C API, by which scenarios name calls and callbacks.
+//! Describes corosync's C API, so that scenarios can name calls and callbacks.
+//!
+//! A user thinks in C functions such as `cpg_join`, but the simulated daemon sees only request ids
+//! and encoded events. For each service, a table in this module translates between the two.
 
 mod cfg;
 mod cmap;
@@ -13,7 +16,7 @@ pub(crate) use cpg::MCAST;
 use table::Api;
 pub use table::Argument;
 
-/// All services that clients connect to.
+/// All services of corosync that client programs connect to.
 pub const SERVICES: [Service; 5] = [
     Service::VoteQuorum,
     Service::Quorum,
@@ -22,7 +25,7 @@ pub const SERVICES: [Service; 5] = [
     Service::Cpg,
 ];
 
-/// The C API of a service.
+/// Returns the table of a service's functions and callbacks.
 pub(crate) const fn api(service: Service) -> &'static Api {
     match service {
         Service::VoteQuorum => &votequorum::API,

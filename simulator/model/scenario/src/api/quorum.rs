@@ -1,4 +1,4 @@
-//! The functions and events of libquorum.
+//! Lists the functions and callbacks of libquorum, under the names that scenarios use for them.
 
 use quorate_proto::quorum::{Event, request_id as id};
 
@@ -10,7 +10,8 @@ pub(super) const API: Api = Api {
         ("quorum_getquorate", id::GET_QUORATE),
         ("quorum_trackstart", id::TRACK_START),
         ("quorum_trackstop", id::TRACK_STOP),
-        // Sent by old and new versions of quorum_initialize right after connecting.
+        // Right after connecting, old versions of quorum_initialize send the first of these
+        // requests, and new versions the second.
         ("quorum_model_initialize", id::GET_TYPE),
         ("quorum_model_initialize", id::MODEL_GET_TYPE),
     ],
@@ -24,7 +25,7 @@ pub(super) const API: Api = Api {
 
 fn decode_event(bytes: &[u8]) -> Option<EventParts> {
     Some(match Event::decode(&mut bytes.to_vec()).ok()?? {
-        // Model 0 has no ring id.
+        // A client that uses libquorum's model 0 receives no ring id.
         Event::Notification {
             quorate, members, ..
         } => {

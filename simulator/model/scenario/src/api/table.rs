@@ -1,4 +1,4 @@
-//! How a service's functions and events are described.
+//! Defines the table that describes one service's C API, and the values of callback arguments.
 
 use std::fmt;
 
@@ -6,37 +6,37 @@ use quorate_proto::votequorum::RingId;
 
 use crate::log::Spaced;
 
-/// A service's part of corosync's C API.
+/// The functions and callbacks of one corosync service, with the requests and events behind them.
 pub(crate) struct Api {
-    /// The function that connects.
+    /// The name of the C function that connects to the service, such as `cpg_initialize`.
     pub(crate) initialize: &'static str,
-    /// The functions that send a request, with its id.
+    /// The name of each C function that sends a request, with the id of that request.
     pub(crate) functions: &'static [(&'static str, i32)],
-    /// The requests that corosync can answer with `CS_ERR_TRY_AGAIN`, because they may need a
-    /// message to the other nodes.
+    /// The ids of the requests that corosync can answer with `CS_ERR_TRY_AGAIN`, because they may
+    /// need a message to the other nodes.
     pub(crate) refusable: &'static [i32],
-    /// The callbacks, without the service's name, `_fn` and `_notify`, with their arguments;
-    /// contexts and process ids are left out.
+    /// The name of each callback, with the names of its arguments. A callback's name is its name in
+    /// C without the service, `_notify` and `_fn`: `cpg_deliver_fn` is `deliver`. Contexts and
+    /// process ids are left out of the arguments.
     pub(crate) events: &'static [(&'static str, &'static [&'static str])],
-    /// Decodes the message of a callback; `None` if it is something else.
+    /// Decodes a message from the daemon into a callback and its arguments. Returns `None` if the
+    /// message is not an event.
     pub(crate) decode_event: fn(&[u8]) -> Option<EventParts>,
 }
 
-/// A callback and its arguments, in the order of [`Api::events`].
+/// The name of a callback, and the values of its arguments in the order of [`Api::events`].
 pub(crate) type EventParts = (&'static str, Vec<Argument>);
 
-/// An argument of a callback.
+/// The value of a callback's argument, either as a program receives it or as a scenario expects it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Argument {
-    /// A truth value.
     Flag(bool),
-    /// A number.
     Number(u64),
-    /// A string, or bytes decoded as UTF-8.
+    /// A string, or bytes that were decoded as UTF-8.
     Text(String),
-    /// A program's message: as [`Self::Text`], with its size in bytes.
+    /// The payload of a cpg message, decoded as UTF-8, and the payload's size in bytes.
     Message(String, usize),
-    /// Node ids.
+    /// A list of node ids.
     Nodes(Vec<u32>),
 }
 
@@ -49,12 +49,12 @@ impl Argument {
         Argument::Nodes(ids.to_vec())
     }
 
-    /// A ring id as corosync prints it.
+    /// Formats a ring id as corosync prints it: the node id and the sequence number in hexadecimal.
     pub(crate) fn ring(ring: RingId) -> Self {
         Argument::Text(format!("{:x}.{:x}", ring.nodeid, ring.seq))
     }
 
-    /// A string without its terminating NUL.
+    /// Decodes a C string, without its terminating NUL.
     pub(crate) fn text(bytes: &[u8]) -> Self {
         Argument::Text(text(bytes))
     }
@@ -63,8 +63,9 @@ impl Argument {
         Argument::Message(text(bytes), bytes.len())
     }
 
-    /// Whether it is the value that a scenario expects. A scenario may list nodes in any order.
-    pub(crate) fn is(&self, expected: &Self) -> bool {
+    /// Returns whether this received argument has the value that a scenario expects. A scenario may
+    /// list nodes in any order, and gives a cpg message as plain text.
+    pub(crate) fn satisfies(&self, expected: &Self) -> bool {
         match (self, expected) {
             (Argument::Message(text, _), Argument::Text(expected)) => text == expected,
             (Argument::Nodes(ids), Argument::Nodes(expected)) => sorted(ids) == sorted(expected),
@@ -79,6 +80,7 @@ fn sorted(ids: &[u32]) -> Vec<u32> {
     ids
 }
 
+/// Decodes bytes as UTF-8, without a final NUL. Invalid sequences become U+FFFD.
 fn text(bytes: &[u8]) -> String {
     let bytes = bytes.strip_suffix(&[0]).unwrap_or(bytes);
     String::from_utf8_lossy(bytes).into_owned()

@@ -1,4 +1,4 @@
-//! The functions and events of libvotequorum.
+//! Lists the functions and callbacks of libvotequorum, under the names that scenarios use for them.
 
 use quorate_proto::votequorum::{Event, request_id as id};
 
@@ -31,14 +31,18 @@ pub(super) const API: Api = Api {
 };
 
 fn decode_event(bytes: &[u8]) -> Option<EventParts> {
+    /// The state of a node that is in the membership: `VOTEQUORUM_NODESTATE_MEMBER`.
     const MEMBER: u32 = 1;
+    /// The node id under which votequorum lists the quorum device.
+    const QDEVICE: u32 = 0;
     Some(match Event::decode(&mut bytes.to_vec()).ok()?? {
         Event::Quorum { quorate, nodes, .. } => {
+            // The event lists all known nodes with their states. A scenario sees two lists:
+            // `members`, and `nodes`, which includes the nodes that are not members.
             let ids = |only_members: bool| {
-                // Node 0 is the quorum device.
-                let nodes = nodes
-                    .iter()
-                    .filter(|node| node.nodeid != 0 && (!only_members || node.state == MEMBER));
+                let nodes = nodes.iter().filter(|node| {
+                    node.nodeid != QDEVICE && (!only_members || node.state == MEMBER)
+                });
                 let mut ids: Vec<_> = nodes.map(|node| node.nodeid).collect();
                 ids.sort_unstable();
                 Argument::Nodes(ids)

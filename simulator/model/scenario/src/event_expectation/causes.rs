@@ -1,25 +1,37 @@
 //! Explains why an expected callback has not run, and names the call that the program lacks.
+//!
+//! "The callback did not run" would leave the user to guess. So the explanation follows the event's
+//! way backwards, and reports the first of these cases that applies:
+//!
+//! * corosync has sent the event, but the program has not read it, has no callback for it, or has
+//!   received it in another order.
+//! * corosync has sent events of that kind, but with other values.
+//! * No program has connected to the node.
+//! * No program has connected to the service or subscribed to it, or else corosync had no such
+//!   event to send.
 
-use super::{Comparison, ExpectedEvent, Shown, list};
+use super::{Comparison, EventListing, ExpectedEvent, comma_separated};
 use crate::client_event::{Delivered, Handling, NCSSDK, Usage, sources};
 
-/// Why a run refuses the key `callbacks`.
+/// The failure of the key `callbacks` if its result depends on a library that does not report which
+/// callbacks the program has.
 pub(super) const UNKNOWN_LIBRARY: &str = "the key callbacks cannot be checked, because the program \
     does not use the C libraries of this Quorate, which alone report their callbacks; pass \
     --libraries quorate, or use the key received";
 
 impl Comparison<'_> {
-    /// The likely reason why the callback for this event has not run.
+    /// Returns the likely reason why the callback for an expected event has not run.
     pub(super) fn cause(&self, expected: &ExpectedEvent) -> String {
+        // An event that was read before the step began cannot explain anything.
         let is_recent = |event: &&Delivered| event.read_in.is_none() || self.window.is_new(event);
         let recent = Vec::from_iter(self.events.iter().copied().filter(is_recent));
         let is_expected =
-            |event: &&&Delivered| expected.fits(event) && event.handling != Handling::Fragment;
+            |event: &&&Delivered| expected.matches(event) && event.handling != Handling::Fragment;
         if let Some(event) = recent.iter().rfind(is_expected) {
             return cause_in_program(event).unwrap_or_else(|| {
                 format!(
                     "the events came in another order, or less often; {}",
-                    Shown(&recent)
+                    EventListing(&recent)
                 )
             });
         }
@@ -28,14 +40,15 @@ impl Comparison<'_> {
         if !of_kind.is_empty() {
             return format!(
                 "no event of this step had these values; {}",
-                Shown(&of_kind)
+                EventListing(&of_kind)
             );
         }
-        self.without_program(expected)
+        self.missing_program(expected)
             .unwrap_or_else(|| self.cause_in_subscription(expected))
     }
 
-    /// The services that programs have used on the nodes on which the event is expected.
+    /// Returns the name and the usage of each service that programs have connected to, on the nodes
+    /// on which the event is expected.
     fn used_services(&self, expected: &ExpectedEvent) -> Vec<(Usage, &'static str)> {
         let here = self.trace.services.iter().filter(|((node, _), _)| {
             expected
@@ -46,25 +59,29 @@ impl Comparison<'_> {
             .collect()
     }
 
-    /// Explains a missing event by a missing program.
-    pub(super) fn without_program(&self, expected: &ExpectedEvent) -> Option<String> {
+    /// Returns a message that no program has connected to the nodes on which the event is expected,
+    /// or `None` if a program has.
+    pub(super) fn missing_program(&self, expected: &ExpectedEvent) -> Option<String> {
         if !self.used_services(expected).is_empty() {
             return None;
         }
         Some(match (expected.node, &self.expectation.nodes[..]) {
             (None, []) => "no program connected".to_owned(),
             (Some(node), _) | (None, &[node]) => format!("no program connected to node {node}"),
-            (None, nodes) => format!("no program connected to nodes {}", list(nodes)),
+            (None, nodes) => format!("no program connected to nodes {}", comma_separated(nodes)),
         })
     }
 
-    /// Why no event of the expected kind was sent.
+    /// Explains why corosync has sent no event of the expected kind, by the state of the program's
+    /// subscription.
     fn cause_in_subscription(&self, expected: &ExpectedEvent) -> String {
         let senders = sources().filter(|(service, events)| {
             expected.service.is_none_or(|own| own == *service)
                 && events.iter().any(|(name, _)| *name == expected.event)
         });
         let senders = Vec::from_iter(senders.map(|(service, _)| service));
+        // If several services can send the event, the advice is about the one with which the
+        // program has got furthest.
         let used = self.used_services(expected).into_iter();
         let Some((usage, service)) = used.filter(|(_, service)| senders.contains(service)).max()
         else {
@@ -75,7 +92,7 @@ impl Comparison<'_> {
                 _ => format!("no program connected to {}", senders.join(" or ")),
             };
         };
-        let prefix = prefix(service);
+        let prefix = function_prefix(service);
         match (service, usage) {
             (NCSSDK, Usage::Closed) => "the program is not registered any more; call NCS_Register \
                 again after NCS_Deregister, after Members == 0 and after fork".to_owned(),
@@ -101,9 +118,10 @@ impl Comparison<'_> {
     }
 }
 
-/// Why an event that corosync has sent has run no callback. `None` if it may have.
+/// Explains why an event that corosync has sent has not run a callback. Returns `None` if the
+/// callback has run, or may have run.
 fn cause_in_program(event: &Delivered) -> Option<String> {
-    let prefix = prefix(event.event.service);
+    let prefix = function_prefix(event.event.service);
     Some(match event.handling {
         Handling::NullCallback => format!(
             "this callback was NULL when the program called {prefix}_initialize; set it before that call"
@@ -120,8 +138,8 @@ fn cause_in_program(event: &Delivered) -> Option<String> {
     })
 }
 
-/// How the names of a service's functions begin.
-fn prefix(service: &str) -> &str {
+/// Returns the prefix of the names of a service's C functions, as `cpg` in `cpg_join`.
+fn function_prefix(service: &str) -> &str {
     if service == "cfg" {
         "corosync_cfg"
     } else {
@@ -129,10 +147,11 @@ fn prefix(service: &str) -> &str {
     }
 }
 
+/// Returns the name of the C function with which a program subscribes to a service's events.
 fn subscribing_call(service: &str) -> String {
     match service {
         "cmap" => "cmap_track_add".to_owned(),
         "cpg" => "cpg_join".to_owned(),
-        _ => format!("{}_trackstart", prefix(service)),
+        _ => format!("{}_trackstart", function_prefix(service)),
     }
 }

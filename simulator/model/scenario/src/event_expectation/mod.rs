@@ -1,4 +1,21 @@
-//! The events that programs are expected to receive, and the callbacks that are expected to run.
+//! Checks the keys `received`, `received_exactly` and `callbacks` against the events that programs
+//! were sent.
+//!
+//! Each key lists events in order. `received` and `callbacks` hold if the list is a subsequence of
+//! the events that count, and `received_exactly` holds if the list equals those events. For
+//! `received` and `received_exactly`, an event counts if a program has read it and no earlier step
+//! has used it up. For `callbacks`, an event counts if it has run a callback since the step began.
+//!
+//! In this example a program has read event A before the step, and events B and C during the step.
+//! Its callback for C is NULL.
+//!
+//! ```text
+//! received = [A, B]            holds, with a warning that A is older than the step
+//! received = [B, A]            fails: wrong order
+//! received_exactly = [A, B]    fails: C is one event too many
+//! callbacks = [B]              holds
+//! callbacks = [B, C]           fails: C has run no callback
+//! ```
 
 mod causes;
 
@@ -11,22 +28,22 @@ use crate::Check;
 use crate::api::Argument;
 use crate::client_event::{ClientTrace, Delivered, Handling};
 
-/// The maximum number of received events in a failure.
-const SHOWN: usize = 20;
+/// The maximum number of received events that a failure message lists.
+const MAX_LISTED: usize = 20;
 
-/// The key of an [`EventExpectation`].
+/// The scenario key that states an [`EventExpectation`], and so decides which events satisfy it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum EventKey {
-    /// A program has read the events.
+    /// `received`: programs have read the listed events, and possibly others in between.
     Received,
-    /// A program has read the events, and no others.
+    /// `received_exactly`: programs have read the listed events, and no others.
     ReceivedExactly,
-    /// The events have run a program's callbacks since the step began.
+    /// `callbacks`: the listed events have run a program's callbacks since the step began.
     Callbacks,
 }
 
 impl EventKey {
-    /// The key as it is written in a scenario.
+    /// Returns the key as it is written in a scenario.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -37,67 +54,70 @@ impl EventKey {
     }
 }
 
-/// The part of a [`ClientTrace`] that belongs to a step. The default is the whole run.
+/// Selects the events of a [`ClientTrace`] that can satisfy a step's expectations. The default
+/// value selects the whole run.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct EventWindow {
-    /// The number of events that the `received` of earlier steps has used up.
+    /// The number of events at the start of the trace that earlier steps have used up with
+    /// `received` or `received_exactly`. These keys do not consider those events again.
     pub checked: usize,
-    /// An event is new if it was read after this many steps had begun.
+    /// An event counts for `callbacks` only if at least this many steps had begun when a program
+    /// read it.
     pub step: usize,
 }
 
 impl EventWindow {
+    /// Returns whether a program has read the event since the window's step began.
     fn is_new(self, event: &Delivered) -> bool {
         event.read_in >= Some(self.step)
     }
 }
 
-/// Events that programs are expected to receive in this order.
+/// A list of events that programs are expected to receive, or to run callbacks for, in this order.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct EventExpectation {
-    /// The line in the scenario.
+    /// The line of the scenario that states the expectation.
     pub line: usize,
-    /// The nodes of the programs; empty for all nodes.
+    /// The nodes whose programs' events count. An empty list means all nodes.
     pub nodes: Vec<NodeId>,
-    /// What is expected of the events.
+    /// Whether the events must have been read, or must have run callbacks.
     pub key: EventKey,
-    /// The events.
+    /// The expected events, in the order in which corosync sends them.
     pub events: Vec<ExpectedEvent>,
 }
 
-/// An expected event; only the given fields are compared.
+/// A pattern for one event that a scenario expects. Only the fields that are given are compared.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ExpectedEvent {
-    /// The node of the program.
+    /// The node of the program that receives the event, or `None` for any node.
     pub node: Option<NodeId>,
-    /// The service.
+    /// The name of the service that sends the event, or `None` for any service.
     pub service: Option<&'static str>,
-    /// The event's name.
+    /// The name of the event's callback, such as `confchg`.
     pub event: String,
-    /// The compared arguments.
+    /// The name and the expected value of each callback argument that is to be compared.
     pub arguments: Vec<(String, Argument)>,
 }
 
 impl ExpectedEvent {
-    fn fits(&self, Delivered { node, event, .. }: &Delivered) -> bool {
-        let same = |(name, value): &(String, Argument)| {
-            event
-                .arguments
-                .iter()
-                .any(|(n, v)| n == name && v.is(value))
+    fn matches(&self, Delivered { node, event, .. }: &Delivered) -> bool {
+        let has_argument = |(name, expected): &(String, Argument)| {
+            let mut arguments = event.arguments.iter();
+            arguments.any(|(other, value)| other == name && value.satisfies(expected))
         };
         self.event == event.name
             && self.node.is_none_or(|expected| expected == *node)
             && self
                 .service
                 .is_none_or(|expected| expected == event.service)
-            && self.arguments.iter().all(same)
+            && self.arguments.iter().all(has_argument)
     }
 }
 
 impl EventExpectation {
-    /// Checks the expectation. A second, skipped check follows if `received` holds only because of
-    /// an event that is older than the step, or that has run no callback.
+    /// Compares the expectation with the events in a window of the trace, and returns the result as
+    /// a check. A second, skipped check follows as a warning if `received` or `received_exactly`
+    /// holds only because of an event that is older than the step, or that has run no callback.
     #[must_use]
     pub fn check(&self, trace: &ClientTrace, window: EventWindow, at: Duration) -> Vec<Check> {
         let comparison = Comparison::new(self, trace, window);
@@ -108,21 +128,23 @@ impl EventExpectation {
         let has_held = failure.is_none();
         let mut checks = vec![Check::new(self.to_string(), at, failure)];
         if has_held {
-            checks.extend(comparison.doubt(at));
+            checks.extend(comparison.weak_match_warning(at));
         }
         checks
     }
 
+    /// Returns whether the events of programs on this node count for the expectation.
     fn concerns(&self, node: NodeId) -> bool {
         self.nodes.is_empty() || self.nodes.contains(&node)
     }
 }
 
-/// An expectation beside the events that can satisfy it.
+/// One expectation, together with the events that it is compared with.
 struct Comparison<'a> {
     expectation: &'a EventExpectation,
     trace: &'a ClientTrace,
     window: EventWindow,
+    /// The events of the trace that were sent on the expectation's nodes and are not used up.
     events: Vec<&'a Delivered>,
 }
 
@@ -144,20 +166,23 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// Looks for the expected events in order, among those that count. Returns the position of the
-    /// first expected event that is missing.
+    /// Looks for the expected events in order, among the sent events for which `counts` is true.
+    /// Returns the index of the first expected event that is missing.
     fn first_missing(&self, counts: impl Fn(&Delivered) -> bool) -> Option<usize> {
+        // All expected events share this iterator, so each search continues after the previous
+        // match.
         let mut events = self.events.iter().filter(|event| counts(event));
         self.expectation.events.iter().position(|expected| {
             if self.expectation.key == EventKey::ReceivedExactly {
-                events.next().is_none_or(|event| !expected.fits(event))
+                events.next().is_none_or(|event| !expected.matches(event))
             } else {
-                !events.any(|event| expected.fits(event))
+                !events.any(|event| expected.matches(event))
             }
         })
     }
 
-    /// `[quorum quorate true] was not received after [quorum quorate false]`
+    /// Names the expected event at the index `missing` and its predecessor, as in `[quorum quorate
+    /// true] was not received after [quorum quorate false]`.
     fn describe(&self, missing: usize, verb: &str) -> String {
         let expected = &self.expectation.events;
         match expected[..missing].last() {
@@ -166,15 +191,15 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// The failure of `received` or `received_exactly`.
+    /// Returns the failure message of `received` or `received_exactly`, or `None` if the key holds.
     fn difference(&self) -> Option<String> {
         let is_read = |event: &Delivered| event.read_in.is_some();
         let is_exact = self.expectation.key == EventKey::ReceivedExactly;
-        let shown = Shown(&self.events);
+        let listing = EventListing(&self.events);
         let Some(missing) = self.first_missing(is_read) else {
             let read = self.events.iter().filter(|event| is_read(event)).count();
             let more = read - self.expectation.events.len();
-            return (is_exact && more > 0).then(|| format!("{more} more than expected; {shown}"));
+            return (is_exact && more > 0).then(|| format!("{more} more than expected; {listing}"));
         };
         let verb = if is_exact {
             "was not the next"
@@ -182,27 +207,29 @@ impl<'a> Comparison<'a> {
             "was not received"
         };
         let what = self.describe(missing, verb);
-        Some(
-            match self.without_program(&self.expectation.events[missing]) {
-                Some(reason) if self.events.is_empty() => format!("{what}; {reason}"),
-                Some(reason) => format!("{what}; {reason}; {shown}"),
-                None => format!("{what}; {shown}"),
-            },
-        )
+        let expected = &self.expectation.events[missing];
+        Some(match self.missing_program(expected) {
+            Some(reason) if self.events.is_empty() => format!("{what}; {reason}"),
+            Some(reason) => format!("{what}; {reason}; {listing}"),
+            None => format!("{what}; {listing}"),
+        })
     }
 
     fn has_run_callback(&self, event: &Delivered) -> bool {
         self.window.is_new(event) && event.handling == Handling::Callback
     }
 
+    /// Returns whether the event has run a callback in this step, or would have if the program has
+    /// set one. With a library that does not report its callbacks, the run cannot tell.
     fn may_have_run_callback(&self, event: &Delivered) -> bool {
         self.window.is_new(event)
             && matches!(event.handling, Handling::Callback | Handling::Unknown)
     }
 
-    /// The failure of `callbacks`.
+    /// Returns the failure message of `callbacks`, or `None` if the key holds.
     fn missing_callback(&self) -> Option<String> {
         self.first_missing(|event| self.has_run_callback(event))?;
+        // If the expectation holds once the uncertain events count too, then its result is unknown.
         let Some(missing) = self.first_missing(|event| self.may_have_run_callback(event)) else {
             return Some(causes::UNKNOWN_LIBRARY.to_owned());
         };
@@ -213,20 +240,22 @@ impl<'a> Comparison<'a> {
         ))
     }
 
-    /// The warning about a `received` that has held although `callbacks` would have failed.
-    fn doubt(&self, at: Duration) -> Option<Check> {
+    /// Returns a warning, as a skipped check, if `received` or `received_exactly` has held although
+    /// the events have run no callback in this step. The user probably meant `callbacks`.
+    fn weak_match_warning(&self, at: Duration) -> Option<Check> {
         let counts = |event: &Delivered| self.may_have_run_callback(event);
         let expected = match self.expectation.key {
             EventKey::Callbacks => return None,
             EventKey::Received => &self.expectation.events[self.first_missing(counts)?],
-            // This key has to list the old events and those without a callback too.
+            // `received_exactly` has to list old events and events without a callback too, so it
+            // deserves a warning only if no event at all can have run a callback.
             EventKey::ReceivedExactly if self.events.iter().any(|event| counts(event)) => {
                 return None;
             }
             EventKey::ReceivedExactly => self.expectation.events.last()?,
         };
         let is_old = |event: &&Delivered| {
-            expected.fits(event) && event.read_in.is_some() && !self.window.is_new(event)
+            expected.matches(event) && event.read_in.is_some() && !self.window.is_new(event)
         };
         let event = if self.events.iter().any(is_old) {
             "from before this step"
@@ -245,20 +274,22 @@ impl<'a> Comparison<'a> {
     }
 }
 
-pub(crate) fn list(nodes: &[NodeId]) -> String {
+/// Formats node ids like `1, 2, 3`.
+pub(crate) fn comma_separated(nodes: &[NodeId]) -> String {
     let nodes: Vec<_> = nodes.iter().map(ToString::to_string).collect();
     nodes.join(", ")
 }
 
-/// Formats the last received events.
-struct Shown<'a>(&'a [&'a Delivered]);
+/// Formats sent events for a failure message. Only the last [`MAX_LISTED`] events are listed, and
+/// unread events are marked.
+struct EventListing<'a>(&'a [&'a Delivered]);
 
-impl fmt::Display for Shown<'_> {
+impl fmt::Display for EventListing<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.0.is_empty() {
             return write!(f, "programs received nothing");
         }
-        let left_out = self.0.len().saturating_sub(SHOWN);
+        let left_out = self.0.len().saturating_sub(MAX_LISTED);
         write!(f, "received:")?;
         if left_out > 0 {
             write!(f, " ({left_out} events)")?;
@@ -276,7 +307,7 @@ impl fmt::Display for Shown<'_> {
     }
 }
 
-/// `[quorum quorate false]`
+/// Formats an expected event like `[quorum quorate false]`.
 impl fmt::Display for ExpectedEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "[")?;
@@ -295,10 +326,11 @@ impl fmt::Display for ExpectedEvent {
     }
 }
 
-/// The expectation as the name of a check.
+/// Formats the expectation as the name of its check, like `programs on node 1 received [quorum
+/// quorate true]`.
 impl fmt::Display for EventExpectation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let nodes = list(&self.nodes);
+        let nodes = comma_separated(&self.nodes);
         match self.nodes.len() {
             0 => write!(f, "programs")?,
             1 => write!(f, "programs on node {nodes}")?,

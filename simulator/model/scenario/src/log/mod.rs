@@ -1,4 +1,13 @@
-//! The event log, as text or as JSON lines.
+//! Defines the event log: its records, and their form as text and as JSON lines.
+//!
+//! A simulated cluster logs everything that happens to its nodes and programs. A *recording* has
+//! the same format, but comes from the recorder, a client that watches corosync on a real node.
+//! Each line of either is one [`Record`], and [`LogReader`] parses them again.
+//!
+//! ```text
+//! {"time_us":12345678,"event":"partitioned","groups":[[1],[2,3]]}
+//!     12.345678  cluster    partitioned: {1} {2 3}
+//! ```
 
 mod ncssdk;
 mod read;
@@ -19,21 +28,23 @@ use quorate_conf::escape;
 pub use read::{LogError, LogLine, LogReader, read_log};
 pub use view::{NodeView, OWN_FLAGS, View};
 
-/// The version of the format of logs and recordings: the field `version` of their first event. New events
-/// and fields do not change it; a new meaning of existing ones does.
+/// The format version that logs and recordings carry in the field `version` of their first record.
+/// New events and fields do not change the version, but a new meaning of existing ones does.
 pub const LOG_VERSION: u32 = 1;
 
-/// An event of a simulated cluster, or of a real node as its clients saw it.
+/// One line of an event log: an event with its time and node. The event comes from a simulated
+/// cluster, or from a real node as its clients saw it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Record {
-    /// Virtual time since the cluster was created; in a recording, time since its start.
+    /// The virtual time since the cluster was created. In a recording of a real node, it is the
+    /// time since the recording began.
     #[serde(
         rename = "time_us",
         serialize_with = "micros",
         deserialize_with = "from_micros"
     )]
     pub at: Duration,
-    /// The node; `None` for the whole cluster.
+    /// The node on which the event has happened, or `None` if it concerns the whole cluster.
     #[serde(
         default,
         serialize_with = "node",
@@ -41,12 +52,12 @@ pub struct Record {
         skip_serializing_if = "Option::is_none"
     )]
     pub node: Option<NodeId>,
-    /// The event.
     #[serde(flatten)]
     pub event: LogEvent,
 }
 
-/// An event. Aliases are the names in logs of earlier versions.
+/// Something that has happened in a cluster, as the event log reports it. The serde aliases are the
+/// names that logs of earlier releases use.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
 pub enum LogEvent {
@@ -55,7 +66,7 @@ pub enum LogEvent {
     /// corosync did not start on the node.
     #[serde(alias = "refused")]
     StartFailed {
-        /// The cause.
+        /// Why corosync has refused to start.
         reason: String,
     },
     /// corosync was killed.
@@ -64,273 +75,273 @@ pub enum LogEvent {
     Leaving,
     /// corosync has stopped.
     Stopped,
-    /// The node was paused (SIGSTOP).
+    /// The node's corosync was paused (SIGSTOP).
     Paused,
-    /// The node was resumed (SIGCONT).
+    /// The node's corosync was resumed (SIGCONT).
     Resumed,
     /// The node's machine has lost its power.
     PoweredOff,
-    /// It has power again.
+    /// The node's machine has power again.
     PoweredOn,
-    /// The power cut has changed a file.
+    /// A power cut has changed a file, by losing writes that were not synced.
     WritesLost {
-        /// Its path below the node's directory.
+        /// The file's path, relative to the node's directory.
         file: String,
-        /// How: `is missing`, `has lost the last 8 of 24 bytes`.
+        /// What has happened to the file, as in `is missing` or `has lost the last 8 of 24 bytes`.
         text: String,
     },
     /// A program was started on the node.
-    ProgramStarted {
-        /// Its name.
-        program: String,
-    },
+    ProgramStarted { program: String },
     /// A step has sent a signal to a program.
     ProgramSignalled {
-        /// Its name.
         program: String,
-        /// The signal, as in `SIGKILL`.
+        /// The signal's name, such as `SIGKILL`.
         signal: String,
     },
-    /// A program has ended.
+    /// A program on the node has exited or was killed.
     ProgramEnded {
-        /// Its name.
         program: String,
-        /// The exit status, as a shell shows it.
+        /// The exit status as a shell shows it, which is 128 + N if signal N has killed the
+        /// program.
         status: i32,
-        /// How it ended: `exited with 3`, `was killed by SIGKILL`.
+        /// How the program has ended, as in `exited with 3` or `was killed by SIGKILL`.
         text: String,
-        /// Whether that fails the run.
+        /// Whether the program's end makes the run fail.
         failed: bool,
     },
     /// A program has printed a line.
     Output {
-        /// Its name.
         program: String,
-        /// The line, without its end.
+        /// The line that the program has printed, without the newline.
         text: String,
     },
     /// The network was partitioned.
     Partitioned {
-        /// Nodes of one group reach each other.
+        /// The node ids in each partition. The nodes of one partition can reach each other.
         groups: Vec<Vec<u32>>,
     },
-    /// The partition has ended.
+    /// The network's partition has ended.
     Healed,
-    /// A link of the node was cut.
+    /// One of the node's network links was cut.
     LinkDown {
-        /// Its number.
+        /// The link's number in corosync.conf.
         link: u8,
     },
-    /// A link of the node works again.
+    /// One of the node's network links works again.
     LinkUp {
-        /// Its number.
+        /// The link's number in corosync.conf.
         link: u8,
     },
-    /// A ring formed.
+    /// A new ring (corosync's term for a membership) has formed.
     Ring {
-        /// Its id, as corosync prints it.
+        /// The ring's id as corosync prints it, such as `1.10`.
         ring: String,
-        /// Its members.
+        /// The ids of the nodes in the ring.
         members: Vec<u32>,
     },
-    /// The node's synchronization waits for its quorum device.
+    /// The node cannot finish synchronizing with a new ring until its quorum device has polled.
     #[serde(alias = "waits_for_device")]
     SyncWaitsForQdevice,
-    /// The node has synchronized, or gained or lost quorum.
+    /// The node has finished synchronizing with a new ring, or has gained or lost quorum.
     Quorum {
         /// Whether the node considers its partition quorate.
         quorate: bool,
-        /// The number of members.
+        /// The number of nodes in the node's ring.
         members: usize,
-        /// Total votes.
+        /// The sum of the votes that are present in the node's partition.
         votes: u32,
-        /// Expected votes.
+        /// The number of votes that the whole cluster is expected to have.
         expected: u32,
-        /// Votes required for quorum.
+        /// The number of votes that a partition requires to be quorate.
         quorum: u32,
     },
-    /// The node multicasts a message.
+    /// The node's corosync multicasts a message to its ring.
     #[serde(alias = "sends")]
     Multicast {
-        /// Summary.
+        /// A summary of the multicast message.
         message: String,
     },
-    /// A client sent a request.
+    /// A client sent a request to the node's corosync.
     Request {
-        /// The connection.
+        /// The number that identifies the client's connection in the log.
         client: u64,
-        /// Summary.
+        /// A summary of the request.
         request: String,
     },
-    /// A client received a reply.
+    /// A client received corosync's reply to its request.
     Reply {
-        /// The connection.
+        /// The number that identifies the client's connection in the log.
         client: u64,
-        /// Summary.
+        /// A summary of the reply.
         #[serde(deserialize_with = "from_reply")]
         reply: String,
     },
-    /// A program's call failed without a request and a reply in the log.
+    /// A program's call has failed, and no `Request` or `Reply` in the log shows it. An example is
+    /// a refused attempt to connect.
     CallRefused {
-        /// As in `cpg_initialize`.
+        /// The name of the function that has failed, such as `cpg_initialize`.
         function: String,
-        /// As in `CS_ERR_TRY_AGAIN`.
+        /// The name of the error that the call has returned, such as `CS_ERR_TRY_AGAIN`.
         error: String,
     },
-    /// A client received an event.
+    /// A client received an event from one of corosync's services.
     #[serde(alias = "notified")]
     Notification {
-        /// The connection.
+        /// The number that identifies the client's connection in the log.
         client: u64,
-        /// Summary.
+        /// A summary of the event that the client has received.
         notification: String,
     },
     /// The node's corosync has accepted a program's cpg message, or a fragment of one.
     CpgSent {
-        /// Identifies the message among those of this node. The numbers rise, with gaps.
+        /// A number that identifies the message among those that this node has sent. The numbers
+        /// rise, with gaps.
         number: u64,
     },
-    /// The node's corosync has queued a cpg message for a client. The notification follows.
+    /// The node's corosync has queued a cpg message for a client. A [`Self::Notification`] with the
+    /// message follows.
     CpgDelivered {
-        /// The connection.
+        /// The number that identifies the receiving client's connection in the log.
         client: u64,
         /// The node that has sent the message.
         from: u32,
-        /// The number of [`Self::CpgSent`].
+        /// The number that the message has in the sender's [`Self::CpgSent`].
         number: u64,
     },
-    /// A process of the node has ended, but stays in its cpg group, as `dead-members` allows.
+    /// A process of the node has ended, but remains a member of its cpg group. This reproduces a
+    /// defect of corosync, and requires `dead-members` in `compat`.
     DeadMember {
-        /// The group's name, escaped to printable ASCII.
+        /// The name of the cpg group, escaped to printable ASCII.
         group: String,
-        /// What removes the process.
+        /// The event that will remove the dead process from the group.
         until: KeptUntil,
     },
-    /// A client connected.
+    /// A client connected to a service of the node's corosync.
     ClientConnected {
-        /// The connection.
+        /// The number that identifies the new connection in later records.
         client: u64,
-        /// The service.
+        /// The name of the service, such as `cpg`.
         service: Cow<'static, str>,
-        /// Whose library it has used, if that is known.
+        /// Whether the client has used corosync's library or Quorate's, if that is known.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         library: Option<Vendor>,
-        /// Whether libncssdk has opened the connection for itself.
+        /// Whether libncssdk has opened the connection for its own purposes, and not the program.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         ncssdk: bool,
     },
-    /// A program has called libncssdk.
+    /// A program has called a function of libncssdk.
     NcsCall(NcsCall),
     /// A call of libncssdk has returned.
     NcsReturn {
-        /// The call.
+        /// The call that has returned.
         #[serde(flatten)]
         call: NcsCall,
-        /// As in `NCS_SUCCESS`.
+        /// The name of the call's result, such as `NCS_SUCCESS`.
         result: String,
     },
-    /// libncssdk has called a program's epoch callback.
+    /// libncssdk has called a program's epoch callback, which reports a new membership.
     Epoch(Epoch),
-    /// A client disconnected.
+    /// A client's connection to the node's corosync has ended.
     #[serde(alias = "client_gone")]
     ClientDisconnected {
-        /// The connection.
+        /// The number that identifies the client's connection in the log.
         client: u64,
     },
     /// A fault was injected.
     Fault {
-        /// The affected connection.
+        /// The number of the connection that the fault affects, if it affects a single one.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         client: Option<u64>,
-        /// Summary.
+        /// A summary of what the fault has done.
         text: String,
     },
     /// A timer of votequorum expired.
     Timer {
-        /// The timer.
+        /// The name of the timer that has expired.
         timer: Cow<'static, str>,
     },
-    /// An action of the simulated quorum device.
+    /// The node's simulated quorum device has done something, such as changing its vote.
     #[serde(alias = "device")]
     Qdevice {
-        /// The action.
+        /// A description of what the quorum device has done.
         action: String,
     },
     /// A cmap key was set or removed.
     Key {
-        /// Its name.
+        /// The name of the cmap key.
         key: String,
-        /// Its value; `None` if it was removed.
+        /// The key's new value as text, or `None` if the key was removed.
         value: Option<String>,
     },
     /// The node reloads its configuration.
     Reload,
-    /// A line of votequorum's log.
+    /// The node's corosync has logged a message, or the simulator warns about the node.
     Log {
-        /// Its level.
+        /// The severity of the message, such as `notice` or `warning`.
         level: Cow<'static, str>,
-        /// The message.
         text: String,
     },
-    /// The scenario has examined what a program did, or an expectation did not hold.
+    /// The scenario has checked what a program did, or one of its expectations did not hold.
     Check {
-        /// The expectation.
+        /// The name of the check, which says what was expected.
         check: String,
-        /// The difference, or `None` if the expectation held.
+        /// What was found in place of the expected result, or `None` if the expectation held.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         failure: Option<String>,
         /// What the command of a failed check printed.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         output: Option<String>,
     },
-    /// An invariant was violated.
+    /// The cluster itself has violated an invariant, as by having two quorate partitions.
     Violation {
-        /// Description.
+        /// A description of the violation.
         text: String,
     },
-    /// The first line of a recording.
+    /// The first record of a recording, which is a log that was captured on a real node.
     Recording {
-        /// [`LOG_VERSION`] of the release that wrote it.
+        /// The [`LOG_VERSION`] of the release that has written the recording.
         version: u32,
-        /// Date and time at which `time_us` is 0 (RFC 3339, UTC).
+        /// The date and time at which the recording's `time_us` is 0, in RFC 3339 format and UTC.
         began: String,
     },
-    /// The recorder has connected to corosync.
+    /// The recorder, which watches a real node, has connected to corosync.
     Connected,
-    /// The recorder can't connect to corosync, or has lost its connection.
+    /// The recorder, which watches a real node, can't connect to corosync or has lost its
+    /// connection.
     Disconnected {
-        /// The cause.
+        /// Why the recorder has no connection.
         reason: String,
     },
-    /// The node's configuration when the recorder connected: cmap keys with their values as text.
+    /// The configuration that a real node had when the recorder connected to it.
     Configured {
-        /// `totem.*`, `quorum.*` and `nodelist.*`.
+        /// The cmap keys `totem.*`, `quorum.*` and `nodelist.*`, with their values as text.
         keys: BTreeMap<String, String>,
     },
-    /// The recorder received an event of another service than votequorum.
+    /// The recorder, which watches a real node, received an event from a service other than
+    /// votequorum.
     #[serde(alias = "told")]
     ServiceEvent {
-        /// The service.
+        /// The name of the service that has sent the event.
         service: String,
-        /// Summary.
+        /// A summary of the event that the recorder has received.
         notification: String,
     },
-    /// The node's view of the cluster.
+    /// A snapshot of what the node's votequorum reports about the cluster.
     View(View),
 }
 
-/// How long corosync keeps the process of a [`LogEvent::DeadMember`].
+/// How long corosync keeps a dead process in its cpg group; see [`LogEvent::DeadMember`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum KeptUntil {
-    /// The other nodes list the process until the next ring.
+    /// The other nodes list the dead process as a member until the next ring forms.
     NextRing,
-    /// All nodes list the process until its node's corosync ends.
+    /// All nodes list the dead process as a member until corosync ends on the process's node.
     Restart,
 }
 
 impl LogEvent {
-    /// A [`Self::CallRefused`].
+    /// Creates the [`Self::CallRefused`] for a call of `function` that has failed with `error`.
     #[must_use]
     pub fn refusal(function: &str, error: CsError) -> Self {
         Self::CallRefused {
@@ -339,7 +350,8 @@ impl LogEvent {
         }
     }
 
-    /// Whether the event is a detail that `quorate run` shows in its log file only.
+    /// Returns whether the event is a detail, which `quorate run` writes to its log file but does
+    /// not print.
     #[must_use]
     pub fn is_detail(&self) -> bool {
         match self {
@@ -380,7 +392,8 @@ fn from_node<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<NodeId
     u32::deserialize(deserializer).map(|node| Some(NodeId(node)))
 }
 
-/// Logs of commit 0eff435 have the number of a `cs_error_t` in place of its name.
+/// Deserializes the summary of a reply. Some old logs have the number of a `cs_error_t` there,
+/// which is replaced by the error's name.
 fn from_reply<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
     let reply = String::deserialize(deserializer)?;
     let error = reply.parse().ok().and_then(CsError::from_number);
@@ -388,13 +401,14 @@ fn from_reply<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::E
 }
 
 impl Record {
-    /// The record as one line of JSON, without the newline.
+    /// Returns the record as one line of JSON, without the newline.
     #[must_use]
     pub fn to_json(&self) -> String {
         json_line(self)
     }
 
-    /// [`Self::to_json`] for the first line of a simulated cluster's log, which has the format's version.
+    /// Returns the record as the first line of a simulated cluster's log. That line is
+    /// [`Self::to_json`] with an additional field for the format's version.
     #[must_use]
     pub fn to_first_json(&self) -> String {
         #[derive(Serialize)]
@@ -410,13 +424,16 @@ impl Record {
     }
 }
 
+/// Serializes a value as one line of JSON, escaped so that it is safe to print on a terminal.
 fn json_line(value: &impl Serialize) -> String {
-    // Strings, numbers and lists of them cannot fail to be written.
+    // Serialization cannot fail, because records contain only strings, numbers and collections of
+    // them.
     let json = serde_json::to_string(value).unwrap_or_default();
     escape(&json).into_owned()
 }
 
-/// `    12.345678  node 2  quorate, 3 of 3 votes, quorum 2`
+/// Formats a record as a line of the text log, with columns for the time in seconds, the node and
+/// the event.
 impl fmt::Display for Record {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (seconds, micros) = (self.at.as_secs(), self.at.subsec_micros());
@@ -429,7 +446,7 @@ impl fmt::Display for Record {
     }
 }
 
-/// `1 2 3`
+/// Formats node ids with spaces between them, like `1 2 3`.
 pub struct Spaced<'a>(pub &'a [u32]);
 
 impl fmt::Display for Spaced<'_> {

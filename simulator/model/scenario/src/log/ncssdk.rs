@@ -1,4 +1,4 @@
-//! The calls and the callback of Novell's SDK, as the log has them.
+//! Defines how the event log describes the calls and the callback of Novell's SDK (libncssdk).
 
 use std::fmt;
 
@@ -6,30 +6,33 @@ use serde::{Deserialize, Serialize};
 
 use super::Spaced;
 
-/// A call of libncssdk.
+/// A program's call of a function of libncssdk, as the event log describes it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct NcsCall {
-    /// As in `NCS_Lock`.
+    /// The name of the called function, such as `NCS_Lock`.
     pub function: String,
-    /// The key of the lock, with escapes for bytes that are not printable ASCII.
+    /// The key of the lock that the call concerns, with escapes for bytes that are not printable
+    /// ASCII. It is empty if the call concerns no lock.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub key: String,
 }
 
-/// The arguments of an epoch callback, with node ids in place of masks.
+/// The arguments of libncssdk's epoch callback, which reports a new membership. The nodes are given
+/// by their ids, whereas the C callback receives bit masks.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Epoch {
-    /// `GroupEpoch`.
+    /// The callback's `GroupEpoch`, which numbers the memberships.
     pub epoch: u32,
-    /// `Members`. The list is empty if the program's node has left the cluster.
+    /// The nodes in the callback's `Members`. The list is empty if the program's node has left the
+    /// cluster.
     pub members: Vec<u32>,
-    /// `FailedMask`.
+    /// The nodes in the callback's `FailedMask`, which have failed since the previous epoch.
     pub failed: Vec<u32>,
-    /// `MasterMask`, or 0 if there is no master.
+    /// The id of the master node in the callback's `MasterMask`, or 0 if there is no master.
     pub master: u32,
 }
 
-/// `NCS_Lock "job"`
+/// Formats a call like `NCS_Lock "job"`.
 impl fmt::Display for NcsCall {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.key.as_str() {
@@ -39,7 +42,7 @@ impl fmt::Display for NcsCall {
     }
 }
 
-/// `epoch 145 (members 1 2, failed 3, master 2)`
+/// Formats an epoch like `epoch 145 (members 1 2, failed 3, master 2)`.
 impl fmt::Display for Epoch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.members.is_empty() {

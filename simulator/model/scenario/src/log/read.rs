@@ -1,4 +1,9 @@
-//! Parses logs.
+//! Parses an event log, one line at a time.
+//!
+//! A log is often damaged or foreign, and should still be of use. A node that was killed or fenced
+//! leaves an incomplete last line or trailing NUL bytes, and a later release may write events that
+//! this one does not know. The reader skips both, and keeps a warning for its caller. Any other
+//! invalid line is an error that names the line.
 
 use std::io::{BufRead, Read as _};
 use std::time::Duration;
@@ -8,31 +13,31 @@ use thiserror::Error;
 use super::{LOG_VERSION, LogEvent, Record};
 use quorate_conf::input::MAX_SIZE;
 
-/// A record with its line number.
+/// A record of an event log, with the number of the line that it was read from.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LogLine {
-    /// From 1.
+    /// The line number, counted from 1.
     pub number: usize,
-    /// The record.
     pub record: Record,
 }
 
-/// An invalid log, with the line of the error.
+/// An error or a warning about one line of an event log.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 #[error("{file}:{line}: {reason}")]
 pub struct LogError {
     /// The file's name, as given by the user.
     pub file: String,
-    /// From 1.
+    /// The number of the offending line, counted from 1.
     pub line: usize,
-    /// The cause.
+    /// What is wrong with the line.
     pub reason: String,
 }
 
 impl LogError {
-    /// An error in a line of a file.
+    /// Creates an error about a line of the named log file.
     pub fn new(file: &str, line: usize, reason: impl Into<String>) -> Self {
-        let (file, reason) = (file.to_owned(), reason.into());
+        let file = file.to_owned();
+        let reason = reason.into();
         Self { file, line, reason }
     }
 }
@@ -46,7 +51,7 @@ enum LineError {
     TooLong,
     #[error("not a log: expected a JSON object in each line")]
     NotAnObject,
-    #[error("{}", invalid(.0))]
+    #[error("{}", describe_invalid(.0))]
     Invalid(serde_json::Error),
     #[error("this release does not know the event `{0}`; all unknown events are left out")]
     UnknownEvent(String),
@@ -63,37 +68,42 @@ enum LineError {
     InvalidVersion,
 }
 
-/// Parses a whole log as a [`LogReader`] does, without the warning.
+/// Parses a whole log from memory. Unlike with a [`LogReader`], the warnings about skipped lines
+/// are lost.
 ///
 /// # Errors
 ///
-/// The reader's first error.
+/// If the log is empty or has an invalid line; see [`LogReader`].
 pub fn read_log(file: &str, text: &str) -> Result<Vec<LogLine>, LogError> {
     LogReader::new(file, text.as_bytes()).collect()
 }
 
-/// Parses a log, one [`Record::to_json`] a line, and keeps none of it. Empty lines are skipped.
+/// An iterator over the records of an event log, which has one [`Record::to_json`] in each line. It
+/// holds only the current line in memory, and skips empty lines.
 ///
-/// It ends with an error if a line is invalid, too long, earlier than the one before or of another version, and if there
-/// are no records. A node that was killed or fenced leaves an incomplete last line or NUL bytes: the log is read up to there,
-/// with a [warning](Self::warning).
+/// The iterator ends with an error if the log has no records, or if a line is invalid, too long,
+/// earlier than the previous line or of an unsupported format version. A node that was killed or
+/// fenced leaves an incomplete last line or NUL bytes. Such a log is read up to there, with a
+/// [warning](Self::warning).
 #[derive(Debug)]
 pub struct LogReader<'a, R> {
     file: &'a str,
     input: R,
-    /// The current line and its number.
+    /// The current line, including its newline if it has one.
     bytes: Vec<u8>,
+    /// The number of the current line, counted from 1.
     number: usize,
+    /// The number of bytes that have been read from `input`.
     size: u64,
-    /// The time of the last record.
-    now: Option<Duration>,
+    /// The time of the previous record, or `None` until a record has been read.
+    last_time: Option<Duration>,
     warning: Option<LogError>,
     unknown_event: Option<LogError>,
     has_ended: bool,
 }
 
 impl<'a, R: BufRead> LogReader<'a, R> {
-    /// `file` is the log's name in errors.
+    /// Creates a reader for the log in `input`. `file` is the name that errors use for the log.
     pub fn new(file: &'a str, input: R) -> Self {
         Self {
             file,
@@ -101,28 +111,31 @@ impl<'a, R: BufRead> LogReader<'a, R> {
             bytes: Vec::new(),
             number: 0,
             size: 0,
-            now: None,
+            last_time: None,
             warning: None,
             unknown_event: None,
             has_ended: false,
         }
     }
 
-    /// The bytes that were read so far.
+    /// Returns the number of bytes of the log that have been read so far.
     pub fn size(&self) -> u64 {
         self.size
     }
 
-    /// Says where the log was cut off, once it is read to its end.
+    /// Returns a warning if the log's last line was cut off or left out. Call this after reading
+    /// the log to its end.
     pub fn warning(&self) -> Option<&LogError> {
         self.warning.as_ref()
     }
 
-    /// Names the first event that was skipped, because only a later release knows it.
+    /// Returns a warning about the first event that was skipped because this release does not know
+    /// it.
     pub fn unknown_event(&self) -> Option<&LogError> {
         self.unknown_event.as_ref()
     }
 
+    /// Returns the next record with a known event, or `None` at the end of the log.
     fn next_record(&mut self) -> Result<Option<Record>, LineError> {
         while self.read_line()? {
             match self.parse_line() {
@@ -136,20 +149,22 @@ impl<'a, R: BufRead> LogReader<'a, R> {
         Ok(None)
     }
 
-    /// Reads the next line that is not empty; `false` at the end.
+    /// Reads the next line that is not blank into `self.bytes`. Returns false at the end of the
+    /// log.
     fn read_line(&mut self) -> Result<bool, LineError> {
         loop {
             self.number += 1;
             self.bytes.clear();
             let mut input = self.input.by_ref().take(MAX_SIZE as u64);
-            let read = input.read_until(b'\n', &mut self.bytes);
-            if read? == 0 {
+            if input.read_until(b'\n', &mut self.bytes)? == 0 {
                 return Ok(false);
             }
             self.size += self.bytes.len() as u64;
+            // A line over the limit is an error, unless it is the run of NUL bytes with which a
+            // crash has ended the file.
             if self.bytes.len() == MAX_SIZE && !self.bytes.ends_with(b"\n") {
                 let is_nul = |byte: std::io::Result<u8>| matches!(byte, Ok(0));
-                let is_cut = self.now.is_some() && self.bytes.ends_with(b"\0");
+                let is_cut = self.last_time.is_some() && self.bytes.ends_with(b"\0");
                 if !is_cut || !self.input.by_ref().bytes().all(is_nul) {
                     return Err(LineError::TooLong);
                 }
@@ -160,19 +175,24 @@ impl<'a, R: BufRead> LogReader<'a, R> {
         }
     }
 
-    /// The record of the current line; `None` if it is the last one and invalid.
+    /// Parses the current line. Returns `None`, and keeps a warning, if the line is an invalid last
+    /// line without a newline that follows valid records.
     fn parse_line(&mut self) -> Result<Option<Record>, LineError> {
         let bytes = &self.bytes;
         let line = || String::from_utf8_lossy(bytes);
         let warning = |reason: &str| LogError::new(self.file, self.number, reason);
-        // Before the record, which a newer version may write differently.
-        if self.now.is_none() {
+        // The version is checked before the first record is parsed, because a newer format may
+        // write that record differently.
+        if self.last_time.is_none() {
             validate_version(&line())?;
         }
+        // A crash may have left NUL bytes after the last line, so the line is parsed without them.
         let end = bytes.iter().rposition(|byte| *byte != 0);
         let content = &bytes[..end.map_or(0, |last| last + 1)];
         let parsed = serde_json::from_slice::<Record>(content);
         let is_last = !bytes.ends_with(b"\n");
+        // A syntax error suggests that the line is incomplete. A data error means complete JSON
+        // with wrong fields.
         let is_cut =
             parsed.as_ref().is_err_and(|error| !error.is_data()) || content.len() < bytes.len();
         if is_last && is_cut {
@@ -180,18 +200,16 @@ impl<'a, R: BufRead> LogReader<'a, R> {
                 "the log is cut off in this line, and is read up to there",
             ));
         }
-        if let Some(name) = parsed
-            .as_ref()
-            .err()
-            .and_then(|error| unknown_name(content, error))
-        {
+        let error = parsed.as_ref().err();
+        if let Some(name) = error.and_then(|error| unknown_event_name(content, error)) {
             return Err(LineError::UnknownEvent(name));
         }
         let record = match parsed {
             Ok(record) => record,
-            // Earlier releases have read such a log.
-            Err(cause) if is_last && self.now.is_some() => {
-                let reason = format!("{}; the line is left out", invalid(&cause));
+            // An invalid last line without a newline is left out even if its JSON is complete, for
+            // compatibility with the logs that earlier releases accept.
+            Err(cause) if is_last && self.last_time.is_some() => {
+                let reason = format!("{}; the line is left out", describe_invalid(&cause));
                 self.warning.get_or_insert(warning(&reason));
                 return Ok(None);
             }
@@ -200,18 +218,19 @@ impl<'a, R: BufRead> LogReader<'a, R> {
             }
             Err(cause) => return Err(LineError::Invalid(cause)),
         };
-        let begins = matches!(record.event, LogEvent::Recording { .. });
-        if begins {
+        let begins_recording = matches!(record.event, LogEvent::Recording { .. });
+        if begins_recording {
             validate_version(&line())?;
         }
-        if Some(record.at) < self.now {
-            return Err(if begins || line().contains("\"version\":") {
+        // If time goes back at a line that can begin a log, two logs were probably concatenated.
+        if Some(record.at) < self.last_time {
+            return Err(if begins_recording || line().contains("\"version\":") {
                 LineError::SecondLog
             } else {
                 LineError::TimeGoesBack
             });
         }
-        self.now = Some(record.at);
+        self.last_time = Some(record.at);
         Ok(Some(record))
     }
 }
@@ -227,7 +246,7 @@ impl<R: BufRead> Iterator for LogReader<'_, R> {
         self.has_ended = !matches!(record, Ok(Some(_)));
         let (file, number) = (self.file, self.number);
         match record {
-            Ok(None) if self.now.is_none() => {
+            Ok(None) if self.last_time.is_none() => {
                 let empty = LogError::new(file, 1, "the log is empty");
                 Some(Err(self.unknown_event.take().unwrap_or(empty)))
             }
@@ -237,7 +256,8 @@ impl<R: BufRead> Iterator for LogReader<'_, R> {
     }
 }
 
-/// Refuses a line that names a version that this release cannot read. A log without one has version 1.
+/// Fails if the line has a field `version` that this release cannot read. A log without that field
+/// has version 1.
 fn validate_version(line: &str) -> Result<(), LineError> {
     let record: serde_json::Value = serde_json::from_str(line).unwrap_or_default();
     let Some(version) = record.get("version") else {
@@ -250,8 +270,8 @@ fn validate_version(line: &str) -> Result<(), LineError> {
     }
 }
 
-/// Returns the name of a line's event, if that name has caused the error.
-fn unknown_name(line: &[u8], error: &serde_json::Error) -> Option<String> {
+/// Returns the name of a line's event if parsing has failed because that name is unknown.
+fn unknown_event_name(line: &[u8], error: &serde_json::Error) -> Option<String> {
     let record: serde_json::Value = serde_json::from_slice(line).ok()?;
     let name = record.get("event")?.as_str()?;
     let is_cause = error
@@ -260,8 +280,9 @@ fn unknown_name(line: &[u8], error: &serde_json::Error) -> Option<String> {
     is_cause.then(|| name.to_owned())
 }
 
-/// Strips the parser's position, which counts from the start of the line.
-fn invalid(error: &serde_json::Error) -> String {
+/// Formats a JSON error for the user. The parser's position is removed, because it counts from the
+/// start of the line and not of the file.
+fn describe_invalid(error: &serde_json::Error) -> String {
     let text = error.to_string();
     let (reason, _) = text.rsplit_once(" at line ").unwrap_or((&text, ""));
     format!("invalid record: {reason}")

@@ -1,4 +1,7 @@
-//! A node's view of its cluster at one moment.
+//! Defines the snapshot of a node's quorum state that the event log can contain.
+//!
+//! The same snapshot can be taken on a real node and on a simulated one, so that a recording can be
+//! compared with the simulation.
 
 use std::fmt;
 
@@ -7,41 +10,42 @@ use serde::{Deserialize, Serialize};
 
 use super::Spaced;
 
-/// What a client of votequorum can query on one node.
+/// Everything that a client of votequorum can query on one node at one moment.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct View {
-    /// The ring's id, as corosync prints it.
+    /// The id of the node's ring as corosync prints it, such as `1.10`.
     pub ring: String,
-    /// The ring's members, ascending.
+    /// The ids of the ring's members, in ascending order.
     pub members: Vec<u32>,
-    /// Whether they are quorate.
+    /// Whether the node considers its partition quorate.
     pub quorate: bool,
-    /// Total votes.
+    /// The sum of the votes that are present in the node's partition.
     pub votes: u32,
-    /// Expected votes.
+    /// The number of votes that the node expects the whole cluster to have.
     pub expected: u32,
-    /// Highest expected votes among the members.
+    /// The highest value of expected votes among the members.
     pub highest_expected: u32,
-    /// Votes required for quorum.
+    /// The number of votes that a partition requires to be quorate.
     pub quorum: u32,
-    /// `votequorum_info.flags` of the node itself, masked with [`OWN_FLAGS`].
+    /// The bits of `votequorum_info.flags` that describe the node itself; see [`OWN_FLAGS`].
     pub flags: u32,
-    /// All nodes that votequorum knows, ascending.
+    /// All nodes that votequorum knows, in ascending order of ids.
     pub nodes: Vec<NodeView>,
 }
 
-/// What votequorum knows of one node.
+/// What one node's votequorum knows about a node of the cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct NodeView {
-    /// The node's id.
     pub id: u32,
-    /// 1 member, 2 dead, 3 leaving (`votequorum_info.node_state`).
+    /// The node's `votequorum_info.node_state`: 1 for a member, 2 if it is dead, 3 if it is
+    /// leaving.
     pub state: u32,
-    /// Its votes.
+    /// The number of votes that the node has.
     pub votes: u32,
-    /// Its expected votes.
+    /// The number of votes that the node expects the whole cluster to have.
     pub expected: u32,
-    /// `votequorum_info.flags` of its quorum device; 0 without one.
+    /// The bits of `votequorum_info.flags` that describe the node's quorum device, or 0 if the node
+    /// has no device.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub device: u32,
 }
@@ -56,9 +60,10 @@ fn is_zero(flags: &u32) -> bool {
 }
 
 impl View {
-    /// The view of a simulated node.
+    /// Takes a snapshot of a simulated node's votequorum.
     #[must_use]
     pub fn of(engine: &Engine) -> Self {
+        // As in `votequorum_getinfo`, the id 0 stands for the local node here.
         let own = engine.node_info(NodeId::QDEVICE);
         let own = |field: fn(&NodeInfo) -> u32| own.as_ref().map_or(0, field);
         let known = engine.nodes().filter(|node| node.id != NodeId::QDEVICE);
@@ -89,7 +94,7 @@ impl View {
     }
 }
 
-/// `ring 1.10 of 1 2 3, quorate: 3 of 3 votes, quorum 2`
+/// Formats a view like `ring 1.10 of 1 2 3, quorate: 3 of 3 votes, quorum 2`.
 impl fmt::Display for View {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let word = if self.quorate {

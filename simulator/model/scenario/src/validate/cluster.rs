@@ -1,4 +1,4 @@
-//! Validates the section `[cluster]`.
+//! Validates the table `[cluster]`, which gives the nodes and their configuration.
 
 use std::collections::BTreeSet;
 
@@ -7,12 +7,14 @@ use toml::{Spanned, Value};
 
 use super::source::Source;
 use crate::error::{ScenarioError, ScenarioErrorKind};
-use crate::toml_schema::RawCluster;
+use crate::node_names::MAX_NODES;
 use crate::scenario::Scenario;
+use crate::toml_schema::RawCluster;
 use crate::toml_values::number;
 use quorate_conf::{ClusterConfig, Machine, is_quorum_key};
 
-/// A scenario that has only this cluster.
+/// Validates the table `[cluster]`, and returns a scenario in which only the cluster's fields are
+/// set.
 pub(super) fn cluster(
     source: &Source<'_>,
     raw: &Spanned<RawCluster>,
@@ -39,18 +41,7 @@ pub(super) fn cluster(
         source.require(set_votes(&mut config, votes.get_ref()), votes, reason)?;
     }
     for (name, value) in &cluster.quorum {
-        let set = |config: &mut ClusterConfig| {
-            if !is_quorum_key(name) {
-                return Err(format!(
-                    "quorum.{name}: votequorum does not read such a key"
-                ));
-            }
-            let text = plain_text(value.get_ref()).ok_or("expected a number or a text")?;
-            config
-                .set_quorum(name, &text)
-                .map_err(|error| error.to_string())
-        };
-        let result = set(&mut config);
+        let result = set_quorum_key(&mut config, name, value.get_ref());
         result.map_err(|text| source.error(value.span(), ScenarioErrorKind::Key(text)))?;
     }
     let mut compat = Compat::default();
@@ -68,7 +59,8 @@ pub(super) fn cluster(
     })
 }
 
-/// The machine that `hosts` and `other_machine` describe.
+/// Returns the machine on which the scenario's corosync.conf is to be interpreted, according to the
+/// keys `hosts` and `other_machine`. Warnings about the hosts file go into `warnings`.
 fn machine(
     source: &Source<'_>,
     cluster: &RawCluster,
@@ -78,22 +70,27 @@ fn machine(
     if let Some(file) = &cluster.hosts {
         (machine, *warnings) = machine.with_hosts_file(file.get_ref(), &source.content(file)?);
     }
-    Ok(match cluster.other_machine {
-        true => machine.other(),
-        false => machine,
-    })
+    if cluster.other_machine {
+        machine = machine.other();
+    }
+    Ok(machine)
 }
 
+/// Reads the key `nodes`, which is a number of nodes or a list of unique ids above 0.
 fn node_ids(value: &Value) -> Option<Vec<u32>> {
+    let limit = MAX_NODES as usize;
     let ids: Vec<u32> = match value {
-        Value::Integer(count) => (1..=u32::try_from(*count).ok()?).take(2001).collect(),
+        // One id too many is enough to refuse a huge count, without allocating all its ids.
+        Value::Integer(_) => (1..=number(value)?).take(limit + 1).collect(),
         Value::Array(ids) => ids.iter().map(number).collect::<Option<_>>()?,
         _ => return None,
     };
     let is_unique = BTreeSet::from_iter(&ids).len() == ids.len();
-    ((1..=2000).contains(&ids.len()) && is_unique && !ids.contains(&0)).then_some(ids)
+    ((1..=limit).contains(&ids.len()) && is_unique && !ids.contains(&0)).then_some(ids)
 }
 
+/// Applies the key `votes`, which is one number for all nodes or a list with a number for each
+/// node. Returns `None` if the value is neither.
 fn set_votes(config: &mut ClusterConfig, value: &Value) -> Option<()> {
     let nodes: Vec<NodeId> = config.nodes().iter().map(|node| node.id).collect();
     let votes: Vec<u32> = match value {
@@ -109,18 +106,26 @@ fn set_votes(config: &mut ClusterConfig, value: &Value) -> Option<()> {
     Some(())
 }
 
-/// A value as in corosync.conf, where `true` and `false` are 1 and 0.
-fn plain_text(value: &Value) -> Option<String> {
-    match value {
-        Value::Integer(number) => Some(number.to_string()),
-        Value::Boolean(on) => Some(u8::from(*on).to_string()),
-        Value::String(text) => Some(text.clone()),
-        _ => None,
+/// Sets a key of `[cluster.quorum]`, or returns the reason why the key or its value is invalid.
+/// `true` and `false` are stored as 1 and 0, as corosync.conf writes them.
+fn set_quorum_key(config: &mut ClusterConfig, name: &str, value: &Value) -> Result<(), String> {
+    if !is_quorum_key(name) {
+        return Err(format!(
+            "quorum.{name}: votequorum does not read such a key"
+        ));
     }
+    let text = match value {
+        Value::Integer(number) => number.to_string(),
+        Value::Boolean(on) => u8::from(*on).to_string(),
+        Value::String(text) => text.clone(),
+        _ => return Err("expected a number or a text".to_owned()),
+    };
+    let result = config.set_quorum(name, &text);
+    result.map_err(|error| error.to_string())
 }
 
-/// Enables behaviour of the original by its name in scenarios. Returns `None` if the name is
-/// unknown.
+/// Turns on the behaviour of corosync that a word of the key `compat` names, such as
+/// `uint8-quorum`. Returns `None` if the word is unknown.
 pub fn add_compat(compat: &mut Compat, word: &str) -> Option<()> {
     match word {
         "uint8-quorum" => compat.uint8_quorum = true,

@@ -1,11 +1,10 @@
-//! Validates `callbacks`, `received` and `received_exactly`.
-
-use std::ops::Range;
+//! Validates the lists of expected events in the keys `callbacks`, `received` and
+//! `received_exactly`.
 
 use quorate_engine::NodeId;
 use toml::{Spanned, Value};
 
-use super::source::{Source, States};
+use super::source::{NodeStates, Source};
 use crate::api::Argument;
 use crate::client_event::{arguments_of, events_of, sources};
 use crate::error::{ScenarioError, ScenarioErrorKind};
@@ -13,13 +12,15 @@ use crate::event_expectation::{EventExpectation, EventKey, ExpectedEvent};
 use crate::toml_schema::RawEvent;
 use crate::toml_values::number;
 
-/// A list of events in the file.
+/// The value of `callbacks`, `received` or `received_exactly` before validation, or `None` if the
+/// key is absent.
 pub(super) type RawEventList = Option<Spanned<Vec<Spanned<RawEvent>>>>;
 
-/// Validates the lists of events of a table.
+/// Validates the three lists of events that one `expect` table can have. `nodes` is the table's key
+/// `node`, or is empty for all nodes. `known` contains all nodes of the cluster.
 pub(super) fn event_expectations(
     source: &Source<'_>,
-    known: &States,
+    known: &NodeStates,
     nodes: &[NodeId],
     lists: [(&RawEventList, EventKey); 3],
 ) -> Result<Vec<EventExpectation>, ScenarioError> {
@@ -27,15 +28,13 @@ pub(super) fn event_expectations(
     for (list, key) in lists {
         let Some(list) = list else { continue };
         let events = list.get_ref().iter();
-        let events = events
-            .map(|event| expected(known, event).map_err(|(span, kind)| source.error(span, kind)));
+        let events = events.map(|event| expected_event(source, known, event));
         let events = events.collect::<Result<Vec<_>, _>>()?;
-        let span: Range<usize> = list.span();
         if events.is_empty() && key != EventKey::ReceivedExactly {
-            return Err(source.error(span, ScenarioErrorKind::NoExpectation));
+            return source.fail(list, ScenarioErrorKind::NoExpectation);
         }
         let expectation = EventExpectation {
-            line: source.line(&span),
+            line: source.line(&list.span()),
             nodes: nodes.to_vec(),
             key,
             events,
@@ -44,16 +43,12 @@ pub(super) fn event_expectations(
             all.push(expectation);
             continue;
         }
-        if let Some(node) = expectation
-            .events
-            .iter()
-            .filter_map(|it| it.node)
-            .find(|it| !nodes.contains(it))
-        {
+        let mut event_nodes = expectation.events.iter().filter_map(|event| event.node);
+        if let Some(node) = event_nodes.find(|node| !nodes.contains(node)) {
             let reason = format!("has an event of node {node}; add that node to the key node");
             return source.fail(list, reason);
         }
-        // One node's callback must not stand for another node's.
+        // Each listed node must run the callbacks itself, so each gets an expectation of its own.
         for &node in nodes {
             let mut own = expectation.clone();
             own.nodes = vec![node];
@@ -65,80 +60,75 @@ pub(super) fn event_expectations(
     Ok(all)
 }
 
-/// An error and its place.
-type Misplaced = (Range<usize>, ScenarioErrorKind);
-
-fn expected(known: &States, event: &Spanned<RawEvent>) -> Result<ExpectedEvent, Misplaced> {
-    let table = event.get_ref();
-    let of = table.get("service").map(|name| {
+/// Validates one expected event, such as `{ event = "quorum", quorate = false }`.
+fn expected_event(
+    source: &Source<'_>,
+    known: &NodeStates,
+    raw: &Spanned<RawEvent>,
+) -> Result<ExpectedEvent, ScenarioError> {
+    let service = raw.get_ref().get("service").map(|name| {
         let names = Vec::from_iter(sources().map(|(known, _)| known));
-        let service = names
-            .iter()
-            .find(|known| name.get_ref().as_str() == Some(known));
-        let reason = || format!("expected \"{}\"", names.join("\", \""));
-        service
-            .copied()
-            .ok_or_else(|| (name.span(), reason().into()))
+        let wanted = name.get_ref().as_str();
+        let found = names.iter().copied().find(|known| wanted == Some(known));
+        let reason = format!("expected \"{}\"", names.join("\", \""));
+        source.require(found, name, reason)
     });
-    let of = of.transpose()?;
-    let (event, names) = named(of, table.get("event"), event.span())?;
+    let service = service.transpose()?;
+    let (event, argument_names) = event_signature(source, service, raw)?;
     let mut expected = ExpectedEvent {
         node: None,
-        service: of,
+        service,
         event,
         arguments: Vec::new(),
     };
-    for (name, value) in table {
-        let fail = |kind| (value.span(), kind);
-        let value = value.get_ref();
+    for (name, value) in raw.get_ref() {
         match name.as_str() {
             "service" | "event" => {}
             "node" => {
-                let node = NodeId(number(value).ok_or_else(|| fail(ScenarioErrorKind::Id))?);
-                if !known.contains_key(&node) {
-                    return Err(fail(ScenarioErrorKind::UnknownNode(node)));
+                let id = source.require(number(value.get_ref()), value, ScenarioErrorKind::Id)?;
+                if !known.contains_key(&NodeId(id)) {
+                    return source.fail(value, ScenarioErrorKind::UnknownNode(NodeId(id)));
                 }
-                expected.node = Some(node);
+                expected.node = Some(NodeId(id));
             }
             _ => {
-                let known = names.contains(&name.as_str());
-                let value = argument(value).filter(|_| known);
-                let value = value.ok_or_else(|| fail(unknown_argument(&names)))?;
+                let argument = match argument(value.get_ref()) {
+                    Some(argument) if argument_names.contains(&name.as_str()) => argument,
+                    _ => return source.fail(value, unknown_argument(&argument_names)),
+                };
                 if expected.event == "epoch" {
-                    validate_epoch_argument(name, &value).map_err(fail)?;
+                    let result = validate_epoch_argument(name, &argument);
+                    result.or_else(|kind| source.fail(value, kind))?;
                 }
-                expected.arguments.push((name.clone(), value));
+                expected.arguments.push((name.clone(), argument));
             }
         }
     }
     Ok(expected)
 }
 
-/// Returns the event and the names of its arguments.
-fn named(
-    of: Option<&str>,
-    value: Option<&Spanned<Value>>,
-    table: Range<usize>,
-) -> Result<(String, Vec<&'static str>), Misplaced> {
-    let events = events_of(of).join(", ");
-    let span = value.map_or(table, Spanned::span);
+/// Returns the name in an expected event's key `event`, and the names of that event's arguments.
+fn event_signature(
+    source: &Source<'_>,
+    service: Option<&str>,
+    raw: &Spanned<RawEvent>,
+) -> Result<(String, Vec<&'static str>), ScenarioError> {
+    let events = events_of(service).join(", ");
+    let value = raw.get_ref().get("event");
+    let span = value.map_or(raw.span(), Spanned::span);
     let Some(event) = value.and_then(|value| value.get_ref().as_str()) else {
-        return Err((
-            span,
-            format!("requires an event; expected one of {events}").into(),
-        ));
+        return Err(source.error(span, format!("requires an event; expected one of {events}")));
     };
-    match arguments_of(of, event) {
-        Some(names) => Ok((event.to_owned(), names)),
-        None => {
-            let service = of.unwrap_or("any service");
-            let reason = format!("not an event of {service}; expected one of {events}");
-            Err((span, reason.into()))
-        }
-    }
+    let Some(names) = arguments_of(service, event) else {
+        let service = service.unwrap_or("any service");
+        let reason = format!("not an event of {service}; expected one of {events}");
+        return Err(source.error(span, reason));
+    };
+    Ok((event.to_owned(), names))
 }
 
-/// Catches a mask, which is how the callback has its nodes in C.
+/// Checks the type of an argument of the event `epoch`. The C callback receives its nodes as bit
+/// masks, so a user may well write a mask where a scenario needs a list of ids.
 fn validate_epoch_argument(name: &str, value: &Argument) -> Result<(), ScenarioErrorKind> {
     match (name, value) {
         ("members" | "failed", Argument::Nodes(_)) | ("epoch" | "master", Argument::Number(_)) => {
@@ -157,6 +147,8 @@ fn unknown_argument(known: &[&str]) -> ScenarioErrorKind {
     format!("not an argument of this event, or of the wrong type; expected one of {known}").into()
 }
 
+/// Converts a TOML value to the expected value of a callback's argument. Returns `None` if no
+/// argument can have such a value.
 fn argument(value: &Value) -> Option<Argument> {
     Some(match value {
         Value::Boolean(flag) => Argument::Flag(*flag),

@@ -1,4 +1,5 @@
-//! Validates the expectations of steps.
+//! Validates what a scenario expects: the keys `expect`, `connected` and `check` of a step, and the
+//! final table `[expect]`.
 
 use std::ops::Range;
 
@@ -6,16 +7,18 @@ use toml::Spanned;
 
 use super::event_expectation::event_expectations;
 use super::operations::Situation;
-use super::source::Source;
+use super::source::{NodeStates, Source};
 use crate::condition::{CheckCommand, Condition, ConditionKind, WITHIN, is_empty_command};
+use crate::daemon_state::DaemonState;
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::event_expectation::{EventExpectation, EventKey};
 use crate::expectation::Expectation;
-use crate::toml_schema::{RawExpectation, RawStep};
-use crate::daemon_state::DaemonState;
+use crate::scenario::{Allowed, Scenario};
+use crate::toml_schema::{RawExpectation, RawFinalExpectations, RawStep};
 use crate::toml_values::Ids;
 
-/// The conditions that the step waits for.
+/// Validates a step's keys `connected` and `check`, with their `node` and `within`. Returns the
+/// conditions that the step waits for.
 pub(super) fn conditions(
     source: &Source<'_>,
     situation: &Situation,
@@ -56,6 +59,9 @@ pub(super) fn conditions(
     }
 }
 
+/// Validates one table of a step's key `expect`. Returns what the table expects of the nodes'
+/// state, if anything, and what it expects of events. `outer` is the position of the key's whole
+/// value.
 pub(super) fn expectation(
     source: &Source<'_>,
     situation: &Situation,
@@ -106,4 +112,35 @@ pub(super) fn expectation(
         return Err(source.error(span, ScenarioErrorKind::NoExpectation));
     }
     Ok(((!says_nothing).then_some(expectation), events))
+}
+
+/// Validates the table `[expect]`, which applies at the end of a run, and adds it to the scenario.
+pub(super) fn add_final(
+    source: &Source<'_>,
+    raw: &RawFinalExpectations,
+    known: &NodeStates,
+    scenario: &mut Scenario,
+) -> Result<(), ScenarioError> {
+    let lists = [
+        (&raw.callbacks, EventKey::Callbacks),
+        (&raw.received, EventKey::Received),
+        (&raw.received_exactly, EventKey::ReceivedExactly),
+    ];
+    scenario.received = event_expectations(source, known, &[], lists)?;
+    if let Some(value) = &raw.violations {
+        scenario.names_violations = true;
+        scenario.violations = match value.get_ref().as_integer().map(usize::try_from) {
+            Some(Ok(number)) => Some(number),
+            _ if value.get_ref().as_str() == Some("any") => None,
+            _ => return source.fail(value, "expected a number or \"any\""),
+        };
+    }
+    for word in &raw.allow {
+        let mut all = Allowed::ALL.into_iter();
+        let found = all.find(|allowed| allowed.name() == &**word.get_ref());
+        let reason = "expected \"no-connection\", \"lost-connection\", \"unread-events\", \"restart\", \"device-overlap\", \"brief-split\" or \"worker-crash\"";
+        scenario.allow.push(source.require(found, word, reason)?);
+    }
+    scenario.exit_code = raw.exit_code;
+    Ok(())
 }

@@ -1,27 +1,32 @@
 //! Validates the tables `[[fault]]` and the keys `on_call` and `on_event`.
+//!
+//! They are together here because they select calls or events in the same way: by function, node
+//! and number.
 
 use quorate_ipc::Service;
 use quorate_proto::{CsError, ncs_report};
 use toml::{Spanned, Value};
 
-use super::source::{Source, States};
+use super::source::{NodeStates, Source};
 use crate::client_event::NCSSDK;
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::fault::{Action, CallFilter, Fault, Function, connect_errno, service_named};
-use crate::toml_schema::{RawCall, RawEventTrigger, RawFault};
-use crate::trigger::{ClusterEvent, EventTrigger, Since, Trigger};
+use crate::toml_schema::{RawCallTrigger, RawEventTrigger, RawFault};
 use crate::toml_values::Word;
+use crate::trigger::{ClusterEvent, EventTrigger, Since, Trigger};
 
-/// More events would exceed any queue.
+/// The largest value of a fault's key `burst`. More events would overflow any queue.
 const BURST_MAX: u32 = 10_000;
 
+/// Validates faults and triggers against the nodes that the cluster has.
 #[derive(Clone, Copy)]
-pub(super) struct FaultChecker<'a> {
+pub(super) struct FaultValidator<'a> {
     pub(super) source: &'a Source<'a>,
-    pub(super) nodes: &'a States,
+    pub(super) nodes: &'a NodeStates,
 }
 
-impl FaultChecker<'_> {
+impl FaultValidator<'_> {
+    /// Validates one table `[[fault]]`.
     pub(super) fn fault(&self, raw: &Spanned<RawFault>) -> Result<Fault, ScenarioError> {
         let fault = raw.get_ref();
         let function = fault.function.as_ref();
@@ -32,13 +37,14 @@ impl FaultChecker<'_> {
             .transpose()?
             .flatten();
         let on = fault.on.as_ref().is_none_or(|on| *on.get_ref());
+        // A fault that starts switched off and has no name could never take effect.
         if let (false, None, Some(place)) = (on, &fault.name, &fault.on) {
             let reason = "a fault that is off requires a name, for a step to switch it on";
             return self.source.fail(place, reason);
         }
         let action = self.action(raw)?;
-        self.fits_library(raw, function, action)?;
-        self.fits(raw, function, action)?;
+        self.require_one_library(raw, function, action)?;
+        self.require_possible(raw, function, action)?;
         Ok(Fault {
             name: fault.name.clone().unwrap_or_default(),
             nodes: self.source.nodes(fault.node.as_ref(), self.nodes)?,
@@ -50,18 +56,17 @@ impl FaultChecker<'_> {
         })
     }
 
+    /// Looks up the C function with this name. The error suggests what to use instead of a function
+    /// that a scenario cannot name.
     fn function(&self, name: &Spanned<Word>) -> Result<Function, ScenarioError> {
-        match Function::named(name.get_ref()) {
-            Some(function) => Ok(function),
-            None => {
-                let advice = substitute(name.get_ref());
-                self.source
-                    .fail(name, format!("not a function that sends a request{advice}"))
-            }
-        }
+        let advice = suggest_function(name.get_ref());
+        let reason = format!("not a function that sends a request{advice}");
+        let function = Function::named(name.get_ref());
+        self.source.require(function, name, reason)
     }
 
-    /// The service of corosync with this name, or `None` for the SDK.
+    /// Looks up the corosync service with this name, and checks that `function` belongs to it.
+    /// Returns `None` for the name "ncssdk", which stands for Novell's SDK.
     fn service(
         &self,
         name: &Spanned<Word>,
@@ -79,17 +84,17 @@ impl FaultChecker<'_> {
         self.source.fail(name, reason)
     }
 
+    /// Validates a fault's keys `nth`, `every` and `probability`, of which at most one is
+    /// permitted.
     fn call_filter(&self, raw: &Spanned<RawFault>) -> Result<CallFilter, ScenarioError> {
         let fault = raw.get_ref();
         match (&fault.nth, &fault.every, &fault.probability) {
             (None, None, None) => Ok(CallFilter::Range(1, u64::MAX)),
-            (Some(nth), None, None) => match range(nth.get_ref()) {
-                Some((first, last)) => Ok(CallFilter::Range(first, last)),
-                None => self.source.fail(
-                    nth,
-                    "expected a call's number such as 3, or a range such as \"2-5\" or \"3-\"",
-                ),
-            },
+            (Some(nth), None, None) => {
+                let reason =
+                    "expected a call's number such as 3, or a range such as \"2-5\" or \"3-\"";
+                self.source.require(call_range(nth.get_ref()), nth, reason)
+            }
             (None, Some(every), None) if *every.get_ref() > 0 => {
                 Ok(CallFilter::Every(*every.get_ref()))
             }
@@ -106,6 +111,7 @@ impl FaultChecker<'_> {
         }
     }
 
+    /// Validates the keys that say what a fault does, of which exactly one is required.
     fn action(&self, raw: &Spanned<RawFault>) -> Result<Action, ScenarioError> {
         let fault = raw.get_ref();
         let mut actions = Vec::new();
@@ -156,8 +162,10 @@ impl FaultChecker<'_> {
         }
     }
 
-    /// Checks that a fault does not mix Novell's SDK with corosync's libraries.
-    fn fits_library(
+    /// Checks that a fault does not mix Novell's SDK with corosync's libraries. The SDK's functions
+    /// accept only errors of the SDK that they can return, and corosync's functions accept none of
+    /// those.
+    fn require_one_library(
         &self,
         raw: &Spanned<RawFault>,
         function: Option<Function>,
@@ -183,8 +191,9 @@ impl FaultChecker<'_> {
         self.source.fail(name, reason)
     }
 
-    /// Checks that the fault can apply to its function.
-    fn fits(
+    /// Checks that a fault's action is possible for its function. For example, a reply cannot be
+    /// dropped if the function has no reply.
+    fn require_possible(
         &self,
         raw: &Spanned<RawFault>,
         function: Option<Function>,
@@ -215,9 +224,8 @@ impl FaultChecker<'_> {
         self.source.fail(name, reason)
     }
 
-    /// Validates `on_call`.
-    pub(super) fn trigger(&self, raw: &Spanned<RawCall>) -> Result<Trigger, ScenarioError> {
-        let call = raw.get_ref();
+    /// Validates the value of a step's key `on_call`.
+    pub(super) fn trigger(&self, call: &RawCallTrigger) -> Result<Trigger, ScenarioError> {
         let since = call.since.as_ref().map(|word| match &**word.get_ref() {
             "membership" => Ok(Since::Membership),
             "join" => Ok(Since::Join),
@@ -234,7 +242,7 @@ impl FaultChecker<'_> {
         })
     }
 
-    /// Validates `on_event`.
+    /// Validates the value of a step's key `on_event`.
     pub(super) fn event_trigger(
         &self,
         raw: &RawEventTrigger,
@@ -252,6 +260,7 @@ impl FaultChecker<'_> {
         })
     }
 
+    /// Validates a trigger's key `nth`, which is counted from 1 and defaults to 1.
     fn nth(&self, nth: Option<&Spanned<u64>>) -> Result<u64, ScenarioError> {
         match nth {
             Some(nth) if *nth.get_ref() == 0 => self.source.fail(nth, ScenarioErrorKind::Zero),
@@ -260,8 +269,9 @@ impl FaultChecker<'_> {
     }
 }
 
-/// Completes the error about a function that a scenario cannot name, by saying what to use instead.
-fn substitute(name: &str) -> String {
+/// Returns the end of the error message about a function that a scenario cannot name, which says
+/// what to use instead.
+fn suggest_function(name: &str) -> String {
     let same_request = match name {
         "cpg_model_initialize" => "cpg_initialize",
         "cpg_zcb_mcast_joined" => "cpg_mcast_joined",
@@ -277,8 +287,9 @@ fn substitute(name: &str) -> String {
     format!(" of its own; use \"{same_request}\", which also applies to {name}")
 }
 
-/// `3`, `"2-5"` or `"3-"`.
-fn range(value: &Value) -> Option<(u64, u64)> {
+/// Parses a fault's key `nth`, which is the number of one call (`3`), a range (`"2-5"`) or a range
+/// without an end (`"3-"`).
+fn call_range(value: &Value) -> Option<CallFilter> {
     let number = |text: &str| text.trim().parse::<u64>().ok();
     let (first, last) = match value {
         Value::Integer(nth) => {
@@ -291,5 +302,6 @@ fn range(value: &Value) -> Option<(u64, u64)> {
         },
         _ => return None,
     };
-    (1..=last).contains(&first).then_some((first, last))
+    let is_valid = (1..=last).contains(&first);
+    is_valid.then_some(CallFilter::Range(first, last))
 }

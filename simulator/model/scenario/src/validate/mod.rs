@@ -1,11 +1,19 @@
-//! Validates a scenario.
+//! Turns the TOML text of a scenario into a validated [`Scenario`].
+//!
+//! A mistake in a scenario should be reported before the cluster starts, with its line and column.
+//! So the text is first deserialized into the types of `toml_schema`, which keep the position of
+//! each value. The submodules then check one table after another, and the first error ends the
+//! validation.
+//!
+//! Whether an operation is possible depends on the steps before it. A [`Situation`] therefore
+//! tracks the state of each node from step to step, without simulating the cluster.
 
 mod cluster;
 mod event_expectation;
 mod expectations;
 mod faults;
-mod programs;
 mod operations;
+mod programs;
 mod source;
 mod steps;
 
@@ -15,21 +23,20 @@ pub use operations::Situation;
 use std::path::Path;
 
 use quorate_conf::input;
-use toml::Spanned;
 
+use crate::daemon_state::DaemonState;
 use crate::error::{ScenarioError, ScenarioErrorKind};
-use crate::event_expectation::EventKey;
 use crate::find_files;
 use crate::operation::Operation;
-use crate::toml_schema::{RawFile, RawScenario, STEP_KEYS, gather_operations_of_steps, misplaced_key};
-use crate::scenario::{Allowed, SETTLE, Scenario};
-use crate::daemon_state::DaemonState;
-use crate::toml_values::Word;
-use source::{Read, Source, States};
+use crate::scenario::{SETTLE, Scenario};
+use crate::toml_schema::{
+    RawFile, RawScenario, STEP_KEYS, gather_operations_of_steps, misplaced_key,
+};
+use source::{NodeStates, ReadFile, Source};
 
 impl Scenario {
-    /// Parses a scenario. `file` is its name in errors; `read` returns the content of files that it
-    /// names.
+    /// Parses and validates the TOML text of a scenario. `file` is the name that errors use for the
+    /// text. `read` is called to get the content of each file that the scenario names.
     ///
     /// # Errors
     ///
@@ -39,16 +46,18 @@ impl Scenario {
         text: &str,
         read: &dyn Fn(&str) -> Result<Vec<u8>, String>,
     ) -> Result<Self, ScenarioError> {
-        // TOML keeps a carriage return in a string of several lines, where a shell takes it for part of a word.
+        // TOML keeps the carriage returns in a multi-line string, where a shell would take them for
+        // a part of a word.
         scenario(file, &text.replace("\r\n", "\n"), read)
     }
 
-    /// Reads a scenario from a file, or from the directory of a find. Other files are relative to
-    /// the scenario's directory.
+    /// Reads and validates a scenario file. `path` may also be the directory in which a search has
+    /// stored a failure. The files that the scenario names are relative to the scenario's
+    /// directory.
     ///
     /// # Errors
     ///
-    /// If it can't be read or is invalid.
+    /// If the scenario can't be read or is invalid.
     pub fn load(path: &Path) -> Result<Self, ScenarioError> {
         let path = &find_files::resolve(path, find_files::SCENARIO);
         let file = path.display().to_string();
@@ -63,7 +72,8 @@ impl Scenario {
     }
 }
 
-fn scenario(file: &str, text: &str, read: Read<'_>) -> Result<Scenario, ScenarioError> {
+/// Implements [`Scenario::parse`] for a text whose lines end without carriage returns.
+fn scenario(file: &str, text: &str, read: ReadFile<'_>) -> Result<Scenario, ScenarioError> {
     let source = Source::new(file, text, read);
     if let Some((span, key)) = misplaced_key(text) {
         let reason =
@@ -71,85 +81,49 @@ fn scenario(file: &str, text: &str, read: Read<'_>) -> Result<Scenario, Scenario
         return Err(source.error(span, ScenarioErrorKind::Key(reason)));
     }
     let raw: RawScenario = source.parse(gather_operations_of_steps, &STEP_KEYS)?;
+    // The table `[files]` takes precedence over the files on disk.
     let read = |name: &str| match raw.files.get(name) {
         Some(RawFile::Text(text)) => Ok(text.clone().into_bytes()),
         Some(RawFile::Bytes(bytes)) => Ok(bytes.clone()),
         None => read(name),
     };
     let source = &Source::new(file, text, &read);
-    let cluster = cluster::cluster(source, &raw.cluster)?;
-    let state = if cluster.start {
+    let mut scenario = cluster::cluster(source, &raw.cluster)?;
+    scenario.name = raw.name.clone().unwrap_or_else(|| file.to_owned());
+    scenario.file = file.to_owned();
+
+    let state = if scenario.start {
         DaemonState::Up
     } else {
         DaemonState::Down
     };
-    let nodes = cluster.config.nodes();
-    let states: States = nodes.iter().map(|node| (node.id, state)).collect();
-    let checker = faults::FaultChecker {
+    let nodes = scenario.config.nodes();
+    let states: NodeStates = nodes.iter().map(|node| (node.id, state)).collect();
+    let validator = faults::FaultValidator {
         source,
         nodes: &states,
     };
-    let faults = raw.fault.iter().map(|fault| checker.fault(fault));
-    let faults = faults.collect::<Result<Vec<_>, _>>()?;
+    let faults = raw.fault.iter().map(|fault| validator.fault(fault));
+    scenario.faults = faults.collect::<Result<_, _>>()?;
+
     let situation = Situation {
         nodes: states.clone(),
-        config: cluster.config.clone(),
-        faults: faults.clone(),
+        config: scenario.config.clone(),
+        faults: scenario.faults.clone(),
     };
-    let (setup, steps) = steps::steps(source, (&raw.setup, &raw.step), situation)?;
-    let last = raw.expect.as_ref();
-    let received = match &last {
-        Some(last) => {
-            let lists = [
-                (&last.callbacks, EventKey::Callbacks),
-                (&last.received, EventKey::Received),
-                (&last.received_exactly, EventKey::ReceivedExactly),
-            ];
-            event_expectation::event_expectations(source, &states, &[], lists)?
-        }
-        None => Vec::new(),
-    };
-    let violations = match last.as_ref().and_then(|last| last.violations.as_ref()) {
-        None => Some(0),
-        Some(text) if text.get_ref().as_str() == Some("any") => None,
-        Some(number) => match number.get_ref().as_integer().map(usize::try_from) {
-            Some(Ok(number)) => Some(number),
-            _ => return source.fail(number, "expected a number or \"any\""),
-        },
-    };
-    let names_violations = last.is_some_and(|last| last.violations.is_some());
-    let relies_on_fencing = cluster.config.has_two_node() && !names_violations;
-    let allowed = |word: &Spanned<Word>| {
-        let mut all = Allowed::ALL.into_iter();
-        let found = all.find(|allowed| allowed.name() == &**word.get_ref());
-        let reason = "expected \"no-connection\", \"lost-connection\", \"unread-events\", \"restart\", \"device-overlap\", \"brief-split\" or \"worker-crash\"";
-        source.require(found, word, reason)
-    };
-    let allow = last.iter().flat_map(|last| &last.allow).map(allowed);
-    let allow = allow.collect::<Result<_, _>>()?;
+    (scenario.setup, scenario.steps) = steps::steps(source, &raw.setup, &raw.step, situation)?;
+    let controls_device = scenario.operations().any(|operation| {
+        matches!(operation, Operation::Qdevice(device) if device.action.replaces_qnetd())
+    });
+    scenario.qnetd = !controls_device;
 
-    let mut operations = setup
-        .iter()
-        .chain(steps.iter().filter_map(|step| step.operation.as_ref()));
-    let has_device_step = operations
-        .any(|operation| matches!(operation, Operation::Qdevice(it) if it.action.replaces_qnetd()));
-    let mut scenario = Scenario {
-        name: raw.name.clone().unwrap_or_else(|| file.to_owned()),
-        file: file.to_owned(),
-
-        qnetd: !has_device_step,
-        setup,
-        faults,
-        steps,
-        exit_code: last.as_ref().and_then(|last| last.exit_code),
-        violations,
-        names_violations,
-        relies_on_fencing,
-        received,
-        allow,
-        settle: source.optional_time(&raw.settle)?.unwrap_or(SETTLE),
-        ..cluster
-    };
+    // No violation is expected unless `[expect]` says otherwise.
+    scenario.violations = Some(0);
+    if let Some(expect) = &raw.expect {
+        expectations::add_final(source, expect, &states, &mut scenario)?;
+    }
+    scenario.relies_on_fencing = scenario.config.has_two_node() && !scenario.names_violations;
+    scenario.settle = source.optional_time(&raw.settle)?.unwrap_or(SETTLE);
     programs::add(source, &raw, &mut scenario)?;
     Ok(scenario)
 }

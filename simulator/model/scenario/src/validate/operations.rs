@@ -1,4 +1,15 @@
-//! Whether an operation is possible, and what it leaves behind.
+//! Validates an operation against the state that the previous operations have left.
+//!
+//! `up = 3` is valid only while node 3 is down, so operations cannot be checked one by one. A
+//! [`Situation`] holds what their validity depends on, and each valid operation updates it:
+//!
+//! ```text
+//! operation    node 3 before    result
+//! kill = 3     up               valid; node 3 is down
+//! pause = 3    down             error: node 3 is down at this point
+//! ```
+//!
+//! A running cluster supplies its own situation to validate an operation from the control socket.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -7,44 +18,48 @@ use quorate_conf::{ClusterConfig, NodeConfig};
 use quorate_engine::NodeId;
 use toml::Spanned;
 
-use super::source::{Read, Source};
+use super::source::{ReadFile, Source};
+use crate::daemon_state::DaemonState;
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::fault::Fault;
 use crate::network_faults::Link;
 use crate::operation::{Operation, Reload, Transition};
 use crate::toml_schema::{RawStep, gather_operations};
-use crate::daemon_state::DaemonState;
 
-/// A cluster, as far as it decides whether an operation is possible.
+/// The facts about a cluster that decide whether an operation is possible: the states of its nodes,
+/// its configuration and its faults.
 #[derive(Clone, Debug)]
 pub struct Situation {
-    /// The state of each node.
+    /// The state of corosync on each node.
     pub nodes: BTreeMap<NodeId, DaemonState>,
-    /// The configuration.
+    /// The corosync.conf that was loaded last.
     pub config: ClusterConfig,
-    /// The faults.
+    /// The scenario's faults, whose names `fault_on` and `fault_off` may use.
     pub faults: Vec<Fault>,
 }
 
 impl Situation {
-    /// Parses an operation as in a scenario, `kill = 3`. `file` is its name in errors; `read` returns the content of
-    /// files that it names.
+    /// Parses one operation in the syntax of a scenario, such as `kill = 3`, and validates it
+    /// against this situation. `file` is the name that errors use for the text. `read` is called to
+    /// get the content of a file that the operation names.
     ///
     /// # Errors
     ///
-    /// If it is not exactly one operation, or not possible now.
+    /// If the text is not exactly one operation, or if the operation is impossible in this
+    /// situation.
     pub fn parse(
         mut self,
         file: &str,
         text: &str,
-        read: Read<'_>,
+        read: ReadFile<'_>,
     ) -> Result<Operation, ScenarioError> {
         let source = Source::new(file, text, read);
         let step: RawStep = source.parse(gather_operations, &[])?;
         self.only_operation(&source, &step, 0..text.len())
     }
 
-    /// The operation of a step that may have nothing else.
+    /// Validates a step that must consist of one operation, without a time, an expectation or a
+    /// condition. `whole` is the step's position in the text.
     pub(super) fn only_operation(
         &mut self,
         source: &Source<'_>,
@@ -63,7 +78,8 @@ impl Situation {
         operation.ok_or_else(|| source.error(whole, ScenarioErrorKind::Empty))
     }
 
-    /// Validates the operation of a step, and takes on its result.
+    /// Validates the operation of a step, and updates the situation to the state after it. Returns
+    /// `None` if the step has no operation.
     pub(super) fn operation(
         &mut self,
         source: &Source<'_>,
@@ -77,30 +93,44 @@ impl Situation {
                 return source.fail(second, reason);
             }
         };
-        let (mut operation, span) = (written.get_ref().clone(), written.span());
+        let mut operation = written.get_ref().clone();
+        match self.apply_transition(&operation.transition()) {
+            Ok(()) => self.validate_arguments(source, &mut operation, written)?,
+            // The validator cannot foresee that a program fences the node, so this error explains
+            // what the user can do about that.
+            Err(ScenarioErrorKind::State {
+                node,
+                state: DaemonState::Up,
+            }) if matches!(operation, Operation::PowerOn(_)) => {
+                return source.fail(written, ScenarioErrorKind::HasPower(node));
+            }
+            Err(kind) => return source.fail(written, kind),
+        }
+        Ok(Some(operation))
+    }
+
+    /// Checks what an operation requires apart from the states of its nodes, and loads the file
+    /// that the operation names, if any. `written` gives errors their place in the text.
+    fn validate_arguments(
+        &mut self,
+        source: &Source<'_>,
+        operation: &mut Operation,
+        written: &Spanned<Operation>,
+    ) -> Result<(), ScenarioError> {
+        let span = written.span();
         let placed = |kind: ScenarioErrorKind| source.error(span.clone(), kind);
-        self.follow(&operation.transition())
-            .map_err(|kind| match (kind, &operation) {
-                (
-                    ScenarioErrorKind::State {
-                        node,
-                        state: DaemonState::Up,
-                    },
-                    Operation::PowerOn(_),
-                ) => placed(ScenarioErrorKind::HasPower(node)),
-                (kind, _) => placed(kind),
-            })?;
-        match &mut operation {
+        match operation {
             Operation::LinkDown(link) | Operation::LinkUp(link) => {
-                self.has_link(*link).map_err(placed)?
+                self.require_link(*link).map_err(placed)?
             }
             Operation::SetVotes(votes) if votes.node != NodeId::QDEVICE => {
                 self.state(votes.node).map_err(placed)?;
             }
-            Operation::Reload(reload) => self.load(source, reload, &span)?,
+            Operation::Reload(reload) => self.apply_reload(source, reload, &span)?,
             Operation::OwnConfig(own) => {
                 let text = source.content(&Spanned::new(span.clone(), own.file.clone()))?;
-                // A node may start with a file that it could not reload.
+                // A node can start with a file that a running corosync would refuse to reload, so
+                // the file is parsed afresh if the reload fails.
                 let config = self.config.reload(&own.file, text.clone());
                 let config = config
                     .or_else(|_| ClusterConfig::parse_on(self.config.machine(), &own.file, text))?;
@@ -112,13 +142,13 @@ impl Situation {
                 let members = groups.iter().flatten();
                 match members.filter(|node| **node == NodeId::QDEVICE).count() {
                     0 => {}
-                    1 => self.has_qnetd().map_err(placed)?,
+                    1 => self.require_qnetd().map_err(placed)?,
                     _ => return source.fail(written, "qnetd is named twice"),
                 }
             }
-            Operation::QnetdDown | Operation::QnetdUp => self.has_qnetd().map_err(placed)?,
+            Operation::QnetdDown | Operation::QnetdUp => self.require_qnetd().map_err(placed)?,
             Operation::Heuristics(_) => {
-                self.has_qnetd().map_err(placed)?;
+                self.require_qnetd().map_err(placed)?;
                 let mode = self.config.keys().str("quorum.device.heuristics.mode");
                 if matches!(mode, None | Some("off" | "no" | "false" | "0")) {
                     let reason = "the quorum device has no heuristics; they require \
@@ -131,9 +161,8 @@ impl Situation {
             }
             Operation::LoseWrites(losses) => {
                 let nodes = Vec::from_iter(self.nodes.keys().copied());
-                losses
-                    .validate(&nodes)
-                    .map_err(|error| placed(error.to_string().into()))?;
+                let result = losses.validate(&nodes);
+                result.or_else(|error| source.fail(written, error.to_string()))?;
             }
             Operation::SetKey(key) => drop(key.typed().map_err(placed)?),
             Operation::FaultOn(name) | Operation::FaultOff(name) => {
@@ -142,6 +171,7 @@ impl Situation {
                     return source.fail(written, reason);
                 }
             }
+            // These are listed in full, so that the compiler asks about each new operation.
             Operation::Up(_)
             | Operation::Kill(_)
             | Operation::Leave(_)
@@ -160,18 +190,22 @@ impl Situation {
             | Operation::DiskError(_)
             | Operation::ClockStep(_)
             | Operation::RingSeq(_) => {}
-            // The command line may add programs.
+            // The names of programs cannot be checked yet, because the command line may add
+            // programs.
             Operation::Signal(_) | Operation::StartProgram(_) => {}
         }
-        Ok(Some(operation))
+        Ok(())
     }
 
+    /// Returns the state of a node's corosync, or an error if the cluster has no such node.
     pub(super) fn state(&self, node: NodeId) -> Result<DaemonState, ScenarioErrorKind> {
         let state = self.nodes.get(&node).copied();
         state.ok_or(ScenarioErrorKind::UnknownNode(node))
     }
 
-    fn follow(&mut self, transition: &Transition) -> Result<(), ScenarioErrorKind> {
+    /// Checks that each node of an operation exists, is named once and is in a permitted state, and
+    /// then gives the node its new state.
+    fn apply_transition(&mut self, transition: &Transition) -> Result<(), ScenarioErrorKind> {
         let mut named = BTreeSet::new();
         for &node in &transition.nodes {
             let state = self.state(node)?;
@@ -181,6 +215,7 @@ impl Situation {
             if !transition.from.contains(&state) {
                 return Err(ScenarioErrorKind::State { node, state });
             }
+            // A node that a reload has removed from the node list cannot start again.
             let starts = state == DaemonState::Down && transition.to == Some(DaemonState::Up);
             if starts && self.config.node(node).is_none() {
                 return Err(ScenarioErrorKind::UnknownNode(node));
@@ -190,25 +225,25 @@ impl Situation {
         Ok(())
     }
 
-    fn has_qnetd(&self) -> Result<(), ScenarioErrorKind> {
+    /// Fails unless the cluster has a quorum device of model `net`, and hence a `corosync-qnetd`.
+    fn require_qnetd(&self) -> Result<(), ScenarioErrorKind> {
         let is_net = self.config.keys().str("quorum.device.model") == Some("net");
         let reason = "the cluster has no corosync-qnetd; it requires a quorum device of model net";
         is_net.then_some(()).ok_or_else(|| reason.into())
     }
 
-    fn has_link(&self, Link { node, link }: Link) -> Result<(), ScenarioErrorKind> {
-        let mut links = self
-            .config
-            .node(node)
-            .into_iter()
-            .flat_map(NodeConfig::links);
+    /// Fails unless the configuration gives the node a link with this number.
+    fn require_link(&self, Link { node, link }: Link) -> Result<(), ScenarioErrorKind> {
+        let node_config = self.config.node(node);
+        let mut links = node_config.into_iter().flat_map(NodeConfig::links);
         let found = links.any(|(number, _)| number == usize::from(link));
         let missing = || format!("node {node} has no link {link}").into();
         found.then_some(()).ok_or_else(missing)
     }
 
-    /// Reads the file, and chooses the node that reloads it.
-    fn load(
+    /// Reads the new corosync.conf of a `reload`, and updates the situation's configuration and
+    /// nodes. The parsed file and the node that is to reload it are stored in `reload`.
+    fn apply_reload(
         &mut self,
         source: &Source<'_>,
         reload: &mut Reload,
@@ -221,23 +256,26 @@ impl Situation {
                 .filter(move |(_, state)| **state == wanted)
                 .map(|(node, _)| *node)
         };
+        // A running node has to follow corosync's rules for a reload. If no node is up, the file is
+        // simply replaced, and only has to be valid for a start.
         let up = nodes_in(DaemonState::Up).find(|node| self.config.node(*node).is_some());
-        let at = up.or(nodes_in(DaemonState::Down).next());
+        let reloader = up.or(nodes_in(DaemonState::Down).next());
         self.config = match up {
             Some(_) => self.config.reload(&reload.file, text)?,
             None => ClusterConfig::parse_on(self.config.machine(), &reload.file, text)?,
         };
+        // A removed node is forgotten unless it still runs, and an added node begins as down.
         self.nodes
             .retain(|node, state| *state != DaemonState::Down || self.config.node(*node).is_some());
         for node in self.config.nodes() {
             self.nodes.entry(node.id).or_insert(DaemonState::Down);
         }
-        let Some(at) = at else {
+        let Some(reloader) = reloader else {
             let first = self.nodes.first_key_value();
             let kind = first.map(|(&node, &state)| ScenarioErrorKind::State { node, state });
             return Err(source.error(span.clone(), kind.unwrap_or(ScenarioErrorKind::Nodes)));
         };
-        reload.loaded = Some((at, Box::new(self.config.clone())));
+        reload.loaded = Some((reloader, Box::new(self.config.clone())));
         Ok(())
     }
 }

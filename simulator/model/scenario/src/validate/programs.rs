@@ -1,4 +1,5 @@
-//! Validates the tables `[[program]]`, and the keys that say how programs run and what they must achieve.
+//! Validates the tables `[[program]]` and `[main]`, and the top-level keys that say how programs
+//! run and what they must achieve.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -15,15 +16,53 @@ use crate::disk_and_date::Losses;
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::operation::Operation;
 use crate::program::{Main, Private, Program, Property, PropertyNodes};
-use crate::toml_schema::{RawMain, RawProgram, RawScenario};
 use crate::scenario::{Scenario, Schedule};
+use crate::toml_schema::{RawProgram, RawScenario};
 use crate::toml_values::{Id, Word, ids};
 
-/// The end of the year 2200. Clocks count nanoseconds in 63 bits.
+/// The limit for the key `date`: the end of the year 2200, as a time since 1970. Clocks count
+/// nanoseconds in 63 bits, which overflow in 2262.
 const LAST_DATE: Duration = Duration::from_secs(7_289_654_400);
 
-/// Adds them to a scenario that has its cluster and its steps.
+/// Validates the programs, the properties and the top-level keys about them, and adds them to the
+/// scenario. The scenario must already have its cluster and its steps.
 pub(super) fn add(
+    source: &Source<'_>,
+    raw: &RawScenario,
+    scenario: &mut Scenario,
+) -> Result<(), ScenarioError> {
+    set_environment(source, raw, scenario)?;
+    let nodes = scenario.nodes();
+    scenario.properties.invariants = properties(source, &raw.invariant, scenario)?;
+    scenario.properties.progress = properties(source, &raw.progress, scenario)?;
+    scenario.properties.eventually = properties(source, &raw.eventually, scenario)?;
+    if let Some(within) = &raw.within {
+        scenario.properties.within = source.time(within)?;
+    }
+    // The top-level key `lose_writes` becomes the first operation of the setup.
+    let lose_writes = raw.lose_writes.as_ref();
+    if let Some(raw) = lose_writes.filter(|raw| *raw.get_ref() != Losses::All(false)) {
+        let losses = raw.get_ref().clone();
+        let result = losses.validate(&nodes);
+        result.or_else(|error| source.fail(raw, error.to_string()))?;
+        scenario.setup.insert(0, Operation::LoseWrites(losses));
+    }
+    scenario.found_by.clone_from(&raw.found_by);
+    scenario.directory.clone_from(&raw.directory);
+    scenario.timeout = positive_time(source, &raw.timeout)?;
+    scenario.default_node = known_node(source, &raw.default_node, &nodes)?;
+    if let Some(raw) = &raw.main {
+        scenario.main = Some(Main {
+            words: command(source, &raw.command, Vec::new())?.words,
+            node: known_node(source, &raw.node, &nodes)?,
+        });
+    }
+    add_programs(source, &raw.program, scenario)
+}
+
+/// Validates and sets the top-level keys that say how programs run: their schedule, random numbers,
+/// libraries and date, and the switches for properties.
+fn set_environment(
     source: &Source<'_>,
     raw: &RawScenario,
     scenario: &mut Scenario,
@@ -52,44 +91,28 @@ pub(super) fn add(
         let reason = "expected a date from 1970 to 2200, such as \"2030-01-31T12:00:00Z\"";
         scenario.date = Some(source.require(date(raw.get_ref()), raw, reason)?);
     }
-    let (nodes, mut named) = (scenario.nodes(), BTreeSet::new());
-    scenario.properties.invariants = properties(source, &raw.invariant, scenario)?;
-    scenario.properties.progress = properties(source, &raw.progress, scenario)?;
-    scenario.properties.eventually = properties(source, &raw.eventually, scenario)?;
-    if let Some(within) = &raw.within {
-        scenario.properties.within = source.time(within)?;
-    }
-    if let Some(raw) = raw
-        .lose_writes
-        .as_ref()
-        .filter(|raw| *raw.get_ref() != Losses::All(false))
-    {
-        let losses = raw.get_ref().clone();
-        losses
-            .validate(&nodes)
-            .or_else(|error| source.fail(raw, error.to_string()))?;
-        scenario.setup.insert(0, Operation::LoseWrites(losses));
-    }
-    scenario.found_by.clone_from(&raw.found_by);
-    scenario.directory.clone_from(&raw.directory);
-    scenario.timeout = positive_time(source, &raw.timeout)?;
-    scenario.default_node = known_node(source, &raw.default_node, &nodes)?;
-    scenario.main = raw
-        .main
-        .as_ref()
-        .map(|raw| main(source, raw, &nodes))
-        .transpose()?;
-    for raw in &raw.program {
+    Ok(())
+}
+
+/// Validates and adds the tables `[[program]]`. A program's name must be unique on each node.
+fn add_programs(
+    source: &Source<'_>,
+    tables: &[Spanned<RawProgram>],
+    scenario: &mut Scenario,
+) -> Result<(), ScenarioError> {
+    let nodes = scenario.nodes();
+    let mut named = BTreeSet::new();
+    for raw in tables {
         let mut program = program(source, raw.get_ref(), &nodes)?;
-        // Only a second `cd` gets a better name, because steps may refer to the first.
-        let is_taken = program
-            .nodes
-            .iter()
-            .any(|&node| named.contains(&(node, "cd".to_owned())));
+        // A command like `cd dir && ./daemon` is named "cd" by default. If that name is taken, the
+        // program is named after the command that follows. The first such program keeps the name
+        // "cd", because steps may refer to it.
+        let has_cd = |&node: &NodeId| named.contains(&(node, "cd".to_owned()));
+        let is_taken = program.nodes.iter().any(has_cd);
         if is_taken && program.name == "cd" && raw.get_ref().name.is_none() {
             let line = raw.get_ref().command.get_ref().as_str().unwrap_or_default();
             let rest = line.split_once("&&").or(line.split_once(';'));
-            program.name = rest.map_or(program.name, |(_, rest)| name_in(rest));
+            program.name = rest.map_or(program.name, |(_, rest)| name_of_shell_command(rest));
         }
         let mut nodes = program.nodes.iter();
         if let Some(&node) = nodes.find(|&&node| !named.insert((node, program.name.clone()))) {
@@ -103,7 +126,8 @@ pub(super) fn add(
     Ok(())
 }
 
-/// One property or a list of them. Each is a command, or a table that also has its nodes.
+/// Validates the key `invariant`, `progress` or `eventually`. Its value is one property or a list
+/// of them, and each is a shell command or a table with `command` and `nodes`.
 fn properties(
     source: &Source<'_>,
     raw: &Option<Spanned<Value>>,
@@ -129,7 +153,7 @@ fn properties(
             nodes: match nodes {
                 None => PropertyNodes::Default,
                 Some(nodes) if nodes.as_str() == Some("all") => PropertyNodes::All,
-                Some(nodes) => listed(nodes, &scenario.nodes())
+                Some(nodes) => node_list(nodes, &scenario.nodes())
                     .map(PropertyNodes::Listed)
                     .map_err(|kind| source.error(raw.span(), kind))?,
             },
@@ -138,6 +162,7 @@ fn properties(
     one_or_more(raw.get_ref()).iter().map(property).collect()
 }
 
+/// Validates one table `[[program]]`. `all` lists every node that the cluster ever has.
 fn program(
     source: &Source<'_>,
     raw: &RawProgram,
@@ -145,7 +170,7 @@ fn program(
 ) -> Result<Program, ScenarioError> {
     let nodes = match &raw.nodes {
         Some(nodes) if nodes.get_ref().as_str() != Some("all") => {
-            let listed = listed(nodes.get_ref(), all);
+            let listed = node_list(nodes.get_ref(), all);
             listed.map_err(|kind| source.error(nodes.span(), kind))?
         }
         _ => all.to_vec(),
@@ -160,13 +185,7 @@ fn program(
     Ok(program)
 }
 
-fn main(source: &Source<'_>, raw: &RawMain, all: &[NodeId]) -> Result<Main, ScenarioError> {
-    Ok(Main {
-        words: command(source, &raw.command, Vec::new())?.words,
-        node: known_node(source, &raw.node, all)?,
-    })
-}
-
+/// Validates an optional key with one node id, which must be among the nodes in `all`.
 fn known_node(
     source: &Source<'_>,
     raw: &Option<Spanned<Id>>,
@@ -179,7 +198,8 @@ fn known_node(
     node.transpose()
 }
 
-/// The program of a key `command`.
+/// Validates a key `command`, and returns a program with default settings that runs it. A string is
+/// run by `sh -c`, and a list is the executable with its arguments.
 fn command(
     source: &Source<'_>,
     raw: &Spanned<Value>,
@@ -190,25 +210,25 @@ fn command(
     let reason = "expected a shell command in quotes, or a list of a program and its arguments";
     let words = source.require(words, raw, reason)?;
     let Some(line) = raw.get_ref().as_str() else {
-        return Ok(Program::new(
-            words.into_iter().map(OsString::from).collect(),
-            nodes,
-        ));
+        let words = words.into_iter().map(OsString::from).collect();
+        return Ok(Program::new(words, nodes));
     };
     let words = ["sh", "-c", line].map(OsString::from).to_vec();
     Ok(Program {
-        name: name_in(line),
+        name: name_of_shell_command(line),
         ..Program::new(words, nodes)
     })
 }
 
-/// Names a shell command after its first word that is not the shell's own.
-fn name_in(line: &str) -> String {
+/// Returns the default name for a shell command: the file name of its first word, after any `exec`
+/// and assignments to variables. `A=1 exec ./bin/daemon -f` is named `daemon`.
+fn name_of_shell_command(line: &str) -> String {
     let mut words = line.split_whitespace();
     let first = words.find(|word| *word != "exec" && !word.contains('='));
     Program::new(first.into_iter().map(OsString::from).collect(), Vec::new()).name
 }
 
+/// Validates an optional duration that must be at least one millisecond.
 fn positive_time(
     source: &Source<'_>,
     text: &Option<Spanned<Word>>,
@@ -221,6 +241,8 @@ fn positive_time(
     }
 }
 
+/// Validates a program's keys `private` and `users`. Returns `None` if the program needs no
+/// namespaces.
 fn private(source: &Source<'_>, raw: &RawProgram) -> Result<Option<Private>, ScenarioError> {
     let list = |raw: &Spanned<Value>, is_valid: fn(&str) -> bool, reason: &str| {
         let texts = texts(raw.get_ref()).filter(|all| all.iter().all(|text| is_valid(text)));
@@ -248,6 +270,8 @@ fn private(source: &Source<'_>, raw: &RawProgram) -> Result<Option<Private>, Sce
     Ok(Some(Private { paths, users }))
 }
 
+/// Returns whether a node can have its own copy of this directory. The path must be absolute and
+/// without "..", and must not hide "/", "/dev" or anything in "/proc", which programs need.
 fn can_be_private(path: &str) -> bool {
     let path = Path::new(path);
     let is_needed =
@@ -255,13 +279,16 @@ fn can_be_private(path: &str) -> bool {
     path.is_absolute() && !is_needed && path.components().all(|part| part != Component::ParentDir)
 }
 
+/// Returns whether the text has the form `USER` or `USER:GROUP`.
 fn is_account(account: &str) -> bool {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-$".contains(letter);
     let mut names = account.splitn(2, ':');
     names.all(|name| !name.is_empty() && name.chars().all(is_plain))
 }
 
-fn listed(value: &Value, all: &[NodeId]) -> Result<Vec<NodeId>, ScenarioErrorKind> {
+/// Reads a node id or a non-empty list of distinct ids, all of which must be among the nodes in
+/// `all`.
+fn node_list(value: &Value, all: &[NodeId]) -> Result<Vec<NodeId>, ScenarioErrorKind> {
     let nodes = ids(value).filter(|nodes| !nodes.is_empty());
     let nodes = nodes.ok_or("expected \"all\", a node id or a list of node ids")?;
     for (at, node) in nodes.iter().enumerate() {
@@ -275,12 +302,14 @@ fn listed(value: &Value, all: &[NodeId]) -> Result<Vec<NodeId>, ScenarioErrorKin
     Ok(nodes)
 }
 
+/// Returns the elements of a TOML list, or any other value as a list of one.
 fn one_or_more(value: &Value) -> &[Value] {
     let list = value.as_array();
     list.map_or(std::slice::from_ref(value), Vec::as_slice)
 }
 
-/// A text or a list of texts, none with a NUL.
+/// Reads a string or a list of strings. Returns `None` for other values, and if a string contains a
+/// NUL, which no argument or path can.
 fn texts(value: &Value) -> Option<Vec<&str>> {
     let texts = one_or_more(value)
         .iter()
@@ -288,12 +317,14 @@ fn texts(value: &Value) -> Option<Vec<&str>> {
     texts.collect()
 }
 
-/// A date of TOML, or one in quotes. Without a time it is midnight, and without an offset in UTC.
+/// Reads the key `date`, which is a TOML date with or without quotes. The time defaults to
+/// midnight, and the time zone to UTC. Returns `None` unless the date is from 1970 to 2200.
 fn date(value: &Value) -> Option<SystemTime> {
     let mut written = match value.as_str() {
         Some(text) => text.parse().ok()?,
         None => *value.as_datetime()?,
     };
+    // humantime parses only UTC, so the offset is removed first and applied afterwards.
     let minutes_east = match written.offset.take() {
         Some(Offset::Custom { minutes }) => minutes,
         Some(Offset::Z) | None => 0,

@@ -1,4 +1,7 @@
-//! The text of a scenario, and errors that name a place in it.
+//! Holds the text of a scenario, and creates errors that point to a line and column in it.
+//!
+//! The TOML parser and serde word their errors for Rust programmers. This file also rephrases those
+//! errors for a user who knows only the scenario's keys.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,27 +16,30 @@ use toml::{Spanned, Value};
 
 use crate::daemon_state::DaemonState;
 use crate::error::{ScenarioError, ScenarioErrorKind};
-use crate::toml_schema::OLD_KEYS;
 use crate::time;
+use crate::toml_schema::OLD_KEYS;
 use crate::toml_values::{Word, ids};
 
-/// The state of each node.
-pub(super) type States = BTreeMap<NodeId, DaemonState>;
+/// The state of corosync on each node. The keys are all nodes that a scenario may name at that
+/// point.
+pub(super) type NodeStates = BTreeMap<NodeId, DaemonState>;
 
-/// Returns the content of a file.
-pub(super) type Read<'a> = &'a dyn Fn(&str) -> Result<Vec<u8>, String>;
+/// A function that returns the content of the file with a given name, or the reason why it cannot
+/// be read.
+pub(super) type ReadFile<'a> = &'a dyn Fn(&str) -> Result<Vec<u8>, String>;
 
-/// A file and its text.
+/// The name and text of the scenario that is being validated, with access to the files that it
+/// names.
 pub(super) struct Source<'a> {
     file: &'a str,
     text: &'a str,
-    /// The position of each line feed.
+    /// The byte offset of each line feed in `text`, for finding line numbers.
     line_ends: Vec<usize>,
-    pub(super) read: Read<'a>,
+    pub(super) read: ReadFile<'a>,
 }
 
 impl<'a> Source<'a> {
-    pub(super) fn new(file: &'a str, text: &'a str, read: Read<'a>) -> Self {
+    pub(super) fn new(file: &'a str, text: &'a str, read: ReadFile<'a>) -> Self {
         let line_ends = text.match_indices('\n').map(|(at, _)| at).collect();
         Self {
             file,
@@ -43,6 +49,8 @@ impl<'a> Source<'a> {
         }
     }
 
+    /// Creates an error about a range of bytes in the text. The error also names the key at that
+    /// position, unless the reason already does.
     pub(super) fn error(
         &self,
         span: Range<usize>,
@@ -60,7 +68,7 @@ impl<'a> Source<'a> {
         }
     }
 
-    /// An error at the place of a value.
+    /// Returns an `Err` that points to the position of the value `at`.
     pub(super) fn fail<T, U>(
         &self,
         at: &Spanned<U>,
@@ -69,7 +77,8 @@ impl<'a> Source<'a> {
         Err(self.error(at.span(), reason))
     }
 
-    /// What was read from a value, or else an error at its place.
+    /// Unwraps `read`, which is the result of converting the value `at`. If the conversion has
+    /// failed, returns an error with `reason` that points to the value.
     pub(super) fn require<T, U>(
         &self,
         read: Option<T>,
@@ -79,7 +88,8 @@ impl<'a> Source<'a> {
         read.ok_or_else(|| self.error(at.span(), reason))
     }
 
-    /// Reads the text as a `T`, after `prepare` has rearranged it. `more_keys` are permitted beside an operation.
+    /// Parses the text as TOML, lets `prepare` rearrange the result, and deserializes it as a `T`.
+    /// The error about an unknown operation suggests `more_keys` in addition to the operations.
     pub(super) fn parse<T: DeserializeOwned>(
         &self,
         prepare: fn(&mut DeTable<'_>),
@@ -92,10 +102,10 @@ impl<'a> Source<'a> {
         parsed.map_err(|error| {
             let span = error.span().unwrap_or(0..0);
             let place = SourceSpan::of_span(self.file, self.text, span.clone());
-            let kind = mistyped(error.message(), &place);
+            let kind = explain_typo(error.message(), &place);
             self.error(
                 span,
-                kind.unwrap_or_else(|| explain(error.message(), more_keys)),
+                kind.unwrap_or_else(|| rephrase_serde_error(error.message(), more_keys)),
             )
         })
     }
@@ -111,11 +121,12 @@ impl<'a> Source<'a> {
         text.as_ref().map(|text| self.time(text)).transpose()
     }
 
-    /// One or more of the `known` nodes; none without a value.
+    /// Reads a node id or a non-empty list of ids, all of which must be in `known`. Returns an
+    /// empty list if the key is absent.
     pub(super) fn nodes(
         &self,
         value: Option<&Spanned<Value>>,
-        known: &States,
+        known: &NodeStates,
     ) -> Result<Vec<NodeId>, ScenarioError> {
         let Some(value) = value else {
             return Ok(Vec::new());
@@ -128,23 +139,35 @@ impl<'a> Source<'a> {
         }
     }
 
-    /// The content of a file that it names.
+    /// Returns the content of a file that the scenario names, or an error that points to the name.
     pub(super) fn content(&self, file: &Spanned<String>) -> Result<Vec<u8>, ScenarioError> {
         let content = (self.read)(file.get_ref());
         content.map_err(|reason| self.error(file.span(), format!("cannot be read: {reason}")))
     }
 
+    /// Returns the number of the line in which a range of bytes begins, counted from 1.
     pub(super) fn line(&self, span: &Range<usize>) -> usize {
         self.line_ends.partition_point(|end| *end < span.start) + 1
     }
 }
 
-/// The key of the value at this position, or the name of the table.
+/// Returns the key of the value that begins at the byte offset `at`, or the table's name if a table
+/// header begins there.
+///
+/// The parser's errors have a position but no key, so this scans the text backwards for the nearest
+/// `=` that is not inside an earlier, closed list or table:
+///
+/// ```text
+/// expect = [{ node = 1 }, { votes = 2 }]
+///                         ^         ^
+///                         expect    votes
+/// ```
 fn key_of(text: &str, at: usize) -> Option<&str> {
     let header = text.get(at..)?.trim_start_matches('[');
     if header.len() < text.len() - at && header.starts_with(char::is_alphabetic) {
         return header.split([']', '\n']).next();
     }
+    // `closed` is the depth of brackets that the backward scan has entered and not yet left.
     let mut closed = 0_usize;
     let equals = text[..at].rfind(|c| {
         match c {
@@ -159,8 +182,9 @@ fn key_of(text: &str, at: usize) -> Option<&str> {
     key.filter(|key| !key.is_empty())
 }
 
-/// The cause of an error of syntax that TOML's message misses.
-fn mistyped(message: &str, place: &SourceSpan) -> Option<ScenarioErrorKind> {
+/// Recognizes typing mistakes for which the TOML parser's message is misleading: typographic
+/// quotes, a no-break space, or an unquoted value that the parser takes for a date.
+fn explain_typo(message: &str, place: &SourceSpan) -> Option<ScenarioErrorKind> {
     let rest: String = place.text.chars().skip(place.column - 1).collect();
     let reason = if rest.starts_with(['“', '”', '„', '‘', '’']) {
         "has typographic quotes; expected straight ones (\")"
@@ -174,9 +198,11 @@ fn mistyped(message: &str, place: &SourceSpan) -> Option<ScenarioErrorKind> {
     Some(reason.into())
 }
 
-/// Rephrases an error of serde in TOML's terms instead of Rust's.
-fn explain(message: &str, more_keys: &[&str]) -> ScenarioErrorKind {
+/// Rephrases an error message of serde in the terms of TOML instead of Rust. `more_keys` are
+/// suggested in addition to the operations if an operation is unknown.
+fn rephrase_serde_error(message: &str, more_keys: &[&str]) -> ScenarioErrorKind {
     let message = message.replace('`', "").replace('\n', "; ");
+    // serde calls an unknown key of a table a "field", and an unknown operation a "variant".
     for (start, more) in [("unknown field ", &[][..]), ("unknown variant ", more_keys)] {
         let Some((key, expected)) = message
             .strip_prefix(start)
@@ -197,6 +223,7 @@ fn explain(message: &str, more_keys: &[&str]) -> ScenarioErrorKind {
     if let Some(key) = message.strip_prefix("missing field ") {
         return ScenarioErrorKind::Other(format!("requires the key {key}"));
     }
+    // TOML itself refuses a repeated key, so a duplicate can only come from an alias.
     if let Some(key) = message.strip_prefix("duplicate field ") {
         return ScenarioErrorKind::Key(format!(
             "{key}: also given by its old name; use only {key}"
@@ -215,7 +242,7 @@ fn explain(message: &str, more_keys: &[&str]) -> ScenarioErrorKind {
         "a sequence" => "a list".to_owned(),
         "a map" => "a table".to_owned(),
         "u32" => number(&u32::MAX),
-        // TOML's largest number.
+        // TOML's integers are signed, so no larger number can be written.
         "u64" => number(&i64::MAX),
         "i32" | "f64" => "a number".to_owned(),
         other => other.to_owned(),

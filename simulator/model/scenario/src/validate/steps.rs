@@ -1,45 +1,47 @@
-//! Validates the steps.
+//! Validates the tables `[[setup]]` and `[[step]]`, in the order in which they run.
 
 use std::time::Duration;
 
 use toml::Spanned;
 
 use super::expectations::{conditions, expectation};
-use super::faults::FaultChecker;
+use super::faults::FaultValidator;
 use super::operations::Situation;
 use super::source::Source;
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::event_expectation::EventKey;
 use crate::operation::Operation;
-use crate::toml_schema::RawStep;
 use crate::scenario::{Step, When};
+use crate::toml_schema::RawStep;
 
-struct Checker<'a> {
+/// Validates one step after another, and remembers what the next step depends on.
+struct StepValidator<'a> {
     source: &'a Source<'a>,
-    /// The cluster after the steps checked so far.
+    /// The state of the cluster after the steps that have been validated so far.
     situation: Situation,
-    /// The earliest possible time of the next step.
+    /// The earliest virtual time at which the next step can run, as far as `at` and `after` tell.
     earliest: Duration,
 }
 
-/// Validates the setup and the steps.
+/// Validates the tables `[[setup]]` and `[[step]]`, starting from the cluster's initial situation.
+/// Returns the operations of the setup, and the steps.
 pub(super) fn steps(
     source: &Source<'_>,
-    (setup, steps): (&[Spanned<RawStep>], &[Spanned<RawStep>]),
+    setup: &[Spanned<RawStep>],
+    steps: &[Spanned<RawStep>],
     mut situation: Situation,
 ) -> Result<(Vec<Operation>, Vec<Step>), ScenarioError> {
     let setup = setup.iter();
     let setup = setup.map(|step| situation.only_operation(source, step.get_ref(), step.span()));
     let setup = setup.collect::<Result<_, _>>()?;
-    let earliest = Duration::ZERO;
-    let mut checker = Checker {
+    let mut validator = StepValidator {
         source,
         situation,
-        earliest,
+        earliest: Duration::ZERO,
     };
     let mut all = Vec::new();
     for step in steps {
-        let mut step = checker.step(step)?;
+        let mut step = validator.step(step)?;
         let reaction = split_off_reaction(&mut step);
         all.push(step);
         all.extend(reaction);
@@ -47,8 +49,16 @@ pub(super) fn steps(
     Ok((setup, all))
 }
 
-/// Moves what a step expects of programs into a second step, which waits until they have reacted to
-/// the operation. A step with a time or a trigger waits only for `callbacks`.
+/// Moves what a step expects of programs into a second step, which waits until the programs have
+/// reacted to the operation. Returns that second step, or `None` if nothing has to wait.
+///
+/// A step with `pace = "idle"` postpones its conditions and all its expected events. A step with a
+/// time or a trigger postpones only `callbacks`. For example:
+///
+/// ```text
+/// written:    { after = "1s", kill = 3, expect = { callbacks = [...] } }
+/// validated:  { after = "1s", kill = 3 }  { pace = "idle", expect = { callbacks = [...] } }
+/// ```
 fn split_off_reaction(step: &mut Step) -> Option<Step> {
     step.operation.as_ref()?;
     let is_paced = step.when == When::Idle;
@@ -56,12 +66,8 @@ fn split_off_reaction(step: &mut Step) -> Option<Step> {
     let (later, at_once) = events.partition(|events| is_paced || events.key == EventKey::Callbacks);
     step.received = at_once;
     let mut reaction = Step {
-        line: step.line,
-        when: When::Idle,
-        operation: None,
-        expect: Vec::new(),
         received: later,
-        conditions: Vec::new(),
+        ..Step::new(step.line, When::Idle, None)
     };
     if is_paced {
         reaction.conditions = std::mem::take(&mut step.conditions);
@@ -70,7 +76,7 @@ fn split_off_reaction(step: &mut Step) -> Option<Step> {
     (!is_empty).then_some(reaction)
 }
 
-impl Checker<'_> {
+impl StepValidator<'_> {
     fn step(&mut self, raw: &Spanned<RawStep>) -> Result<Step, ScenarioError> {
         let step = raw.get_ref();
         let when = self.when(raw)?;
@@ -84,8 +90,8 @@ impl Checker<'_> {
             }
         }
         let conditions = conditions(self.source, &self.situation, step)?;
-        let checks = !(expect.is_empty() && received.is_empty() && conditions.is_empty());
-        if operation.is_none() && !checks {
+        let has_checks = !(expect.is_empty() && received.is_empty() && conditions.is_empty());
+        if operation.is_none() && !has_checks {
             return self.source.fail(raw, ScenarioErrorKind::Empty);
         }
         let line = self.source.line(&raw.span());
@@ -99,16 +105,18 @@ impl Checker<'_> {
         })
     }
 
+    /// Validates the key that says when a step runs. A step has at most one of `at`, `after`,
+    /// `pace`, `on_call` and `on_event`, and the default is `pace = "idle"`.
     fn when(&mut self, raw: &Spanned<RawStep>) -> Result<When, ScenarioError> {
         let step = raw.get_ref();
         let timed = step.at.is_some() || step.after.is_some() || step.pace.is_some();
         let (source, nodes) = (self.source, &self.situation.nodes);
-        let checker = FaultChecker { source, nodes };
+        let validator = FaultValidator { source, nodes };
         match (&step.on_call, &step.on_event, timed) {
             (None, None, _) => {}
-            (Some(call), None, false) => return checker.trigger(call).map(When::Call),
+            (Some(call), None, false) => return validator.trigger(call.get_ref()).map(When::Call),
             (None, Some(event), false) => {
-                return checker.event_trigger(event.get_ref()).map(When::Event);
+                return validator.event_trigger(event.get_ref()).map(When::Event);
             }
             _ => return source.fail(raw, ScenarioErrorKind::When),
         }
