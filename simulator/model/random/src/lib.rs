@@ -1,5 +1,9 @@
-//! The pseudorandom number generator: SplitMix64 (Steele, Lea, Flood: "Fast splittable pseudorandom
-//! number generators", 2014), with the same sequence on every machine and in every version.
+//! The seeded pseudorandom number generator of the simulator.
+//!
+//! A seed must reproduce a run on every machine and in every release, so the sequence of numbers
+//! must never change. The algorithm is SplitMix64 (Steele, Lea, Flood: "Fast splittable
+//! pseudorandom number generators", 2014). Each method of [`Rng`] that draws a value consumes
+//! exactly one number of the sequence.
 //!
 //! Internal to Quorate: any release may change its interface.
 #![no_std]
@@ -7,16 +11,18 @@
 
 use core::time::Duration;
 
-/// SplitMix64.
+/// A deterministic pseudorandom number generator (SplitMix64). It is not suitable for cryptography.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Rng(u64);
 
-/// A type of which [`Rng::below`] draws a value.
+/// A type of number or duration that can be the upper limit in [`Rng::below`].
 pub trait Limit {
-    /// Maps random bits to a value from 0 to below this one; 0 if this is 0.
+    /// Maps 64 random bits to a value that is at least 0 and less than `self`. Returns 0 if `self`
+    /// is 0.
     fn reduce(self, bits: u64) -> Self;
 }
 
+/// Implements [`Limit`] for integer types, as the remainder of the random bits.
 macro_rules! limits {
     ($($integer:ty),*) => {$(
         impl Limit for $integer {
@@ -29,7 +35,7 @@ macro_rules! limits {
 
 limits!(i32, u32, u64, usize);
 
-/// In whole microseconds.
+/// Draws a duration that is a whole number of microseconds.
 impl Limit for Duration {
     fn reduce(self, bits: u64) -> Self {
         let micros = u64::try_from(self.as_micros()).unwrap_or(u64::MAX);
@@ -38,14 +44,15 @@ impl Limit for Duration {
 }
 
 impl Rng {
-    /// Starts the sequence of a seed.
+    /// Creates a generator whose whole sequence is determined by `seed`.
     #[must_use]
     pub const fn new(seed: u64) -> Self {
         Rng(seed)
     }
 
-    /// The next 64 bits.
+    /// Returns the next 64 random bits of the sequence.
     pub fn next_u64(&mut self) -> u64 {
+        // The increment and the mixing constants are those of the reference implementation.
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;
         z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -53,22 +60,22 @@ impl Rng {
         z ^ (z >> 31)
     }
 
-    /// A number or a duration below `limit`; 0 if `limit` is 0.
+    /// Returns a random number or duration that is less than `limit`, or 0 if `limit` is 0.
     pub fn below<T: Limit>(&mut self, limit: T) -> T {
         limit.reduce(self.next_u64())
     }
 
-    /// True with a probability of 1 in `chances`.
+    /// Returns true with a probability of 1 in `chances`.
     pub fn one_in(&mut self, chances: u64) -> bool {
         self.below(chances) == 0
     }
 
-    /// True with this probability.
+    /// Returns true with a probability of `percent` in 100.
     pub fn chance(&mut self, percent: usize) -> bool {
         self.below(100_usize) < percent
     }
 
-    /// An element of a list, which must not be empty.
+    /// Returns a random element of a slice. Panics if the slice is empty.
     pub fn pick<T: Copy>(&mut self, from: &[T]) -> T {
         from[self.below(from.len())]
     }
@@ -78,7 +85,8 @@ impl Rng {
 mod tests {
     use super::*;
 
-    /// The first numbers of the reference implementation for seed 1234567.
+    /// The expected values are the first numbers of the reference implementation for the seed
+    /// 1234567.
     #[test]
     fn rng_matches_reference_sequence() {
         let mut rng = Rng::new(1_234_567);

@@ -1,12 +1,16 @@
-//! Includes the C libraries of this workspace in a program, so that `cargo install` and
-//! `pip install` deliver them.
+//! Embeds the C libraries of this workspace in a program, so that `cargo install` and `pip install`
+//! deliver them.
 //!
 //! Internal to Quorate: any release may change its interface.
 //!
-//! Stable cargo builds a dependency's `cdylib` and `staticlib`, but does not say where they are,
-//! and may run a build script before they exist. It does pass the `rlib` of the same build to
-//! rustc, in whose process a macro runs. Unlike a second cargo in a build script, this needs no
-//! network and uses the target, the profile and the sources that the user has chosen.
+//! To embed the libraries, the build has to find their files. Stable cargo builds a dependency's
+//! `cdylib` and `staticlib`, but does not say where they are, and may run a build script before
+//! they exist. However, cargo passes the path of the dependency's `rlib` to rustc, and the other
+//! files lie beside the `rlib`. A procedural macro runs inside rustc, so it can read that path from
+//! the command line, link the shared libraries, and expand to their bytes.
+//!
+//! Unlike a second cargo in a build script, this needs no network, and it uses the target, the
+//! profile and the sources that the user has chosen.
 
 #![forbid(unsafe_code)]
 
@@ -20,9 +24,9 @@ use std::{env, fs, io};
 
 use proc_macro::{Literal, TokenStream};
 
-/// Expands to a `(u64, &[(&str, &[u8])])`: a hash of all libraries, and the file name and content
-/// of each. The list is empty if the code is only checked or documented. Otherwise a missing
-/// library fails the build.
+/// Links Quorate's C libraries, and expands to their bytes as a `(u64, &[(&str, &[u8])])`: a hash
+/// of all libraries, and the file name and content of each library. The list is empty if the code
+/// is only checked or documented. In a real build, a missing library is a compile error.
 ///
 /// The calling crate must depend on `quorate`, `libquorate` and `quorate-preload`, and its build
 /// script must set `QUORATE_SOURCES` to the directory that contains `abi`.
@@ -44,6 +48,8 @@ pub fn include_libraries(_: TokenStream) -> TokenStream {
     code.parse().expect("the code is an expression")
 }
 
+/// Returns the libraries to embed: those of `abi/libraries.txt`, which are linked here, and the
+/// preload library, which cargo has already linked.
 fn libraries() -> io::Result<Vec<link::Library>> {
     if !rustc::generates_code() {
         return Ok(Vec::new());

@@ -1,7 +1,9 @@
-//! Links the shared libraries from cargo's static libraries, by the same table as the Makefile.
+//! Links the shared libraries from cargo's static libraries, following `abi/libraries.txt` as the
+//! Makefile does.
 //!
-//! A `cdylib` cannot take their place. rustc gives its symbols no versions, and one library with
-//! all functions would also replace those of corosync's libraries that a program is meant to keep.
+//! cargo's own `cdylib` cannot be used instead. rustc gives its symbols no versions, and one
+//! library with all functions would also replace those of corosync's libraries that a program is
+//! meant to keep.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -12,10 +14,11 @@ use crate::table::{self, Recipe};
 /// The file name of a shared library, and its content.
 pub(crate) type Library = (String, Vec<u8>);
 
-/// Links the libraries that the directory `abi` describes. Temporary files go into `scratch`.
+/// Links all libraries that `libraries.txt` in the directory `abi` lists, and returns their
+/// contents. The output goes into a temporary directory below `scratch`.
 pub(crate) fn link_all(abi: &Path, scratch: &Path) -> io::Result<Vec<Library>> {
     let linker = Linker {
-        maps: abi,
+        abi,
         output: scratch.join(format!("quorate-link-{}", std::process::id())),
     };
     fs::create_dir_all(&linker.output)?;
@@ -26,32 +29,38 @@ pub(crate) fn link_all(abi: &Path, scratch: &Path) -> io::Result<Vec<Library>> {
         .collect()
 }
 
+/// Links shared libraries in a temporary directory, which is removed when the linker is dropped.
 struct Linker<'a> {
-    maps: &'a Path,
-    /// A temporary directory.
+    /// The directory that contains the version script `NAME.map` of each library.
+    abi: &'a Path,
+    /// The temporary directory that receives the linked libraries.
     output: PathBuf,
 }
 
 impl Linker<'_> {
+    /// Runs the C compiler to link one library, and returns the library's name and content.
     fn link(&self, recipe: &Recipe<'_>) -> io::Result<Library> {
         let archive = rustc::rlib_of(recipe.archive)?.with_extension("a");
+        // For the file libcpg.so.4.1.0, the SONAME is libcpg.so.4 and the version script is
+        // libcpg.map.
         let parts = Vec::from_iter(recipe.file.split('.'));
         let soname = parts[..3].join(".");
-        let map = self.maps.join(parts[0]).with_extension("map");
-        // Under this name, the option -l of a later library finds the file.
+        let version_script = self.abi.join(parts[0]).with_extension("map");
+        // The output is named like libcpg.so, so that the option -l of a later library finds it.
         let library = self.output.join(parts[0]).with_extension("so");
 
         let mut command = rustc::linker();
         command.args(["-Wl,--strip-debug", &format!("-Wl,-soname,{soname}")]);
         command
             .args(["-Xlinker", "--version-script", "-Xlinker"])
-            .arg(map);
+            .arg(version_script);
         command
             .arg("-Wl,--whole-archive")
             .arg(archive)
             .arg("-Wl,--no-whole-archive");
         command.arg("-L").arg(&self.output).args(&recipe.options);
-        // A user's RUSTFLAGS may add a sanitizer, whose runtime is only in the final program.
+        // A user's RUSTFLAGS may add a sanitizer. Its runtime is only in the final program, so the
+        // library must be allowed to have undefined symbols.
         if rustc::has_sanitizer() {
             command.arg("-Wl,-z,undefs");
         }
@@ -69,7 +78,8 @@ impl Linker<'_> {
 
 impl Drop for Linker<'_> {
     fn drop(&mut self) {
-        // What remains is in cargo's target directory, and does no harm.
+        // An error is ignored, because leftover files are in cargo's target directory and do no
+        // harm.
         let _ = fs::remove_dir_all(&self.output);
     }
 }

@@ -1,4 +1,7 @@
-//! Reads the command line of the rustc that expands the macro.
+//! Reads the command line of the rustc process in which the macro runs.
+//!
+//! That command line says where cargo has put the dependencies, and which linker the user has
+//! chosen.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -35,18 +38,21 @@ pub(crate) fn generates_code() -> bool {
     kinds.split(',').any(|kind| kind.starts_with("link"))
 }
 
+/// Returns whether the code is compiled with a sanitizer (`-Zsanitizer`).
 pub(crate) fn has_sanitizer() -> bool {
     values_of("sanitizer").next().is_some()
 }
 
-/// Returns the `rlib` of the dependency with this crate name. Its other files are beside it.
+/// Returns the path of the `rlib` of the dependency with this crate name. The dependency's static
+/// and shared libraries have the same path with another extension.
 pub(crate) fn rlib_of(name: &str) -> io::Result<PathBuf> {
     let rlib = values_of(name).find(|path| path.ends_with(".rlib"));
     rlib.map(PathBuf::from)
         .ok_or_else(|| io::Error::other(format!("rustc has no argument --extern {name}=FILE.rlib")))
 }
 
-/// The C compiler with which rustc links for the target, and the user's arguments for it.
+/// Returns a command for the C compiler with which rustc links for the target, including the linker
+/// arguments that the user has passed to rustc.
 pub(crate) fn linker() -> Command {
     let mut command = Command::new(values_of("linker").last().as_deref().unwrap_or("cc"));
     command.args(values_of("link-arg"));

@@ -3,10 +3,17 @@
 //!
 //! Internal to Quorate: any release may change its interface.
 //!
-//! A test's own process starts without the preload library, so corosync's client libraries in it
-//! would connect to the machine's corosync. libquorate links this crate, because it must work with
-//! the preload library of any release. The Python package calls it through the preload library,
-//! which is why nothing here allocates.
+//! Programs reach a simulated node because the preload library intercepts their `connect`. A test's
+//! own process starts without the preload library, so corosync's client libraries in that process
+//! would connect to the machine's real corosync.
+//!
+//! A library calls `connect` through a *slot* in its GOT, in which the dynamic linker stores the
+//! function's address. This crate finds the slots through the library's relocation tables, and
+//! overwrites them with the address of another function.
+//!
+//! libquorate links this crate, because libquorate must work with the preload library of any
+//! release. The Python package calls the crate through the preload library, which is why nothing
+//! here allocates.
 
 use std::ffi::{CStr, c_char, c_int, c_void};
 use std::fs::File;
@@ -15,7 +22,9 @@ use std::os::unix::fs::FileExt as _;
 
 use libc::{Elf64_Sym, dl_phdr_info};
 
-/// Tags of the dynamic section, from elf(5).
+/// The tags of the entries in an ELF dynamic section, from elf(5). `DT_JMPREL` and `DT_RELA` give
+/// the addresses of the two relocation tables, and `DT_PLTRELSZ` and `DT_RELASZ` their sizes in
+/// bytes. `DT_SYMTAB` and `DT_STRTAB` give the addresses of the symbols and of their names.
 const DT_PLTRELSZ: u64 = 2;
 const DT_STRTAB: u64 = 5;
 const DT_SYMTAB: u64 = 6;
@@ -23,16 +32,28 @@ const DT_RELA: u64 = 7;
 const DT_RELASZ: u64 = 8;
 const DT_JMPREL: u64 = 23;
 
-/// The state of one walk over the loaded objects.
+/// An `Elf64_Dyn`, which is an entry of the dynamic section: a tag and its value.
+type DynamicEntry = [u64; 2];
+
+/// An `Elf64_Rela`, which is a relocation: the offset of the slot to fill, a word whose upper half
+/// is the index of the symbol, and an addend.
+type Relocation = [u64; 3];
+
+/// The arguments and results of one walk over the process's loaded ELF objects, which
+/// `dl_iterate_phdr` passes to its callback.
 struct Walk<'a> {
+    /// Only objects whose file name begins with this prefix are patched.
     prefix: &'a [u8],
+    /// The address of the function that replaces `connect`.
     connect: u64,
-    without_slot: usize,
+    /// The number of objects with a matching name that do not import `connect`.
+    objects_without_slot: usize,
     result: io::Result<()>,
 }
 
-/// Makes each loaded object whose file name begins with `prefix` call the function at the address
-/// `connect`. Returns how many of these objects do not import `connect` at all.
+/// Makes each loaded ELF object whose file name begins with `prefix` call the function at the
+/// address `connect` in place of connect(2). Returns how many of these objects do not import
+/// `connect` at all.
 ///
 /// # Errors
 ///
@@ -40,10 +61,13 @@ struct Walk<'a> {
 ///
 /// # Safety
 ///
-/// The address is that of a function like connect(2), which stays loaded.
+/// `connect` must be the address of a function with the signature of connect(2), and that function
+/// must stay loaded.
 pub unsafe fn redirect_connect(prefix: &[u8], connect: u64) -> io::Result<usize> {
+    // `dl_iterate_phdr` calls this for each loaded object, and stops if the result is not 0.
     unsafe extern "C" fn visit(object: *mut dl_phdr_info, _: usize, walk: *mut c_void) -> c_int {
-        // SAFETY: the dynamic linker describes a loaded object, and passes the pointer from below.
+        // SAFETY: `dl_iterate_phdr` passes a valid description of a loaded object, and the pointer
+        // to the `Walk` below, which nothing else uses during the call.
         unsafe {
             let walk = &mut *walk.cast::<Walk<'_>>();
             walk.result = walk.patch(&*object);
@@ -53,32 +77,39 @@ pub unsafe fn redirect_connect(prefix: &[u8], connect: u64) -> io::Result<usize>
     let mut walk = Walk {
         prefix,
         connect,
-        without_slot: 0,
+        objects_without_slot: 0,
         result: Ok(()),
     };
-    // SAFETY: the callback expects a pointer to a `Walk`.
+    // SAFETY: `visit` expects a pointer to a `Walk`, and `walk` outlives the call.
     unsafe { libc::dl_iterate_phdr(Some(visit), (&raw mut walk).cast()) };
-    walk.result.map(|()| walk.without_slot)
+    walk.result.map(|()| walk.objects_without_slot)
 }
 
 impl Walk<'_> {
+    /// Overwrites the object's GOT slots for `connect`, if the object's file name has the prefix.
+    ///
     /// # Safety
     ///
-    /// The object is loaded.
+    /// `object` must describe an ELF object that stays loaded during the call.
     unsafe fn patch(&mut self, object: &dl_phdr_info) -> io::Result<()> {
-        // SAFETY: a loaded object has a path, which is empty for the program itself.
+        // SAFETY: the `dlpi_name` of a loaded object is a C string. It is empty for the program
+        // itself.
         let path = unsafe { CStr::from_ptr(object.dlpi_name) }.to_bytes();
         let name = path.rsplit(|byte| *byte == b'/').next().unwrap_or(path);
         if !name.starts_with(self.prefix) {
             return Ok(());
         }
-        // SAFETY: by the contract.
-        let mut slots = unsafe { slots(object) }.into_iter().flatten().peekable();
-        self.without_slot += usize::from(slots.peek().is_none());
+        // SAFETY: the caller keeps the object loaded, and the iterator is used only in this
+        // function.
+        let slots = unsafe { connect_slots(object) };
+        let mut slots = slots.into_iter().flatten().peekable();
+        self.objects_without_slot += usize::from(slots.peek().is_none());
         for slot in slots {
-            // SAFETY: the slot is in the loaded object.
+            // SAFETY: the slot is an aligned address in the loaded object, to which the dynamic
+            // linker applies a relocation.
             if unsafe { slot.read_volatile() } != self.connect {
-                // Unlike a pointer, this file can write to pages that RELRO has made read-only.
+                // RELRO may have made the GOT read-only. A write through a pointer would then
+                // crash, but a write to /proc/self/mem ignores the page's protection.
                 let memory = File::options().write(true).open("/proc/self/mem")?;
                 memory.write_all_at(&self.connect.to_ne_bytes(), slot as u64)?;
             }
@@ -87,34 +118,40 @@ impl Walk<'_> {
     }
 }
 
-/// The places at which the dynamic linker stores the address of `connect` for an object.
+/// Returns the addresses of the GOT slots in which the dynamic linker stores the address of
+/// `connect` for an object. Returns `None` if the object has no dynamic symbols.
 ///
 /// # Safety
 ///
-/// The object is loaded.
-unsafe fn slots(object: &dl_phdr_info) -> Option<impl Iterator<Item = *const u64>> {
+/// `object` must describe an ELF object that stays loaded while the iterator is in use.
+unsafe fn connect_slots(object: &dl_phdr_info) -> Option<impl Iterator<Item = *const u64>> {
     let base = object.dlpi_addr;
-    // SAFETY: the headers and tables of a loaded object are mapped, and the dynamic linker has used
-    // the same entries.
+    // SAFETY: the program headers, the dynamic section and its tables are mapped while the object
+    // is loaded. The indexes and offsets in them are valid, because the dynamic linker has used the
+    // same entries.
     unsafe {
         let headers = std::slice::from_raw_parts(object.dlpi_phdr, object.dlpi_phnum.into());
         let dynamic = headers.iter().find(|it| it.p_type == libc::PT_DYNAMIC)?;
-        let first = (base + dynamic.p_vaddr) as *const [u64; 2];
+        let first = (base + dynamic.p_vaddr) as *const DynamicEntry;
         let entries = (0..).map(|at| *first.add(at));
+        // The tag 0 (`DT_NULL`) ends the dynamic section.
         let entries = entries.take_while(|[tag, _]| *tag != 0);
         let value = |tag| Some(entries.clone().find(|entry| entry[0] == tag)?[1]);
-        // On some CPUs the dynamic linker leaves the addresses as they are in the file.
+        // The dynamic linker usually adds the object's base to these addresses. On some CPUs it
+        // leaves them as they are in the file, and so below the base.
         let address = |tag| value(tag).map(|at| if at < base { base + at } else { at });
         let symbols = address(DT_SYMTAB)?;
         let names = address(DT_STRTAB)?;
         let table = |(start, size)| {
-            let count = value(size)? as usize / size_of::<[u64; 3]>();
-            let start = address(start)? as *const [u64; 3];
+            let count = value(size)? as usize / size_of::<Relocation>();
+            let start = address(start)? as *const Relocation;
             (count > 0).then(|| std::slice::from_raw_parts(start, count))
         };
+        // A call through the PLT has its relocation in the first table. A call or a function
+        // pointer that bypasses the PLT has it in the second.
         let tables = [(DT_JMPREL, DT_PLTRELSZ), (DT_RELA, DT_RELASZ)];
         let relocations = tables.map(table).into_iter().flatten().flatten();
-        let is_connect = move |[_, info, _]: &&[u64; 3]| {
+        let is_connect = move |[_, info, _]: &&Relocation| {
             let symbol = &*(symbols as *const Elf64_Sym).add((info >> 32) as usize);
             CStr::from_ptr((names + u64::from(symbol.st_name)) as *const c_char) == c"connect"
         };
