@@ -66,7 +66,8 @@ impl TriggerCounter {
     /// reached.
     pub(super) fn observe(&mut self, trigger: &EventTrigger, cluster: &Cluster) {
         let counts = |node: &_| trigger.nodes.is_empty() || trigger.nodes.contains(node);
-        let nodes = cluster.nodes().filter(counts);
+        // A node that a reload has removed stays in the sum, so that the sum never falls.
+        let nodes = cluster.known_nodes().filter(counts);
         let total: u64 = nodes
             .map(|node| cluster.progress(node).count(trigger.event))
             .sum();

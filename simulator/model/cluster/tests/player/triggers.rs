@@ -141,3 +141,10 @@ fn on_call_counts_only_its_function_on_its_node() {
         assert_eq!(player.on_call(&mut cluster, &call), is_due, "{name} {node}");
     }
 }
+
+#[test]
+fn on_event_keeps_waiting_when_removed_node_stops() {
+    let scenario = parse(include_str!("removed_node.toml")).unwrap();
+    let (_, cluster) = run(&scenario).unwrap();
+    assert_eq!(killed(&cluster), Duration::from_secs(160));
+}
