@@ -646,6 +646,13 @@ fn errors_for_wrong_types_name_no_rust_types() {
 }
 
 #[test]
+fn number_beyond_byte_is_refused_without_name_of_type() {
+    let error =
+        parse("cluster.nodes = 3\n[[step]]\nlink_down = { node = 1, link = 300 }").unwrap_err();
+    assert_eq!(error.reason(), "link: expected a number from 0 to 255");
+}
+
+#[test]
 fn player_reports_exit_code_of_program() {
     let scenario = parse(SPLIT_BRAIN).unwrap();
     let mut cluster = quorate_cluster::player::start(&scenario).unwrap();

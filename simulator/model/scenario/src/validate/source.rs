@@ -241,6 +241,7 @@ fn rephrase_serde_error(message: &str, more_keys: &[&str]) -> ScenarioErrorKind 
         "a sequence" if found == "map" => "a list of tables: [[…]] or [{ … }]".to_owned(),
         "a sequence" => "a list".to_owned(),
         "a map" => "a table".to_owned(),
+        "u8" => number(&u8::MAX),
         "u32" => number(&u32::MAX),
         // TOML's integers are signed, so no larger number can be written.
         "u64" => number(&i64::MAX),
