@@ -7,14 +7,14 @@
 #![forbid(unsafe_code)]
 
 mod advice;
+mod assessment;
 mod down;
 mod edit;
 mod failures;
 mod scenarios;
 mod table;
-mod verdict;
 
 pub use edit::{EditVerdict, Procedure, ReloadEffect};
 pub use scenarios::write_scenarios;
 pub use table::{Effect, Sign, Statement, seconds};
-pub use verdict::{Assessment, COROSYNC, CheckError, Question, SourceFile};
+pub use assessment::{Assessment, COROSYNC, CheckError, Question, SourceFile};

@@ -8,7 +8,7 @@ use std::path::Path;
 use quorate_scenario::Operation;
 
 use crate::table::Row;
-use crate::verdict::{Assessment, Question};
+use crate::assessment::{Assessment, Question};
 
 pub(crate) const CONFIG: &str = "cluster.conf";
 pub(crate) const OLD_CONFIG: &str = "old.conf";

@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use quorate_scenario::log::{LogEvent, Record};
 
-use crate::news::News;
+use crate::novelty::News;
 use crate::text::{plural, truncate};
-use crate::{clues, words};
+use crate::{event_text, named_lines};
 
 /// The most records that are kept, and the most characters of one.
 const KEPT: usize = 20_000;
@@ -51,7 +51,7 @@ impl FailureExcerpt {
             // The start of the cluster is always the same.
             LogEvent::Started if self.records.is_empty() => return,
             LogEvent::Quorum { .. } => return,
-            other if words::event(other).is_none() => return,
+            other if event_text::event(other).is_none() => return,
             other => other.clone(),
         };
         if let LogEvent::ProgramEnded { failed: true, .. } | LogEvent::Violation { .. } = event {
@@ -112,7 +112,7 @@ impl FailureExcerpt {
                 LogEvent::Output { text, .. } => Some((index, text.as_str())),
                 _ => None,
             });
-        let named = clues::named(self.failure.as_deref().unwrap_or_default(), lines);
+        let named = named_lines::named(self.failure.as_deref().unwrap_or_default(), lines);
         let [mut changes, mut firsts, mut reactions] = [const { Vec::new() }; 3];
         let (mut ever, mut since_change) = (News::default(), News::default());
         let mut latest = BTreeMap::<_, Vec<usize>>::new();

@@ -3,24 +3,24 @@
 //! Internal to Quorate: any release may change its interface.
 #![forbid(unsafe_code)]
 
-mod activity;
-mod build;
-mod clues;
+mod program_activity;
+mod builder;
+mod named_lines;
 mod excerpt;
 pub mod html;
-mod model;
-mod news;
+mod timeline;
+mod novelty;
 pub mod svg;
 mod synopsis;
 pub mod terminal;
 #[cfg(test)]
 mod tests;
 pub mod text;
-mod words;
+mod event_text;
 mod xml;
 
-pub use build::{Builder, TooLarge};
+pub use builder::{Builder, TooLarge};
 pub use excerpt::FailureExcerpt;
-pub use model::Timeline;
+pub use timeline::Timeline;
 pub use synopsis::{ListedStep, Synopsis};
 pub use xml::escape_xml;

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::model::{Cell, Kind, Life, Timeline, names, time};
+use crate::timeline::{Cell, Kind, Life, Timeline, names, time};
 use crate::text::{truncate, wrap};
 use crate::xml::escape_xml as escape;
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_scenario::{ClusterEvent, ConditionKind, NodeId, Operation, Since, Step, When};
 
-use crate::model::names;
+use crate::timeline::names;
 
 /// The short account of a find, for the terminal and for pages.
 #[derive(Clone, Debug, Default)]

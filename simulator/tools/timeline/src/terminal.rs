@@ -1,6 +1,6 @@
 //! The timeline as text: time runs down, beside the states of the nodes stands what happened.
 
-use crate::model::{Kind, Life, Row, State, Timeline, time};
+use crate::timeline::{Kind, Life, Row, State, Timeline, time};
 use crate::text::{Text, truncate, wrap};
 
 /// The terminal's properties.

@@ -6,8 +6,8 @@ use quorate_scenario::Scenario;
 use quorate_scenario::log::{Record, read_log};
 use roxmltree::Document;
 
-use crate::build::Builder;
-use crate::model::{Cell, Kind, Row, State, Timeline};
+use crate::builder::Builder;
+use crate::timeline::{Cell, Kind, Row, State, Timeline};
 use crate::terminal::Style;
 use crate::{svg, terminal};
 

@@ -10,8 +10,8 @@ use quorate_engine::NodeId;
 
 use super::Task;
 use super::changes::{Edit, Need};
-use super::draft::Draft;
-use super::file::File;
+use super::config_text::Draft;
+use super::config_file::File;
 use super::settings::{CLUSTER_NAME, READ_AT_START};
 
 /// The number of links that knet supports.

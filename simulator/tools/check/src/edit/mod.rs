@@ -15,15 +15,15 @@
 
 mod candidates;
 mod changes;
-mod draft;
-mod file;
-mod managers;
+mod config_text;
+mod config_file;
+mod cluster_managers;
 mod plan;
 mod preconditions;
 mod settings;
 mod stage;
 mod step;
-mod trial;
+mod dry_run;
 mod verdict;
 mod verification;
 
@@ -38,8 +38,8 @@ use serde::Serialize;
 
 use crate::failures::{SimulatedFailure, Subject};
 use changes::Edit;
-use file::File;
-use trial::Trial;
+use config_file::File;
+use dry_run::Trial;
 
 /// The kind of a recommendation, from the least to the most disruptive.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]

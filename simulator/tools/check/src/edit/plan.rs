@@ -9,12 +9,12 @@ use quorate_conf::ClusterConfig;
 
 use super::candidates::candidates;
 use super::changes::{Edit, Need};
-use super::draft::Draft;
-use super::file::File;
+use super::config_text::Draft;
+use super::config_file::File;
 use super::settings::CONFIG_VERSION;
 use super::stage::{Stage, restart};
 use super::step::EditStep;
-use super::trial::{Setback, Trial};
+use super::dry_run::{Setback, Trial};
 use super::{Procedure, Task};
 
 /// The search gives up when it has reached this number of intermediate files.

@@ -6,11 +6,11 @@ use quorate_engine::NodeId;
 
 use super::Task;
 use super::changes::{Edit, Need, addresses};
-use super::file::File;
+use super::config_file::File;
 use super::settings::CLUSTER_NAME;
 use super::step::EditStep;
-use super::trial::{Setback, Trial};
-use super::{managers, preconditions};
+use super::dry_run::{Setback, Trial};
+use super::{cluster_managers, preconditions};
 use crate::down::{has_same_server, moved_links};
 use crate::failures::SimulatedFailure;
 
@@ -40,7 +40,7 @@ impl<'a> Stage<'a> {
         if self.stops_devices() && new.has_device() {
             trial.run(EditStep::disable_devices(&running))?;
         }
-        managers::before_reload(&mut trial, self.to, running[0]);
+        cluster_managers::before_reload(&mut trial, self.to, running[0]);
         trial.run(EditStep::reload(self.to, running[0]))?;
         // A device that is removed must keep voting until the reload has lowered the quorum.
         if self.stops_devices() && !new.has_device() {
@@ -71,7 +71,7 @@ impl<'a> Stage<'a> {
         self.require(|need| matches!(need, Need::NewAddress { .. } | Need::Restart))?;
         let mut trial = before.clone();
         self.prepare(&mut trial);
-        managers::before_copy(&mut trial, self.to);
+        cluster_managers::before_copy(&mut trial, self.to);
         trial.run(EditStep::copy_without_reload(self.to))?;
         restart(&mut trial, self.edit.new, &before.running())?;
         self.await_links(&mut trial);
@@ -97,7 +97,7 @@ impl<'a> Stage<'a> {
         for link in moved_links(self.task.down, old, new) {
             trial.run_in_outage(EditStep::move_link(old, link))?;
         }
-        managers::before_copy(&mut trial, self.to);
+        cluster_managers::before_copy(&mut trial, self.to);
         trial.run_in_outage(EditStep::copy_while_stopped(self.to, running[0]))?;
         if self.starts_devices() && self.replaces_failed_server() {
             trial.run_in_outage(EditStep::start_server())?;

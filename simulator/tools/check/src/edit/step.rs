@@ -7,7 +7,7 @@ use quorate_conf::{ClusterConfig, escape};
 use quorate_engine::NodeId;
 use quorate_scenario::{Device, DeviceAction, Link, Operation, OwnConfig, Reload};
 
-use super::file::File;
+use super::config_file::File;
 
 #[derive(Clone, Debug)]
 pub(super) struct EditStep {

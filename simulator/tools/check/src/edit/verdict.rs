@@ -6,8 +6,8 @@ use quorate_scenario::Operation;
 use serde::Serialize;
 
 use super::changes::{Change, Edit, Need, ReloadEffect};
-use super::file::File;
-use super::managers::{self, ADDRESSES, FENCING, NAMES, NEW_ENCRYPTION, PROXMOX, UNCLEAN};
+use super::config_file::File;
+use super::cluster_managers::{self, ADDRESSES, FENCING, NAMES, NEW_ENCRYPTION, PROXMOX, UNCLEAN};
 use super::plan::{NoPlan, Plan, keeping_quorum};
 use super::settings::CONFIG_VERSION;
 use super::stage::Stage;
@@ -18,7 +18,7 @@ use crate::down::{after_edit, has_no_network};
 use crate::failures::SimulatedFailure;
 use crate::scenarios::{self, CONFIG, OLD_CONFIG};
 use crate::table::{Sign, Statement};
-use crate::verdict::SourceFile;
+use crate::assessment::SourceFile;
 
 /// The result of `--from`, as the key `edit` of `--json`.
 #[derive(Debug, Serialize)]
@@ -266,7 +266,7 @@ impl EditVerdict {
         mut plan: Plan,
     ) -> Result<(), OperationError> {
         self.reaches_table = plan.trial.behaves_like(&task.goal)?;
-        managers::after_edit(&mut plan.trial, edit, task.new);
+        cluster_managers::after_edit(&mut plan.trial, edit, task.new);
         self.verify = verifications(edit, &plan.trial.state());
         let commands = Vec::from_iter(self.verify.iter().map(ToString::to_string));
         plan.trial.instruct(format!(
@@ -280,7 +280,7 @@ impl EditVerdict {
         self.describe_stages(task.old, &plan.stages);
         let may_drop_node = plan.procedure != Procedure::Stop && edit.changes_encryption();
         self.describe_quorum(task, &plan, may_drop_node);
-        if plan.procedure != Procedure::Stop && managers::may_be_proxmox(task.old) {
+        if plan.procedure != Procedure::Stop && cluster_managers::may_be_proxmox(task.old) {
             self.say_before_steps(Sign::Fact, PROXMOX);
         }
         let mut operations = plan.trial.steps().flat_map(|step| &step.operations);
@@ -290,7 +290,7 @@ impl EditVerdict {
         if may_drop_node {
             self.say_before_steps(Sign::Depends, NEW_ENCRYPTION);
         }
-        if managers::changes_identity(edit) {
+        if cluster_managers::changes_identity(edit) {
             self.say_before_steps(Sign::Depends, NAMES);
         }
         let has_moved = has_no_network(task.down, edit.old);

@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use super::changes::{Edit, Need};
 use super::settings::CONFIG_VERSION;
-use super::trial::State;
+use super::dry_run::State;
 
 /// A node applies all changes of a file or none, so a few of them are proof enough.
 const SAMPLES: usize = 2;

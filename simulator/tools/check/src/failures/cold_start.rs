@@ -2,8 +2,8 @@
 
 use quorate_cluster::OperationError;
 
-use super::selection::heaviest_first;
-use super::subject::Subject;
+use super::sampling::heaviest_first;
+use super::baseline::Subject;
 
 /// The nodes that a cold start needs.
 #[derive(Clone, PartialEq, Eq, Debug)]

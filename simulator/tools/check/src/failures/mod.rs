@@ -6,13 +6,13 @@
 
 mod case;
 mod cold_start;
-mod selection;
-mod subject;
+mod sampling;
+mod baseline;
 mod tolerance;
 
 pub(crate) use case::{Case, SimulatedFailure};
 pub(crate) use cold_start::ColdStart;
-pub(crate) use subject::Subject;
+pub(crate) use baseline::Subject;
 pub(crate) use tolerance::{Limit, Survives};
 
 use std::collections::BTreeSet;
@@ -109,7 +109,7 @@ pub(crate) fn simulate_failures(
             .map_or(0, |info| info.qdevice_votes),
         nodes: listed.collect(),
         down: down.to_vec(),
-        classes: selection::classes(&subject),
+        classes: sampling::classes(&subject),
         links: subject
             .members
             .keys()
@@ -173,7 +173,7 @@ impl Failures {
     }
 
     fn add_ones_and_twos(&mut self, subject: &Subject<'_>) -> Result<(), OperationError> {
-        let classes = selection::simulated_classes(subject, &self.classes);
+        let classes = sampling::simulated_classes(subject, &self.classes);
         self.has_all_nodes = classes.len() == self.classes.len();
         if !self.has_all_nodes {
             self.leave_out("in the rows for 1 or 2 failures, the nodes between those with the most and the fewest votes");
@@ -216,14 +216,14 @@ impl Failures {
 
     /// Where the file cannot say where the server stands or what heuristics find, each side has its turn.
     fn add_splits(&mut self, subject: &Subject<'_>) -> Result<(), OperationError> {
-        let all = selection::all_splits(&self.classes);
+        let all = sampling::all_splits(&self.classes);
         self.has_all_splits = all.is_some();
         if !self.has_all_splits {
             self.leave_out(
                 "splits other than the closest ones and those that leave one node alone",
             );
         }
-        for part in all.unwrap_or_else(|| selection::some_splits(subject)) {
+        for part in all.unwrap_or_else(|| sampling::some_splits(subject)) {
             let split = SimulatedFailure::Split(part.clone());
             let mut cases = vec![vec![split.clone()]];
             for side in [subject.rest(&part), part] {

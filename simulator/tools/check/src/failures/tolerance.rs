@@ -10,8 +10,8 @@ use quorate_engine::NodeId;
 use serde::Serialize;
 
 use super::case::{Case, SimulatedFailure};
-use super::selection::{EXHAUSTIVE, heaviest_first};
-use super::subject::Subject;
+use super::sampling::{EXHAUSTIVE, heaviest_first};
+use super::baseline::Subject;
 
 /// How many nodes may fail.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]

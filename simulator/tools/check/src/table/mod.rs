@@ -2,7 +2,7 @@
 
 mod outcome;
 mod rows;
-mod rules;
+mod decision_tree;
 mod summary;
 
 pub(crate) use outcome::name;

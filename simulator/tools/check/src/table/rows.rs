@@ -7,7 +7,7 @@ use quorate_timeline::text::plural;
 use serde::Serialize;
 
 use super::outcome::{Effect, Favored, Kind, always_quorate, is_decided_tie, kinds, name, outcome};
-use super::rules::{describe, divide};
+use super::decision_tree::{describe, divide};
 use crate::failures::{Case, Failures, Limit, SimulatedFailure};
 
 /// Failures of one kind with the same effect.

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::lead::Lead;
-use super::lines::{End, Line, Page};
-use crate::model::{Kind, State};
+use super::find_summary::Lead;
+use super::page::{End, Line, Page};
+use crate::timeline::{Kind, State};
 use crate::text::plural;
 use crate::xml::escape_xml as escape;
 

@@ -4,15 +4,15 @@
 //! Its script only adds the filters, the jump to the failure, and the lines from a cpg message to its deliveries.
 
 mod draw;
-mod lead;
-mod lines;
-mod messages;
-mod sentences;
+mod find_summary;
+mod page;
+mod cpg_messages;
+mod votequorum_text;
 
 use crate::xml::escape_xml;
 
-pub use lead::{Lead, block, synopsis};
-pub use lines::Page;
+pub use find_summary::{Lead, block, synopsis};
+pub use page::Page;
 
 /// A whole document with this HTML as its body, in the style that all pages share.
 #[must_use]

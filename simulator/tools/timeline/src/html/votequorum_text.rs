@@ -5,7 +5,7 @@
 
 use quorate_scenario::log::LogEvent;
 
-use crate::model::names;
+use crate::timeline::names;
 use crate::text::plural;
 
 /// The meaning of each `VOTEQUORUM_NODESTATE_*`.

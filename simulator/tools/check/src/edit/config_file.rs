@@ -2,9 +2,9 @@
 
 use quorate_conf::ClusterConfig;
 
-use super::draft::Draft;
+use super::config_text::Draft;
 use super::settings::CONFIG_VERSION;
-use crate::verdict::SourceFile;
+use crate::assessment::SourceFile;
 
 #[derive(Clone, Debug)]
 pub(super) struct File {

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use crate::model::{Kind, MOMENT, Row};
+use crate::timeline::{Kind, MOMENT, Row};
 
 /// An identifier in more lines than these does not single any out.
 const MOST_LINES: usize = 24;

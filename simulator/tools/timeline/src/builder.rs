@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use quorate_scenario::log::{LogEvent, Record, View};
 
-use crate::activity::Activity;
-use crate::clues::Clues;
-use crate::model::{Cell, Kind, Life, MAX_NODES, MOMENT, Row, State, Timeline, time};
+use crate::program_activity::Activity;
+use crate::named_lines::Clues;
+use crate::timeline::{Cell, Kind, Life, MAX_NODES, MOMENT, Row, State, Timeline, time};
 use crate::text::{groups, plural};
-use crate::words;
+use crate::event_text;
 
 /// The most bytes of all rows: about 150,000 rows of three nodes.
 const MAX_SIZE: usize = 48 << 20;
@@ -128,7 +128,7 @@ impl Builder {
             LogEvent::Output { text, .. } if self.is_shown => {
                 return self
                     .clues
-                    .add_line(at, node.unwrap_or(0), words::line(text));
+                    .add_line(at, node.unwrap_or(0), event_text::line(text));
             }
             LogEvent::View(view) => return self.view(at, view),
             LogEvent::Partitioned { groups } => return self.partition(at, groups),
@@ -165,7 +165,7 @@ impl Builder {
             LogEvent::Resumed => |cell| cell.paused = false,
             _ => |_| (),
         };
-        let Some(text) = words::event(event) else {
+        let Some(text) = event_text::event(event) else {
             return;
         };
         let kind = match event {
@@ -203,7 +203,7 @@ impl Builder {
             self.push(Row::new(at, Kind::Omitted, &[], text));
         }
         for line in lines.skip(omitted) {
-            self.push(Row::new(at, Kind::Output, &[], words::line(line)));
+            self.push(Row::new(at, Kind::Output, &[], event_text::line(line)));
         }
     }
 

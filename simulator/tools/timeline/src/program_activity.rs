@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use quorate_scenario::log::LogEvent;
 
-use crate::model::{Kind, MAX_NODES, MOMENT, Row, time};
-use crate::news::News;
+use crate::timeline::{Kind, MAX_NODES, MOMENT, Row, time};
+use crate::novelty::News;
 use crate::text::plural;
-use crate::words::{self, Received};
+use crate::event_text::{self, Received};
 
 /// The most objects in a row of calls and events.
 const OBJECTS: usize = 16;
@@ -141,7 +141,7 @@ impl Node {
             actions: Vec::new(),
         });
         burst.last = now.at;
-        let object = words::line(object);
+        let object = event_text::line(object);
         match burst.actions.last_mut().filter(|action| action.0 == verb) {
             None => burst.actions.push((verb, vec![object])),
             Some((_, objects)) if verb != "receives" && objects.contains(&object) => {}
@@ -222,9 +222,9 @@ impl Activity {
     }
 
     fn record_output(&mut self, node: u32, program: &str, line: &str) {
-        let mut text = words::line(line);
+        let mut text = event_text::line(line);
         if self.first_program.get_or_insert_with(|| program.to_owned()) != program {
-            text = format!("{}: {text}", words::line(program));
+            text = format!("{}: {text}", event_text::line(program));
         }
         let is_news = self.kinds.add(node, &text);
         let node = self.nodes.entry(node).or_default();
@@ -268,7 +268,7 @@ impl Activity {
                 node.end_burst();
                 node.add_row(
                     now,
-                    words::line(&format!("calls {function}, which is refused with {error}")),
+                    event_text::line(&format!("calls {function}, which is refused with {error}")),
                 );
                 return Some(());
             }
@@ -301,7 +301,7 @@ impl Activity {
                     self.messages(id).sent += 1;
                     return None;
                 }
-                ("calls", words::request(request).to_owned())
+                ("calls", event_text::request(request).to_owned())
             }
             LogEvent::Reply { client, reply } => {
                 let waited = now.at - *clients.get(&(id, *client))?;
@@ -318,7 +318,7 @@ impl Activity {
                 notification,
             } => {
                 clients.get(&(id, *client))?;
-                match words::received(notification) {
+                match event_text::received(notification) {
                     Received::Message(sender) => {
                         let received = &mut self.messages(id).received;
                         *received.entry(sender).or_default() += 1;

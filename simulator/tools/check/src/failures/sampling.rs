@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use quorate_conf::{closest_to_half, quorum_config};
 
-use super::subject::Subject;
+use super::baseline::Subject;
 
 /// The largest cluster of which every node is a class of its own.
 pub(super) const EXHAUSTIVE: usize = 8;

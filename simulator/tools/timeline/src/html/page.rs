@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use quorate_scenario::log::{LogEvent, Record};
 
-use super::messages::{MessageId, Messages};
-use super::sentences;
-use crate::model::{Kind, State, time};
-use crate::news::News;
+use super::cpg_messages::{MessageId, Messages};
+use super::votequorum_text;
+use crate::timeline::{Kind, State, time};
+use crate::novelty::News;
 use crate::synopsis::ListedStep;
 use crate::text::truncate;
-use crate::words::{self, Received};
+use crate::event_text::{self, Received};
 
 /// The most lines up to the first failure, and after it. A browser opens so many within a few seconds.
 const BEFORE_FAILURE: usize = 20_000;
@@ -221,7 +221,7 @@ impl Page {
             node: record.node.map(|node| node.0),
             kind,
             program: String::new(),
-            text: truncate(&sentences::of(&record.event), CHARACTERS),
+            text: truncate(&votequorum_text::of(&record.event), CHARACTERS),
             is_routine: matches!(kind, Kind::Program | Kind::Quorum),
             step: None,
             message: None,
@@ -255,9 +255,9 @@ impl Page {
             LogEvent::Notification {
                 client,
                 notification,
-            } if matches!(words::received(notification), Received::Message(_)) => {
+            } if matches!(event_text::received(notification), Received::Message(_)) => {
                 if let Some(id) = self.messages.receive(node, *client) {
-                    line.text = format!("receives message {id}: {}", words::line(notification));
+                    line.text = format!("receives message {id}: {}", event_text::line(notification));
                     line.message = Some((End::Receives, id));
                 }
             }
@@ -301,7 +301,7 @@ impl Page {
     fn mark_named(&mut self, message: &str) {
         let all = self.earlier_output.iter_mut().chain(&mut self.lines);
         let mut output = Vec::from_iter(all.filter(|line| line.kind == Kind::Output));
-        for index in crate::clues::named(message, output.iter().map(|line| &*line.text).enumerate())
+        for index in crate::named_lines::named(message, output.iter().map(|line| &*line.text).enumerate())
         {
             output[index].kind = Kind::Clue;
             output[index].is_routine = false;
@@ -325,7 +325,7 @@ fn is_effect_of_step(event: &LogEvent) -> bool {
         event,
         LogEvent::Quorum { .. } | LogEvent::ProgramStarted { .. }
     );
-    !is_consequence && words::event(event).is_some()
+    !is_consequence && event_text::event(event).is_some()
 }
 
 fn kind_of(event: &LogEvent) -> Kind {
@@ -339,7 +339,7 @@ fn kind_of(event: &LogEvent) -> Kind {
         LogEvent::Output { .. } => Kind::Output,
         LogEvent::Quorum { .. } => Kind::Quorum,
         LogEvent::Ring { .. } | LogEvent::Epoch(_) => Kind::Cluster,
-        other if words::event(other).is_some() => Kind::Cluster,
+        other if event_text::event(other).is_some() => Kind::Cluster,
         _ => Kind::Program,
     }
 }

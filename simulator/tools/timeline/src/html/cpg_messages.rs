@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 
-use crate::model::names;
+use crate::timeline::names;
 
 /// Bounds the memory. The oldest messages are forgotten first.
 const MAX_MESSAGES: usize = 50_000;

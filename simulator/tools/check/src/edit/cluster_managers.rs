@@ -14,10 +14,10 @@ use quorate_engine::NodeId;
 use quorate_scenario::{ExpectedVotes, Operation};
 
 use super::changes::Edit;
-use super::file::File;
+use super::config_file::File;
 use super::settings::CLUSTER_NAME;
 use super::step::{EditStep, names};
-use super::trial::Trial;
+use super::dry_run::Trial;
 
 pub(super) const FENCING: &str = "Pacemaker or Proxmox HA can fence a node while its corosync is down or without quorum. \
     The steps say when to stop and start Pacemaker; 'pcs cluster stop' or 'crm cluster stop' stops it and then corosync, and \
