@@ -1,26 +1,40 @@
-//! Builds the timeline from the records of an event log, one at a time.
+//! Builds a timeline from the records of an event log, one record at a time.
+//!
+//! The log has a record for each node and for each call of a program, which is too much to read.
+//! The builder condenses the log in three ways:
+//!
+//! * The same change on several nodes at nearly the same time becomes one row, such as `nodes 1-3
+//!   started`.
+//! * What programs do between two changes of the cluster is collected in an [`Activity`], which
+//!   summarizes it in a few rows.
+//! * At the end, nodes that have gone through the same states are merged into one column.
+//!
+//! Until then, each row has a cell for each node. The builder learns of a node only when the log
+//! first mentions it, so an older row may lack the node's cell. Cell 0 therefore stands for all
+//! nodes that the log has not mentioned yet, and takes the place of any missing cell.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::mem::replace;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use quorate_scenario::log::{LogEvent, Record, View};
 
-use crate::program_activity::Activity;
-use crate::named_lines::Clues;
-use crate::timeline::{Cell, Kind, Life, MAX_NODES, MOMENT, Row, State, Timeline, time};
-use crate::text::{groups, plural};
 use crate::event_text;
+use crate::named_lines::NamedLines;
+use crate::program_activity::Activity;
+use crate::text::{groups, plural};
+use crate::timeline::{
+    Cell, MAX_NODES, MOMENT, NodeState, ProgramState, Row, RowKind, Timeline, time,
+};
 
-/// The most bytes of all rows: about 150,000 rows of three nodes.
+/// The memory that all rows may take, in bytes: enough for about 150,000 rows of three nodes.
 const MAX_SIZE: usize = 48 << 20;
-/// How many rows back a change is joined with the same one of other nodes.
+/// The number of recent rows that are searched for the same change on other nodes.
 const LOOK_BACK: usize = 64;
-/// How many of the last lines of a failed check are shown.
+/// The number of lines that are shown from the end of a failed check's output.
 const CHECK_LINES: usize = 20;
 
-/// The limit of a timeline that a log exceeds.
+/// The error for a log that has too many nodes or rows to be drawn as a timeline.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum TooLarge {
     #[error("the log has more than the limit of {MAX_NODES} nodes")]
@@ -30,132 +44,140 @@ pub enum TooLarge {
         MAX_SIZE >> 20,
         time(*.0)
     )]
+    /// The rows have exceeded their memory at this time of the log.
     Size(Duration),
 }
 
-/// The cells of its rows are those of nodes, until [`finish`](Self::finish) joins them.
-///
-/// Cell 0 stands for all nodes that the log has not mentioned yet: a row that is older than a node has no other cell
-/// for it.
+/// Builds a [`Timeline`]. Pass each record of a log to [`Self::add`], and then call
+/// [`Self::finish`].
 #[derive(Debug)]
 pub struct Builder {
-    /// The times that get rows.
+    /// The period whose events get rows. Earlier events only change the state of the nodes.
     shown: RangeInclusive<Duration>,
-    /// The date, if the log is a recording.
+    /// The date and time at which the recording began, if the log comes from a real node.
     began: Option<String>,
+    /// The time of the latest record.
     end: Duration,
-    /// The number of each node's cell.
+    /// The index of each node's cell in `current` and in the rows, by node id.
     nodes: BTreeMap<u32, usize>,
-    /// The current cells.
-    now: Vec<Cell>,
+    /// The state of each node after the latest record. Cell 0 stands for all nodes that the log has
+    /// not mentioned yet.
+    current: Vec<Cell>,
     rows: Vec<Row>,
-    /// The bytes of the rows.
+    /// An estimate of the memory that the rows take, in bytes.
     size: usize,
-    /// The programs that have not ended, by node and name.
-    programs: BTreeMap<u32, BTreeMap<String, Life>>,
+    /// The state of each program that has not ended, by node id and program name.
+    programs: BTreeMap<u32, BTreeMap<String, ProgramState>>,
     activity: Activity,
-    clues: Clues,
-    /// The node that lost power in the last record.
+    named_lines: NamedLines,
+    /// The node that lost power in the previous record, if that record was a power cut.
     powered_off: Option<u32>,
-    /// Whether the shown times have begun.
+    /// Whether the log has reached the period `shown`.
     is_shown: bool,
 }
 
 impl Builder {
-    /// Only these times get rows.
+    /// Creates a builder that makes rows only for the events in the period `shown`.
     pub fn new(shown: RangeInclusive<Duration>) -> Self {
         Self {
             shown,
             began: None,
             end: Duration::ZERO,
             nodes: BTreeMap::new(),
-            now: vec![Cell::default()],
+            current: vec![Cell::default()],
             rows: Vec::new(),
             size: 0,
             programs: BTreeMap::new(),
             activity: Activity::default(),
-            clues: Clues::default(),
+            named_lines: NamedLines::default(),
             powered_off: None,
             is_shown: false,
         }
     }
 
-    /// Adds a record that is not earlier than the last one. Fails if the timeline exceeds a limit.
+    /// Adds the next record, which must not be earlier than the previous record.
+    ///
+    /// # Errors
+    ///
+    /// If the log has too many nodes, or the rows take too much memory.
     pub fn add(&mut self, record: &Record) -> Result<(), TooLarge> {
         self.end = record.at;
         if record.at > *self.shown.end() {
             return Ok(());
         }
         if !self.is_shown && record.at >= *self.shown.start() {
-            self.activity.take_rows(Kind::Cluster);
+            // Discard what programs have done before the shown period.
+            self.activity.take_rows(RowKind::Cluster);
             self.is_shown = true;
         }
         for node in mentioned_nodes(record).filter(|node| *node != 0) {
             if !self.nodes.contains_key(&node) {
-                self.nodes.insert(node, self.now.len());
-                self.now.push(self.now[0]);
+                self.nodes.insert(node, self.current.len());
+                self.current.push(self.current[0]);
             }
         }
         if self.nodes.len() > MAX_NODES {
             return Err(TooLarge::Nodes);
         }
-        self.record(record);
+        self.apply(record);
         if self.size > MAX_SIZE {
             return Err(TooLarge::Size(record.at));
         }
         Ok(())
     }
 
-    fn record(&mut self, record: &Record) {
+    /// Updates the state of the nodes for a record, and adds the record's rows.
+    fn apply(&mut self, record: &Record) {
         let (at, event) = (record.at, &record.event);
         let node = record.node.map(|node| node.0);
-        let has_ended = |node| self.cell(node).programs == Life::Ended;
+        // That a program disconnects is not worth a row once the program's end has been shown.
+        let has_ended = |node| self.cell(node).programs == ProgramState::Ended;
         if !(matches!(event, LogEvent::ClientDisconnected { .. }) && node.is_some_and(has_ended)) {
             self.activity.record(at, node.unwrap_or(0), event);
         }
         let nodes = node.as_slice();
-        let powered_off = replace(
-            &mut self.powered_off,
-            node.filter(|_| *event == LogEvent::PoweredOff),
-        );
+        let powered_off = self.powered_off.take();
+        if *event == LogEvent::PoweredOff {
+            self.powered_off = node;
+        }
+        // Events with a method of their own return here. The others yield the change of a cell.
         let change: fn(&mut Cell) = match event {
             LogEvent::Quorum {
                 quorate,
                 votes,
                 expected,
                 ..
-            } => return self.quorum(at, nodes, *quorate, (*votes, *expected), false),
+            } => return self.set_quorum(at, nodes, *quorate, (*votes, *expected), false),
             LogEvent::Output { text, .. } if self.is_shown => {
-                return self
-                    .clues
-                    .add_line(at, node.unwrap_or(0), event_text::line(text));
+                let text = event_text::line(text);
+                return self.named_lines.add_line(at, node.unwrap_or(0), text);
             }
-            LogEvent::View(view) => return self.view(at, view),
-            LogEvent::Partitioned { groups } => return self.partition(at, groups),
+            LogEvent::View(view) => return self.apply_view(at, view),
+            LogEvent::Partitioned { groups } => return self.apply_partition(at, groups),
             LogEvent::Healed => {
-                self.row(at, Kind::Cluster, &[], "network healed".to_owned());
+                self.add_row(at, RowKind::Cluster, &[], "network healed".to_owned());
                 return self.change_all(|cell| cell.side = None);
             }
             LogEvent::Recording { began, .. } => {
                 self.began.get_or_insert_with(|| began.clone());
-                return self.now.fill(Cell::UNSEEN);
+                return self.current.fill(Cell::UNSEEN);
             }
             LogEvent::ProgramStarted { program } => {
-                return self.program(record, program, Some(Life::Running));
+                return self.program_event(record, program, Some(ProgramState::Running));
             }
             LogEvent::ProgramEnded { program, .. } => {
-                return self.program(record, program, Some(Life::Ended));
+                return self.program_event(record, program, Some(ProgramState::Ended));
             }
             LogEvent::ProgramSignalled { program, signal } => {
-                let life = match signal.as_str() {
-                    "SIGSTOP" => Some(Life::Stopped),
-                    "SIGCONT" => Some(Life::Running),
+                let state = match signal.as_str() {
+                    "SIGSTOP" => Some(ProgramState::Stopped),
+                    "SIGCONT" => Some(ProgramState::Running),
                     _ => None,
                 };
-                return self.program(record, program, life);
+                return self.program_event(record, program, state);
             }
-            LogEvent::Started => |cell| cell.quorum = State::NotQuorate,
-            // By the loss of power, which has a row.
+            LogEvent::Started => |cell| cell.quorum = NodeState::NotQuorate,
+            // The power cut has killed corosync, and already has a row.
             LogEvent::Killed if node.is_some() && powered_off == node => return,
             LogEvent::Killed
             | LogEvent::PoweredOff
@@ -165,18 +187,10 @@ impl Builder {
             LogEvent::Resumed => |cell| cell.paused = false,
             _ => |_| (),
         };
-        let Some(text) = event_text::event(event) else {
+        let Some(text) = event_text::describe(event) else {
             return;
         };
-        let kind = match event {
-            LogEvent::Violation { .. }
-            | LogEvent::StartFailed { .. }
-            | LogEvent::Check {
-                failure: Some(_), ..
-            } => Kind::Error,
-            _ => Kind::Cluster,
-        };
-        let first = self.row(at, kind, nodes, text);
+        let first = self.add_row(at, event_text::kind_of(event), nodes, text);
         if matches!(event, LogEvent::Disconnected { .. }) {
             // The recorded node does not see others while its corosync is down.
             self.change_all(|cell| *cell = Cell::UNSEEN);
@@ -187,53 +201,63 @@ impl Builder {
             ..
         } = event
         {
-            self.check_output(at, output);
+            self.add_check_output(at, output);
         }
     }
 
-    fn check_output(&mut self, at: Duration, output: &str) {
+    /// Adds rows for the last lines that a failed check has printed, and looks up the lines of
+    /// programs that the check names.
+    fn add_check_output(&mut self, at: Duration, output: &str) {
         if !self.is_shown {
             return;
         }
-        self.clues.add_failure(output);
+        self.named_lines.add_failure(output);
         let lines = output.trim_end().lines();
         let omitted = lines.clone().count().saturating_sub(CHECK_LINES);
         if omitted > 0 {
             let text = format!("({} left out)", plural(omitted, "line"));
-            self.push(Row::new(at, Kind::Omitted, &[], text));
+            self.push(Row::new(at, RowKind::Omitted, &[], text));
         }
         for line in lines.skip(omitted) {
-            self.push(Row::new(at, Kind::Output, &[], event_text::line(line)));
+            self.push(Row::new(at, RowKind::Output, &[], event_text::line(line)));
         }
     }
 
-    /// Adds the row of an event that may change the state of a program.
-    fn program(&mut self, record: &Record, name: &str, life: Option<Life>) {
+    /// Adds the row for a program's start, end or signal. `state` is the new state of the program
+    /// `name`, or `None` if the event does not change that state.
+    fn program_event(&mut self, record: &Record, name: &str, state: Option<ProgramState>) {
         let node = record.node.map_or(0, |node| node.0);
         let kind = match record.event {
-            LogEvent::ProgramEnded { failed: true, .. } => Kind::Crash,
-            _ => Kind::Process,
+            LogEvent::ProgramEnded { failed: true, .. } => RowKind::Crash,
+            _ => RowKind::Process,
         };
-        let first = self.row(record.at, kind, &[node], record.event.to_string());
+        let first = self.add_row(record.at, kind, &[node], record.event.to_string());
         let programs = self.programs.entry(node).or_default();
-        match (life, programs.get_mut(name)) {
+        match (state, programs.get_mut(name)) {
             (None, _) => {}
-            (Some(Life::Ended), _) => drop(programs.remove(name)),
-            (Some(life), Some(known)) => *known = life,
-            (Some(life), None) if matches!(record.event, LogEvent::ProgramStarted { .. }) => {
+            (Some(ProgramState::Ended), _) => drop(programs.remove(name)),
+            (Some(state), Some(known)) => *known = state,
+            (Some(state), None) if matches!(record.event, LogEvent::ProgramStarted { .. }) => {
                 self.size += name.len();
-                programs.insert(name.to_owned(), life);
+                programs.insert(name.to_owned(), state);
             }
+            // A signal to a program that is not running changes nothing.
             (Some(_), None) => {}
         }
-        let life = programs.values().copied().max().unwrap_or(Life::Ended);
-        self.change(first, &[node], |cell| cell.programs = life);
+        let state = programs
+            .values()
+            .copied()
+            .max()
+            .unwrap_or(ProgramState::Ended);
+        self.change(first, &[node], |cell| cell.programs = state);
     }
 
-    /// Changes the cells of nodes, from a row on.
+    /// Applies `change` to the current cells of `nodes`, and to their cells in all rows from the
+    /// index `first` on. Several rows are affected if the event has been merged into an earlier
+    /// row.
     fn change(&mut self, first: usize, nodes: &[u32], change: impl Fn(&mut Cell)) {
         for &index in nodes.iter().filter_map(|node| self.nodes.get(node)) {
-            change(&mut self.now[index]);
+            change(&mut self.current[index]);
             for row in &mut self.rows[first..] {
                 if row.cells.len() <= index {
                     self.size += (index + 1 - row.cells.len()) * size_of::<Cell>();
@@ -244,31 +268,32 @@ impl Builder {
         }
     }
 
-    /// Changes all cells, from the last row on.
+    /// Applies `change` to the current cells of all nodes, and copies the result into the last row.
     fn change_all(&mut self, change: impl Fn(&mut Cell)) {
-        self.now.iter_mut().for_each(change);
+        self.current.iter_mut().for_each(change);
         if let Some(row) = self.rows.last_mut() {
-            row.cells.clone_from(&self.now);
+            row.cells.clone_from(&self.current);
         }
     }
 
     fn cell(&self, node: u32) -> Cell {
-        self.now[self.nodes.get(&node).copied().unwrap_or(0)]
+        self.current[self.nodes.get(&node).copied().unwrap_or(0)]
     }
 
-    /// `is_new`: gets a row even if the cells of these nodes stay the same.
-    fn quorum(
+    /// Records that `nodes` have reported their quorum, and their total and expected `votes`. Adds
+    /// a row only if that changes the state of a node, or if `force_row` is set.
+    fn set_quorum(
         &mut self,
         at: Duration,
         nodes: &[u32],
         quorate: bool,
         votes: (u32, u32),
-        is_new: bool,
+        force_row: bool,
     ) {
         let quorum = if quorate {
-            State::Quorate
+            NodeState::Quorate
         } else {
-            State::NotQuorate
+            NodeState::NotQuorate
         };
         let states = || {
             nodes
@@ -276,12 +301,13 @@ impl Builder {
                 .map(|node| self.cell(*node))
                 .map(|cell| (cell.quorum, cell.votes))
         };
-        let first = if !quorate && states().any(|state| state == (State::NotQuorate, None)) {
-            // Adds its votes to the row that says so.
-            self.row(at, Kind::Cluster, nodes, LogEvent::Started.to_string())
-        } else if is_new || states().any(|state| state != (quorum, Some(votes))) {
+        let first = if !quorate && states().any(|state| state == (NodeState::NotQuorate, None)) {
+            // A node that has just started is always without quorum. Its first report only adds the
+            // votes to the row of its start.
+            self.add_row(at, RowKind::Cluster, nodes, LogEvent::Started.to_string())
+        } else if force_row || states().any(|state| state != (quorum, Some(votes))) {
             let text = format!("{}, {} of {} votes", quorum.text(), votes.0, votes.1);
-            self.row(at, Kind::Quorum, nodes, text)
+            self.add_row(at, RowKind::Quorum, nodes, text)
         } else {
             return;
         };
@@ -290,19 +316,21 @@ impl Builder {
         });
     }
 
-    /// Applies the recorded node's view of the cluster.
-    fn view(&mut self, at: Duration, view: &View) {
+    /// Applies what the node of a recording sees of the cluster. The members of its ring share its
+    /// quorum, and the state of all other nodes becomes unknown.
+    fn apply_view(&mut self, at: Duration, view: &View) {
         let members: BTreeSet<u32> = view.members.iter().copied().collect();
         let mut lost: Vec<u32> = self.nodes.keys().copied().collect();
         lost.retain(|node| !members.contains(node) && self.cell(*node) != Cell::UNSEEN);
         let votes = (view.votes, view.expected);
-        self.quorum(at, &view.members, view.quorate, votes, !lost.is_empty());
+        self.set_quorum(at, &view.members, view.quorate, votes, !lost.is_empty());
         let last = self.rows.len().saturating_sub(1);
         self.change(last, &lost, |cell| *cell = Cell::UNSEEN);
     }
 
-    /// Nodes that are not named form one more side.
-    fn partition(&mut self, at: Duration, named: &[Vec<u32>]) {
+    /// Adds the row of a network partition, and assigns each node to its side. The nodes that are
+    /// in none of the `named` groups form one more side.
+    fn apply_partition(&mut self, at: Duration, named: &[Vec<u32>]) {
         let mut sides = named.to_vec();
         sides.iter_mut().for_each(|side| side.sort_unstable());
         let named: BTreeSet<&u32> = named.iter().flatten().collect();
@@ -311,34 +339,38 @@ impl Builder {
         let other_side = others.first().copied().unwrap_or(u32::MAX);
         sides.extend((!others.is_empty()).then_some(others));
         let text = format!("network partitioned: {}", groups(&sides));
-        let first = self.row(at, Kind::Cluster, &[], text);
+        let first = self.add_row(at, RowKind::Cluster, &[], text);
         self.change_all(|cell| cell.side = Some(other_side));
         for side in &sides {
             self.change(first, side, |cell| cell.side = side.first().copied());
         }
     }
 
-    /// Adds a row after those of the programs, and returns its index. The same change of several nodes is one row.
-    fn row(&mut self, at: Duration, kind: Kind, nodes: &[u32], text: String) -> usize {
+    /// Adds a row for a change, after the rows for what programs have done until then. If other
+    /// nodes have just had the same change, adds `nodes` to that row instead. Returns the row's
+    /// index, or 0 before the shown period, when there are no rows.
+    fn add_row(&mut self, at: Duration, kind: RowKind, nodes: &[u32], text: String) -> usize {
         if !self.is_shown {
             return 0;
         }
         let is_same = |row: &Row| row.kind == kind && row.text == text && !nodes.is_empty();
-        // Nodes that boot together do so one after another.
+        // A change is not merged into a row beyond a barrier, because that would hide the order of
+        // events. Nodes that boot together do so one after another, so their rows are no barriers
+        // to each other.
         let boot = [LogEvent::PoweredOn, LogEvent::Started].map(|event| event.to_string());
-        let is_operation = |row: &Row| match row.kind {
-            Kind::Cluster if boot.contains(&text) && boot.contains(&row.text) => false,
-            Kind::Process => kind == Kind::Process,
-            other => other != Kind::Quorum && !other.is_detail(),
+        let is_barrier = |row: &Row| match row.kind {
+            RowKind::Cluster if boot.contains(&text) && boot.contains(&row.text) => false,
+            RowKind::Process => kind == RowKind::Process,
+            other => other != RowKind::Quorum && !other.is_detail(),
         };
-        // What a program did stays before the row that ends or starts it.
-        let is_due = |node: &u32| {
-            matches!(kind, Kind::Process | Kind::Crash) && self.activity.has_rows(*node)
+        // What a program has done must stay before the row that ends or starts a program there.
+        let has_pending = |node: &u32| {
+            matches!(kind, RowKind::Process | RowKind::Crash) && self.activity.has_rows(*node)
         };
         let recent = self.rows.iter().enumerate().rev().take(LOOK_BACK);
         let mut recent = recent.take_while(|(_, row)| at - row.at < MOMENT);
-        match recent.find(|(_, row)| is_same(row) || is_operation(row)) {
-            Some((index, row)) if is_same(row) && !nodes.iter().any(is_due) => {
+        match recent.find(|(_, row)| is_same(row) || is_barrier(row)) {
+            Some((index, row)) if is_same(row) && !nodes.iter().any(has_pending) => {
                 self.rows[index].add_nodes(nodes);
                 index
             }
@@ -350,28 +382,33 @@ impl Builder {
         }
     }
 
-    fn add_activity(&mut self, change: Kind) {
+    /// Adds the rows for what programs have done since the previous change of the cluster. `change`
+    /// is the kind of the row that will follow them.
+    fn add_activity(&mut self, change: RowKind) {
         for row in self.activity.take_rows(change) {
             self.push(row);
         }
     }
 
+    /// Appends a row with the current state of all nodes. The row's time is raised to that of the
+    /// previous row if necessary, so that the rows stay in chronological order.
     fn push(&mut self, mut row: Row) {
         row.at = self.rows.last().map_or(row.at, |last| last.at.max(row.at));
-        row.cells.clone_from(&self.now);
-        // Twice, for the spare capacity of the list.
+        row.cells.clone_from(&self.current);
+        // A row counts twice, to allow for the spare capacity of the vector.
         self.size += 2 * size_of::<Row>() + row.text.len() + size_of_val(&row.cells[..]);
         self.rows.push(row);
     }
 
-    /// Joins nodes with the same history.
+    /// Completes the timeline, and merges nodes that have gone through the same states into one
+    /// column. `name` is the name of the log, with which the title begins.
     pub fn finish(mut self, name: &str) -> Timeline {
         if self.is_shown {
-            self.add_activity(Kind::Cluster);
+            self.add_activity(RowKind::Cluster);
         }
-        self.clues.mark(&mut self.rows);
+        self.named_lines.mark(&mut self.rows);
         let cell = |row: &Row, index: usize| *row.cells.get(index).unwrap_or(&row.cells[0]);
-        // A history is the rows at which a cell changes.
+        // A node's history lists each row at which the node's cell changes, with the new cell.
         let mut histories: HashMap<Vec<(usize, Cell)>, Vec<u32>> = HashMap::new();
         for (&node, &index) in &self.nodes {
             let cells = self.rows.iter().map(|row| cell(row, index));
@@ -381,6 +418,7 @@ impl Builder {
             histories.entry(history).or_default().push(node);
         }
         let mut columns: Vec<Vec<u32>> = histories.into_values().collect();
+        // Sorting by the side in each row puts the columns of one side next to each other.
         columns.sort_by_cached_key(|nodes| {
             let index = self.nodes[&nodes[0]];
             let sides = self.rows.iter().map(|row| cell(row, index).side);
@@ -406,6 +444,7 @@ impl Builder {
     }
 }
 
+/// Returns the node of a record, and the ids of all nodes that the record's event lists.
 fn mentioned_nodes(record: &Record) -> impl Iterator<Item = u32> {
     let others = match &record.event {
         LogEvent::Ring { members, .. } => members.clone(),

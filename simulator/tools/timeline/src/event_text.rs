@@ -1,14 +1,16 @@
-//! The words of a timeline for events of the log.
+//! Classifies the events of a log, and shortens their texts for a timeline.
 
 use quorate_scenario::log::LogEvent;
 
 use crate::text::{ranges, truncate};
+use crate::timeline::RowKind;
 
-/// The most characters of a line of output, a request or an event.
-const CHARACTERS: usize = 400;
+/// The length at which a line of output, a request or a notification is truncated.
+const MAX_CHARACTERS: usize = 400;
 
-/// The text of an event that concerns nodes or the cluster; `None` for details.
-pub(crate) fn event(event: &LogEvent) -> Option<String> {
+/// Returns the text of an event that changes nodes or the cluster. Returns `None` for events that
+/// get no row of their own, such as the requests and the output of programs.
+pub(crate) fn describe(event: &LogEvent) -> Option<String> {
     match event {
         LogEvent::Multicast { message } if message.starts_with("set ") => Some(message.clone()),
         LogEvent::Violation { text } => Some(format!("violation: {text}")),
@@ -22,7 +24,25 @@ pub(crate) fn event(event: &LogEvent) -> Option<String> {
     }
 }
 
-/// A request without the arguments of functions that only read.
+/// Returns the kind of row or line that shows an event.
+pub(crate) fn kind_of(event: &LogEvent) -> RowKind {
+    match event {
+        LogEvent::Violation { .. }
+        | LogEvent::StartFailed { .. }
+        | LogEvent::Check {
+            failure: Some(_), ..
+        } => RowKind::Error,
+        LogEvent::ProgramEnded { failed: true, .. } => RowKind::Crash,
+        LogEvent::Output { .. } => RowKind::Output,
+        LogEvent::Quorum { .. } => RowKind::Quorum,
+        LogEvent::Ring { .. } | LogEvent::Epoch(_) => RowKind::Cluster,
+        other if describe(other).is_some() => RowKind::Cluster,
+        _ => RowKind::Program,
+    }
+}
+
+/// Shortens the text of a request. A function that only reads or tracks loses its arguments, so
+/// that a series of such calls is shown once.
 pub(crate) fn request(request: &str) -> &str {
     let name = request.split(' ').next().unwrap_or_default();
     let reads = ["get", "iter", "track"]
@@ -31,25 +51,29 @@ pub(crate) fn request(request: &str) -> &str {
     if reads { name } else { request }
 }
 
-/// An event that a program receives.
+/// A notification that a program has received from corosync, classified for the timeline.
 #[derive(PartialEq, Eq, Debug)]
 pub(crate) enum Received {
-    /// A message of cpg from this node.
+    /// A cpg message, with the id of the node that has sent it.
     Message(u32),
-    /// A membership change of cpg, which is ordered with its messages.
+    /// The description of a cpg membership change. Such a change is ordered with the messages.
     Membership(String),
+    /// The description of any other notification.
     Other(String),
 }
 
-/// Reads a notification of the log. Events of membership and quorum are shortened, others stay as they are.
+/// Classifies the text of a notification in the log. Texts about membership and quorum are
+/// shortened, and all others stay as they are.
 pub(crate) fn received(notification: &str) -> Received {
     shorten(notification).unwrap_or_else(|| Received::Other(notification.to_owned()))
 }
 
+/// Parses a notification such as `cpg deliver group "a", from 2, bytes 5`. Returns `None` if the
+/// notification has no short form.
 fn shorten(notification: &str) -> Option<Received> {
     let (service, text) = notification.split_once(' ')?;
     let (event, arguments) = text.split_once(' ').unwrap_or((text, ""));
-    // From the end, because only the first argument can be a text of the program.
+    // Search from the end: the first argument can be a group's name, which may contain anything.
     let value = |name: &str| {
         let mut arguments = arguments.rsplit(", ");
         arguments.find_map(|argument| argument.strip_prefix(name)?.strip_prefix(' '))
@@ -67,7 +91,7 @@ fn shorten(notification: &str) -> Option<Received> {
         }
         ("quorum", "quorum") => Received::Other(quorate(value("quorate")? == "true")),
         ("quorum", "nodelist") => Received::Other(format!("members {}", members()?)),
-        // Those of votequorum have no service.
+        // The notifications of votequorum do not begin with the name of a service.
         ("quorum", "0:" | "1:") => Received::Other(quorate(event == "1:")),
         ("expected", _) => Received::Other(format!("expected votes {text}")),
         ("nodelist", _) => Received::Other(format!("members {}", nodes(arguments))),
@@ -79,7 +103,7 @@ fn quorate(is_quorate: bool) -> String {
     if is_quorate { "quorate" } else { "not quorate" }.to_owned()
 }
 
-/// `1-3` for `2 1 3`.
+/// Turns a list of node ids such as `2 1 3` into `1-3`. Any other text stays as it is.
 fn nodes(list: &str) -> String {
     let ids: Result<Vec<u32>, _> = list.split(' ').map(str::parse).collect();
     let Ok(mut ids) = ids else {
@@ -89,7 +113,7 @@ fn nodes(list: &str) -> String {
     ranges(&ids)
 }
 
-/// A text of a program, of limited length and without tabs.
+/// Prepares a text that comes from a program for a row: truncates it, and replaces tabs by spaces.
 pub(crate) fn line(text: &str) -> String {
-    truncate(text, CHARACTERS).replace('\t', " ")
+    truncate(text, MAX_CHARACTERS).replace('\t', " ")
 }

@@ -1,40 +1,56 @@
-//! Selects the lines of a run that lead to its first failure.
+//! Selects the lines of a run's log that lead to its first failure.
 //!
-//! A property notices a violation seconds or minutes late, and by then the last lines are routine again. So the excerpt has
-//! the changes of the cluster, the lines that the property's output names, and those that were [`News`], in the whole run or
-//! since the last change.
+//! A property may notice a violation seconds or minutes late, and by then the last lines of output
+//! are routine again. The end of the log is therefore not enough. The excerpt contains:
+//!
+//! * the latest changes of the cluster;
+//! * the lines that the output of the failed check [names](crate::named_lines), with their
+//!   neighbors;
+//! * the latest lines that were [novel](crate::novelty), in the whole run or since the preceding
+//!   change;
+//! * the last line of each node, and the last few records.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use quorate_scenario::log::{LogEvent, Record};
 
-use crate::novelty::News;
+use crate::novelty::NoveltyDetector;
 use crate::text::{plural, truncate};
 use crate::{event_text, named_lines};
 
-/// The most records that are kept, and the most characters of one.
-const KEPT: usize = 20_000;
-const CHARACTERS: usize = 1000;
+/// The number of the latest records from which the excerpt is selected.
+const MAX_RECORDS: usize = 20_000;
+/// The length at which a line of program output is truncated.
+const MAX_CHARACTERS: usize = 1000;
 
-/// The most lines of each sort. The latest are shown.
-const CHANGES: usize = 30;
-const NEWS: usize = 16;
-const LAST: usize = 4;
+/// The number of the latest changes of the cluster that the excerpt shows.
+const MAX_CHANGES: usize = 30;
+/// The number of the latest novel lines of output that the excerpt shows. The limit applies once to
+/// lines that are novel in the whole run, and once to lines that are novel since a change.
+const MAX_NOVEL: usize = 16;
+/// The number of records just before the failure that the excerpt always shows.
+const FINAL_RECORDS: usize = 4;
+/// The highest number of nodes whose last line of output the excerpt shows.
+const MAX_NODES_SHOWN: usize = 30;
 
-/// The most last words of one program on one node, and of all programs together.
+/// The number of lines that [`FailureExcerpt::last_words`] returns for one program on one node.
 const LAST_WORDS_OF_PROGRAM: usize = 3;
+/// The number of lines that [`FailureExcerpt::last_words`] returns for all programs together.
 const LAST_WORDS: usize = 9;
 
-/// The last records up to the first failure of a run.
+/// Collects the records of a run up to its first failure, and selects those that help to explain
+/// the failure.
 #[derive(Debug, Default)]
 pub struct FailureExcerpt {
+    /// The latest changes of the cluster and lines of program output, oldest first.
     records: VecDeque<Record>,
-    /// What the failed check has printed, from the failure on.
+    /// `None` until the run fails. Then the output of the failed check, which is empty for other
+    /// kinds of failure.
     failure: Option<String>,
 }
 
 impl FailureExcerpt {
-    /// Takes the next record of the run.
+    /// Adds the next record of the run. Records after the first failure are ignored.
     pub fn add(&mut self, record: &Record) {
         let event = match &record.event {
             _ if self.failure.is_some() => return,
@@ -46,30 +62,33 @@ impl FailureExcerpt {
             }
             LogEvent::Output { program, text } => LogEvent::Output {
                 program: program.clone(),
-                text: truncate(text, CHARACTERS),
+                text: truncate(text, MAX_CHARACTERS),
             },
             // The start of the cluster is always the same.
             LogEvent::Started if self.records.is_empty() => return,
             LogEvent::Quorum { .. } => return,
-            other if event_text::event(other).is_none() => return,
+            other if event_text::describe(other).is_none() => return,
             other => other.clone(),
         };
         if let LogEvent::ProgramEnded { failed: true, .. } | LogEvent::Violation { .. } = event {
             self.failure = Some(String::new());
         }
-        if self.records.len() == KEPT {
+        if self.records.len() == MAX_RECORDS {
             self.records.pop_front();
         }
         self.records.push_back(Record { event, ..*record });
     }
 
-    /// The selected lines in their order, with the number of those between them.
+    /// Returns the selected records as lines in chronological order. A line such as `(12 lines left
+    /// out)` marks each gap.
     #[must_use]
     pub fn text(&self) -> String {
-        let (mut text, mut next) = (String::new(), 0);
+        let mut text = String::new();
+        let mut next = 0;
         for index in self.selection() {
             match index - next {
                 0 => {}
+                // A notice would take as much room as the single line that it replaces.
                 1 => text += &format!("{}\n", self.records[next]),
                 gap => text += &format!("{:>13}  ({} left out)\n", "...", plural(gap, "line")),
             }
@@ -79,8 +98,8 @@ impl FailureExcerpt {
         text
     }
 
-    /// The last lines of output before the failure: on the node whose program has failed, or else
-    /// on each node.
+    /// Returns the last lines that programs have printed before the failure. If a program has
+    /// failed, the lines are those of its node, and otherwise those of all nodes.
     #[must_use]
     pub fn last_words(&self) -> String {
         let failed_node = self.records.back().and_then(|last| match last.event {
@@ -103,6 +122,7 @@ impl FailureExcerpt {
         lines.into_iter().take(LAST_WORDS).rev().collect()
     }
 
+    /// Returns the indexes of the records that the excerpt shows.
     fn selection(&self) -> BTreeSet<usize> {
         let lines = self
             .records
@@ -113,37 +133,33 @@ impl FailureExcerpt {
                 _ => None,
             });
         let named = named_lines::named(self.failure.as_deref().unwrap_or_default(), lines);
+        // `firsts` are novel in the whole run, and `reactions` since the preceding change.
         let [mut changes, mut firsts, mut reactions] = [const { Vec::new() }; 3];
-        let (mut ever, mut since_change) = (News::default(), News::default());
-        let mut latest = BTreeMap::<_, Vec<usize>>::new();
+        let (mut ever, mut since_change) = (NoveltyDetector::default(), NoveltyDetector::default());
+        let mut by_node = BTreeMap::<_, Vec<usize>>::new();
         for (index, record) in self.records.iter().enumerate() {
             let LogEvent::Output { text, .. } = &record.event else {
                 changes.push(index);
-                since_change = News::default();
+                since_change = NoveltyDetector::default();
                 continue;
             };
             let node = record.node.map_or(0, |node| node.0);
             firsts.extend(ever.add(node, text).then_some(index));
             reactions.extend(since_change.add(node, text).then_some(index));
-            latest.entry(record.node).or_default().push(index);
+            by_node.entry(record.node).or_default().push(index);
         }
         let last = |all: Vec<usize>, count| all.into_iter().rev().take(count);
-        let mut chosen = BTreeSet::from_iter(last(changes, CHANGES));
-        chosen.extend(last(firsts, NEWS).chain(last(reactions, NEWS)));
+        let mut chosen = BTreeSet::from_iter(last(changes, MAX_CHANGES));
+        chosen.extend(last(firsts, MAX_NOVEL).chain(last(reactions, MAX_NOVEL)));
         let end = self.records.len();
-        chosen.extend(
-            named
-                .into_iter()
-                .flat_map(|index| index.saturating_sub(1)..end.min(index + 2)),
-        );
-        // A node that hangs has been silent for long.
-        chosen.extend(
-            latest
-                .into_values()
-                .take(CHANGES)
-                .flat_map(|own| last(own, 1)),
-        );
-        chosen.extend(end.saturating_sub(LAST)..end);
+        for index in named {
+            chosen.extend(index.saturating_sub(1)..end.min(index + 2));
+        }
+        // A node that hangs has been silent for long, so its last line may be far from the end.
+        for lines_of_node in by_node.into_values().take(MAX_NODES_SHOWN) {
+            chosen.extend(lines_of_node.last());
+        }
+        chosen.extend(end.saturating_sub(FINAL_RECORDS)..end);
         chosen
     }
 }

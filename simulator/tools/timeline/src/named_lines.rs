@@ -1,33 +1,43 @@
-//! Finds the lines of programs that a failed check names.
+//! Finds the lines of program output that a failed check names.
 //!
-//! A check names a line if it prints one of the line's rare identifiers, such as `5fa3c9e1`, or quotes the whole line.
+//! A check that fails with `entry 5fa3c9e1 is lost` says what is wrong, but the cause is usually in
+//! a line that a program printed long before, such as `stored 5fa3c9e1`. The timeline highlights
+//! such lines, and shows them even where it leaves out the output around them.
+//!
+//! A check *names* a line if the check's output contains one of the line's identifiers, or quotes
+//! the whole line. An identifier is a word of at least six characters that contains a digit. Only
+//! rare identifiers count, because an identifier that occurs in many lines does not single out any
+//! line.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use crate::timeline::{Kind, MOMENT, Row};
+use crate::timeline::{MOMENT, Row, RowKind};
 
-/// An identifier in more lines than these does not single any out.
-const MOST_LINES: usize = 24;
+/// An identifier or a quotation that matches more lines than this is too common to name a line.
+const MAX_OCCURRENCES: usize = 24;
 
-/// The most lines that are named. The rarest identifiers come first.
-const MOST_NAMED: usize = 48;
+/// The highest number of lines that one check names. The rarest identifiers take precedence.
+const MAX_NAMED: usize = 48;
 
-/// The most bytes of the lines that [`Clues`] keeps.
+/// The memory, in bytes, in which [`NamedLines`] keeps the latest lines of output.
 const MAX_SIZE: usize = 8 << 20;
 
+/// The minimum length of an identifier or of a quoted line, in bytes.
 const SHORTEST_IDENTIFIER: usize = 6;
 
 fn has_digit(text: &str) -> bool {
     text.contains(|letter: char| letter.is_ascii_digit())
 }
 
+/// Returns the words of a text that could identify something: long words that contain a digit.
 fn identifiers(text: &str) -> impl Iterator<Item = &str> {
     let words = text.split(|letter: char| !letter.is_alphanumeric());
     words.filter(|word| word.len() >= SHORTEST_IDENTIFIER && has_digit(word))
 }
 
-/// `entry 1` is not quoted by `entry 12 is lost`.
+/// Returns whether `message` quotes the whole `line`. The quotation must not end within a word, so
+/// `entry 12 is lost` does not quote `entry 1`. Short lines and lines without a digit never count.
 fn is_quoted(line: &str, message: &str) -> bool {
     let is_whole = |(at, _)| !message[at + line.len()..].starts_with(char::is_alphanumeric);
     line.len() >= SHORTEST_IDENTIFIER
@@ -35,12 +45,14 @@ fn is_quoted(line: &str, message: &str) -> bool {
         && message.match_indices(line).any(is_whole)
 }
 
-/// The indexes of the lines that the message of a failed check names.
+/// Returns the indexes of the lines that `message`, the output of a failed check, quotes or refers
+/// to by a rare identifier. `lines` yields each line of program output with its index.
 pub(crate) fn named<'a>(
     message: &str,
     lines: impl Iterator<Item = (usize, &'a str)>,
 ) -> BTreeSet<usize> {
     let wanted = BTreeSet::from_iter(identifiers(message));
+    // For each identifier or quotation in the message: the indexes of the lines that match.
     let mut found = BTreeMap::<&str, BTreeSet<usize>>::new();
     for (index, line) in lines {
         let words = identifiers(line).filter(|word| wanted.contains(word));
@@ -48,47 +60,51 @@ pub(crate) fn named<'a>(
             found.entry(key).or_default().insert(index);
         }
     }
-    let mut rare = Vec::from_iter(
-        found
-            .into_values()
-            .filter(|indexes| indexes.len() <= MOST_LINES),
-    );
+    let mut rare = Vec::from_iter(found.into_values());
+    rare.retain(|indexes| indexes.len() <= MAX_OCCURRENCES);
     rare.sort_by_key(BTreeSet::len);
-    rare.into_iter().flatten().take(MOST_NAMED).collect()
+    rare.into_iter().flatten().take(MAX_NAMED).collect()
 }
 
-/// The last lines of programs, including those that a timeline leaves out.
+/// Remembers the latest lines of program output, including those that the timeline leaves out, so
+/// that the lines which a failed check refers to can be highlighted afterwards.
 #[derive(Debug, Default)]
-pub(crate) struct Clues {
-    lines: VecDeque<Line>,
+pub(crate) struct NamedLines {
+    /// The latest lines that contain a digit, oldest first. A check cannot name any other line.
+    lines: VecDeque<OutputLine>,
+    /// The memory that `lines` takes, in bytes.
     size: usize,
-    named: BTreeSet<Line>,
+    /// The lines that failed checks have named so far.
+    named: BTreeSet<OutputLine>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Line {
+struct OutputLine {
     at: Duration,
     node: u32,
     text: String,
 }
 
-impl Clues {
+impl NamedLines {
+    /// Remembers a line that a program has printed, and forgets the oldest lines if memory is
+    /// short.
     pub(crate) fn add_line(&mut self, at: Duration, node: u32, text: String) {
         if has_digit(&text) {
-            self.size += size_of::<Line>() + text.len();
-            self.lines.push_back(Line { at, node, text });
+            self.size += size_of::<OutputLine>() + text.len();
+            self.lines.push_back(OutputLine { at, node, text });
         }
         while self.size > MAX_SIZE {
             let Some(oldest) = self.lines.pop_front() else {
                 break;
             };
-            self.size -= size_of::<Line>() + oldest.text.len();
+            self.size -= size_of::<OutputLine>() + oldest.text.len();
         }
     }
 
-    /// Keeps the lines that a failed check names.
+    /// Looks up the lines that `message`, the output of a failed check, names, and keeps them for
+    /// [`Self::mark`].
     pub(crate) fn add_failure(&mut self, message: &str) {
-        if self.named.len() < MOST_NAMED {
+        if self.named.len() < MAX_NAMED {
             let indexes = named(
                 message,
                 self.lines.iter().map(|line| &*line.text).enumerate(),
@@ -98,21 +114,23 @@ impl Clues {
         }
     }
 
-    /// Marks the rows of the named lines, and adds those that were left out.
+    /// Highlights the rows that show a named line, and inserts a row for each named line that the
+    /// timeline has left out.
     pub(crate) fn mark(self, rows: &mut Vec<Row>) {
-        for Line { at, node, text } in self.named {
+        for OutputLine { at, node, text } in self.named {
             let shows_line = |row: &&mut Row| {
                 let is_same = match row.kind {
-                    Kind::Output => row.nodes.contains(&node),
-                    kind => kind == Kind::Clue,
+                    RowKind::Output => row.nodes.contains(&node),
+                    kind => kind == RowKind::NamedOutput,
                 };
                 is_same && row.at.abs_diff(at) < MOMENT && row.text.contains(&text)
             };
             if let Some(row) = rows.iter_mut().find(shows_line) {
-                row.kind = Kind::Clue;
+                row.kind = RowKind::NamedOutput;
                 row.add_nodes(&[node]);
                 continue;
             }
+            // The line has no row. It goes before a failure of the same time, which it explains.
             let is_later = |row: &Row| row.at > at || (row.at == at && row.kind.is_failure());
             let place = rows.iter().position(is_later).unwrap_or(rows.len());
             if let Some(before) = rows.get(place.saturating_sub(1)) {
@@ -121,7 +139,7 @@ impl Clues {
                     place,
                     Row {
                         cells,
-                        ..Row::new(at, Kind::Clue, &[node], text)
+                        ..Row::new(at, RowKind::NamedOutput, &[node], text)
                     },
                 );
             }

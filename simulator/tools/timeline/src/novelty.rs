@@ -1,27 +1,45 @@
-//! Tells the lines of programs that may show a violation from routine ones.
+//! Tells novel lines of program output, which may show a violation, from routine lines.
+//!
+//! Programs print thousands of lines that differ only in a counter, and a timeline has room for a
+//! few. So each line is reduced to its *template*: its words, without those that contain a digit. A
+//! line is *novel* if its node prints the template for the first time. It is also novel if another
+//! node has begun to print the template since this node last did, because that is how two leaders
+//! show up:
+//!
+//! ```text
+//! node 1> leads 1    novel: the first "leads" of node 1
+//! node 1> leads 2    routine
+//! node 2> leads 3    novel: the first "leads" of node 2
+//! node 1> leads 4    novel: node 1 goes on although node 2 has begun
+//! node 2> leads 5    routine
+//! ```
 
 use std::collections::BTreeMap;
 
-/// Bounds the memory if lines have random words.
-const MAX_KINDS: usize = 10_000;
+/// At this number of templates the detector forgets them all, which bounds its memory if lines
+/// contain random words.
+const MAX_TEMPLATES: usize = 10_000;
 
-/// A line is news if it is the first of its kind on its node, or the node's next one after another node has begun with
-/// them, as with two leaders. Lines are of one kind if they have the same words, apart from those with digits.
+/// Decides for each line of program output whether the line is novel, or only repeats the words of
+/// earlier lines with other numbers.
 #[derive(Debug, Default)]
-pub(crate) struct News {
-    /// For each kind and node: how many nodes had printed it when this one last did.
-    kinds: BTreeMap<String, BTreeMap<u32, usize>>,
+pub(crate) struct NoveltyDetector {
+    /// For each template (a line without its numbers) and each node: how many nodes had printed the
+    /// template when that node last printed it.
+    templates: BTreeMap<String, BTreeMap<u32, usize>>,
 }
 
-impl News {
-    /// Takes a line, and returns whether it is news.
+impl NoveltyDetector {
+    /// Records a line that a node has printed, and returns whether the line is novel: whether its
+    /// template is new on this node, or has appeared on a further node since this node last printed
+    /// it.
     pub(crate) fn add(&mut self, node: u32, line: &str) -> bool {
-        if self.kinds.len() == MAX_KINDS {
-            self.kinds.clear();
+        if self.templates.len() == MAX_TEMPLATES {
+            self.templates.clear();
         }
         let words = line.split(|letter: char| !letter.is_alphanumeric());
-        let kind = words.filter(|word| !word.contains(|letter: char| letter.is_ascii_digit()));
-        let nodes = self.kinds.entry(kind.collect()).or_default();
+        let template = words.filter(|word| !word.contains(|letter: char| letter.is_ascii_digit()));
+        let nodes = self.templates.entry(template.collect()).or_default();
         let count = nodes.len() + usize::from(!nodes.contains_key(&node));
         nodes.insert(node, count) != Some(count)
     }

@@ -1,4 +1,16 @@
 //! Summarizes what programs do between two changes of the cluster, in bounded memory.
+//!
+//! A program can make thousands of calls and print thousands of lines while the cluster stays the
+//! same. [`Activity`] collects them for each node, and hands out a few rows when the next change
+//! comes:
+//!
+//! * Calls and events that follow each other closely form a *burst*, which is one row, such as
+//!   `connects to votequorum; calls getinfo; disconnects`.
+//! * A row that repeats is counted: `(5 times until 5.000 s)`.
+//! * cpg messages are counted by sender, from one membership change to the next.
+//! * Of a long sequence of rows, only the first and the last are kept, along with the lines of
+//!   output that are [novel](crate::novelty).
+//! * Nodes that do the same thing at the same time share a row, so that a difference stands out.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::mem::take;
@@ -6,79 +18,94 @@ use std::time::Duration;
 
 use quorate_scenario::log::LogEvent;
 
-use crate::timeline::{Kind, MAX_NODES, MOMENT, Row, time};
-use crate::novelty::News;
-use crate::text::plural;
 use crate::event_text::{self, Received};
+use crate::novelty::NoveltyDetector;
+use crate::text::plural;
+use crate::timeline::{MAX_NODES, MOMENT, Row, RowKind, time};
 
-/// The most objects in a row of calls and events.
-const OBJECTS: usize = 16;
-/// The most connections that are followed.
-const CLIENTS: usize = 100_000;
-/// How many of a node's first and of its last rows are shown.
+/// The highest number of calls and events that one row lists.
+const MAX_OBJECTS: usize = 16;
+/// The highest number of connections to corosync that are tracked at a time.
+const MAX_CLIENTS: usize = 100_000;
+/// The number of a node's rows of calls and events that are shown from the beginning, and again
+/// from the end, of the time between two changes of the cluster.
 const CALL_ROWS: usize = 20;
-/// The same for its lines of output, before a failure and before any other change.
+/// The number of a node's first lines of output, and of its last lines, that are shown between a
+/// change of the cluster and a failure.
 const LINES_BEFORE_FAILURE: usize = 10;
-const LINES: usize = 3;
+/// The number of a node's first lines of output, and of its last lines, that are shown between two
+/// changes of the cluster.
+const LINES_BEFORE_CHANGE: usize = 3;
 
-/// A time, and the number of a record, which orders those of one time.
+/// The place of a record in the log: its time, and a sequence number that orders records with equal
+/// times.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 struct Position {
     at: Duration,
     number: u64,
 }
 
-/// A row of one node.
+/// A row for the programs of a single node, before equal rows of several nodes are merged.
 #[derive(Debug)]
-struct Item {
+struct NodeRow {
+    /// The place in the log at which the row's event first happened.
     first: Position,
-    kind: Kind,
+    kind: RowKind,
     text: String,
-    /// How often it happened, and when last.
+    /// How often the row's event has happened.
     times: usize,
+    /// The time of the latest repetition.
     last: Duration,
-    is_news: bool,
+    /// Whether the row is a [novel](crate::novelty) line of output, which is kept in preference to
+    /// routine lines.
+    is_novel: bool,
 }
 
-impl Item {
-    fn new(first: Position, kind: Kind, text: String) -> Self {
+impl NodeRow {
+    fn new(first: Position, kind: RowKind, text: String) -> Self {
         Self {
             first,
             kind,
             text,
             times: 1,
             last: first.at,
-            is_news: false,
+            is_novel: false,
         }
     }
 }
 
-/// The first and the last `N` items of a sequence, and the last `N` between them that are [`News`].
+/// A bounded sample of a sequence of rows: the first `N` rows, the last `N` rows, and the last `N`
+/// [novel](crate::novelty) rows between them.
 #[derive(Debug, Default)]
-struct Excerpt<const N: usize> {
-    items: VecDeque<Item>,
-    news: VecDeque<Item>,
-    /// The first item that is left out, and the number of them.
+struct HeadAndTail<const N: usize> {
+    /// The first rows of the sequence, followed by the last rows.
+    items: VecDeque<NodeRow>,
+    /// The novel rows from the middle of the sequence.
+    novel: VecDeque<NodeRow>,
+    /// The position of the first row that is left out, and the number of such rows, including their
+    /// repetitions.
     omitted: Option<(Position, usize)>,
 }
 
-impl<const N: usize> Excerpt<N> {
-    fn push(&mut self, item: Item) {
+impl<const N: usize> HeadAndTail<N> {
+    fn push(&mut self, item: NodeRow) {
         self.items.push_back(item);
         self.shorten(N);
     }
 
-    /// Keeps this number of the first and of the last items.
+    /// Removes the rows between the first `kept` and the last `kept` rows. A novel row moves to
+    /// `novel`, and any other row is counted as omitted.
     fn shorten(&mut self, kept: usize) {
-        // The notice takes a row too.
+        // The notice about omitted rows takes a row too, so it never replaces a single row.
         if self.items.len() + usize::from(self.omitted.is_some()) > 2 * kept + 1 {
             for mut item in self.items.drain(kept..self.items.len() - kept) {
-                if item.is_news {
-                    self.news.push_back(item);
-                    let surplus = self.news.len().saturating_sub(N);
-                    let Some(oldest) = self.news.drain(..surplus).next() else {
+                if item.is_novel {
+                    self.novel.push_back(item);
+                    let surplus = self.novel.len().saturating_sub(N);
+                    let Some(oldest) = self.novel.drain(..surplus).next() else {
                         continue;
                     };
+                    // The new row has displaced the oldest novel row, which is omitted instead.
                     item = oldest;
                 }
                 let (first, number) = self.omitted.unwrap_or((item.first, 0));
@@ -87,50 +114,58 @@ impl<const N: usize> Excerpt<N> {
         }
     }
 
-    fn take(&mut self, noun: &str) -> impl Iterator<Item = Item> + use<N> {
+    /// Removes and returns all rows, followed by a notice such as `94 lines left out` if any were
+    /// omitted. `noun` is the word that the notice uses for a row.
+    fn take(&mut self, noun: &str) -> impl Iterator<Item = NodeRow> + use<N> {
         let notice = self.omitted.take().map(|(first, number)| {
             let text = format!("{} left out", plural(number, noun));
-            Item::new(first, Kind::Omitted, text)
+            NodeRow::new(first, RowKind::Omitted, text)
         });
         take(&mut self.items)
             .into_iter()
-            .chain(take(&mut self.news))
+            .chain(take(&mut self.novel))
             .chain(notice)
     }
 }
 
-/// Calls and events that follow each other closely.
+/// Calls and events of one node's programs that follow each other so closely that they share a row.
 #[derive(Debug)]
 struct Burst {
     first: Position,
     last: Duration,
-    /// Verbs with their objects: `receives members 1 2, quorate`.
+    /// Each verb with its objects. For example, `receives` with `members 1 2` and `quorate` is
+    /// shown as `receives members 1 2, quorate`.
     actions: Vec<(&'static str, Vec<String>)>,
 }
 
-/// Messages of cpg since the last membership change.
+/// The numbers of cpg messages that a node's programs have sent and received since the last
+/// membership change.
 #[derive(Debug, Default)]
-struct Messages {
+struct MessageCounts {
+    /// The place in the log of the latest message.
     last: Position,
     sent: usize,
-    /// By sender.
+    /// The number of received messages, by the id of the sending node.
     received: BTreeMap<u32, usize>,
 }
 
-/// The programs of a node.
+/// What the programs of one node have done since the last change of the cluster.
 #[derive(Debug, Default)]
-struct Node {
+struct NodeActivity {
+    /// The row of calls and events that is still growing.
     burst: Option<Burst>,
-    messages: Messages,
-    calls: Excerpt<CALL_ROWS>,
-    output: Excerpt<LINES_BEFORE_FAILURE>,
+    messages: MessageCounts,
+    calls: HeadAndTail<CALL_ROWS>,
+    output: HeadAndTail<LINES_BEFORE_FAILURE>,
 }
 
-impl Node {
-    fn act(&mut self, now: Position, verb: &'static str, object: &str) {
+impl NodeActivity {
+    /// Adds a call or an event to the current burst. Begins a new burst after a pause, or if the
+    /// current burst is full.
+    fn add_action(&mut self, now: Position, verb: &'static str, object: &str) {
         let is_over = self.burst.as_ref().is_some_and(|burst| {
             let objects = burst.actions.iter().map(|(_, objects)| objects.len());
-            now.at - burst.last >= MOMENT || objects.sum::<usize>() >= OBJECTS
+            now.at - burst.last >= MOMENT || objects.sum::<usize>() >= MAX_OBJECTS
         });
         if is_over {
             self.end_burst();
@@ -144,11 +179,13 @@ impl Node {
         let object = event_text::line(object);
         match burst.actions.last_mut().filter(|action| action.0 == verb) {
             None => burst.actions.push((verb, vec![object])),
+            // A repeated call is listed once, but each received event counts.
             Some((_, objects)) if verb != "receives" && objects.contains(&object) => {}
             Some((_, objects)) => objects.push(object),
         }
     }
 
+    /// Turns the current burst of calls and events, if there is one, into a row.
     fn end_burst(&mut self) {
         let Some(burst) = self.burst.take() else {
             return;
@@ -160,17 +197,18 @@ impl Node {
         self.add_row(burst.first, actions.collect::<Vec<_>>().join("; "));
     }
 
-    /// A row that has occurred before is counted there.
+    /// Adds a row of calls and events, or counts a repetition if a row with this text exists.
     fn add_row(&mut self, first: Position, text: String) {
         match self.calls.items.iter_mut().find(|item| item.text == text) {
             Some(same) => (same.times, same.last) = (same.times + 1, first.at),
-            None => self.calls.push(Item::new(first, Kind::Program, text)),
+            None => self.calls.push(NodeRow::new(first, RowKind::Program, text)),
         }
     }
 
-    /// What the node has sent is left out if it has received as many messages of its own.
+    /// Turns the counts of cpg messages into a row, and resets them. `node` is this node's id. The
+    /// row mentions sent messages only if the node has not received all of them back.
     fn end_messages(&mut self, node: u32) {
-        let Messages {
+        let MessageCounts {
             last,
             sent,
             received,
@@ -190,27 +228,32 @@ impl Node {
         parts.extend((!senders.is_empty()).then(|| senders.join(", ")));
         if !parts.is_empty() {
             self.calls
-                .push(Item::new(last, Kind::Messages, parts.join("; ")));
+                .push(NodeRow::new(last, RowKind::Messages, parts.join("; ")));
         }
     }
 }
 
-/// What programs have done since the last change of the cluster.
+/// Collects what the programs of all nodes have done since the last change of the cluster.
 #[derive(Debug, Default)]
 pub(crate) struct Activity {
+    /// The place in the log of the latest record.
     now: Position,
-    nodes: BTreeMap<u32, Node>,
-    /// The first program that printed. Only the lines of others have their program's name.
+    nodes: BTreeMap<u32, NodeActivity>,
+    /// The name of the first program that has printed a line. The lines of all other programs are
+    /// prefixed with their program's name.
     first_program: Option<String>,
-    /// The last two different lines that a node has printed and not just repeated, each with the number of its record.
-    news: [(u64, String); 2],
-    kinds: News,
-    /// The clients that are programs, by node, and when they sent their last request.
+    /// The last two different lines of output on any node, newest first, each with the sequence
+    /// number of its record. A line that only repeats its node's previous line does not count.
+    recent: [(u64, String); 2],
+    novelty: NoveltyDetector,
+    /// The open connections of programs, by node id and client number, each with the time of its
+    /// latest request. Events of other connections are ignored.
     clients: BTreeMap<(u32, u64), Duration>,
 }
 
 impl Activity {
-    /// Adds an event if it is a program's output or concerns its connection.
+    /// Records an event if it is a program's output, or concerns a program's use of corosync.
+    /// Ignores all other events.
     pub(crate) fn record(&mut self, at: Duration, node: u32, event: &LogEvent) {
         let number = self.now.number + 1;
         self.now = Position { at, number };
@@ -221,47 +264,51 @@ impl Activity {
         }
     }
 
+    /// Adds a row for a line that a program has printed, or counts the line as a repetition of the
+    /// node's previous line.
     fn record_output(&mut self, node: u32, program: &str, line: &str) {
         let mut text = event_text::line(line);
         if self.first_program.get_or_insert_with(|| program.to_owned()) != program {
             text = format!("{}: {text}", event_text::line(program));
         }
-        let is_news = self.kinds.add(node, &text);
+        let is_novel = self.novelty.add(node, &text);
         let node = self.nodes.entry(node).or_default();
         node.end_burst();
-        let news = self.news.iter().find(|(_, other)| *other != text);
-        match node
-            .output
-            .items
-            .back_mut()
-            .filter(|last| last.text == text)
-        {
-            // That a node continues as before after another one has said something new may be the failure.
-            Some(same) if news.is_none_or(|(number, _)| *number < same.first.number) => {
+        let other_line = self.recent.iter().find(|(_, other)| *other != text);
+        let previous = node.output.items.back_mut();
+        match previous.filter(|previous| previous.text == text) {
+            // A repetition is only counted if no other line has appeared since the row began. That
+            // a node continues as before after another node has printed something new may be the
+            // failure.
+            Some(same) if other_line.is_none_or(|(number, _)| *number < same.first.number) => {
                 (same.times, same.last) = (same.times + 1, self.now.at);
                 return;
             }
             Some(_) => {}
             None => {
-                if self.news[0].1 != text {
-                    self.news.swap(0, 1);
+                if self.recent[0].1 != text {
+                    self.recent.swap(0, 1);
                 }
-                self.news[0] = (self.now.number, text.clone());
+                self.recent[0] = (self.now.number, text.clone());
             }
         }
-        node.output.push(Item {
-            is_news,
-            ..Item::new(self.now, Kind::Output, text)
+        node.output.push(NodeRow {
+            is_novel,
+            ..NodeRow::new(self.now, RowKind::Output, text)
         });
     }
 
+    /// Records a call, reply or notification of a program on the node `id`. The result has no
+    /// meaning: it lets `?` skip the events of connections that are not tracked.
     fn record_client(&mut self, id: u32, event: &LogEvent) -> Option<()> {
         let (now, clients) = (self.now, &mut self.clients);
         let (verb, object) = match event {
-            // What a program reads by iteration, and the end of it.
+            // An iteration over cmap makes a request for each key, and always ends with
+            // CS_ERR_NO_SECTIONS. Neither is worth showing.
             LogEvent::Request { request, .. } if request.starts_with("cmap_iter") => return None,
             LogEvent::Reply { reply, .. } if reply == "CS_ERR_NO_SECTIONS" => return None,
-            // The program sees only the epochs and locks that libncssdk makes of such a connection.
+            // libncssdk has opened this connection for itself. The program sees only the resulting
+            // epochs and locks.
             LogEvent::ClientConnected { ncssdk: true, .. } => return None,
             LogEvent::CallRefused { function, error } => {
                 let node = self.nodes.entry(id).or_default();
@@ -285,7 +332,7 @@ impl Activity {
             LogEvent::ClientConnected {
                 client, service, ..
             } => {
-                if clients.len() >= CLIENTS {
+                if clients.len() >= MAX_CLIENTS {
                     clients.pop_first();
                 }
                 clients.insert((id, *client), now.at);
@@ -303,6 +350,7 @@ impl Activity {
                 }
                 ("calls", event_text::request(request).to_owned())
             }
+            // A reply is shown only if it is an error, or if it was slow.
             LogEvent::Reply { client, reply } => {
                 let waited = now.at - *clients.get(&(id, *client))?;
                 if reply.starts_with("CS_ERR") {
@@ -322,6 +370,7 @@ impl Activity {
                     Received::Message(sender) => {
                         let received = &mut self.messages(id).received;
                         *received.entry(sender).or_default() += 1;
+                        // Bound the memory, even if the log names any number of senders.
                         if received.len() > MAX_NODES {
                             self.nodes.get_mut(&id)?.end_messages(id);
                         }
@@ -329,6 +378,7 @@ impl Activity {
                     }
                     Received::Membership(text) => {
                         let node = self.nodes.entry(id).or_default();
+                        // Messages before and after a membership change are counted separately.
                         if !node.messages.received.is_empty() {
                             node.end_burst();
                             node.end_messages(id);
@@ -340,30 +390,38 @@ impl Activity {
             }
             _ => return None,
         };
-        self.nodes.entry(id).or_default().act(now, verb, &object);
+        self.nodes
+            .entry(id)
+            .or_default()
+            .add_action(now, verb, &object);
         Some(())
     }
 
-    fn messages(&mut self, node: u32) -> &mut Messages {
+    /// Returns a node's message counts for an update, and moves their row to the current record.
+    fn messages(&mut self, node: u32) -> &mut MessageCounts {
         let messages = &mut self.nodes.entry(node).or_default().messages;
         messages.last = self.now;
         messages
     }
 
-    /// Whether a node has done anything since the last change.
+    /// Returns whether the programs of a node have done anything that [`Self::take_rows`] has not
+    /// returned yet.
     pub(crate) fn has_rows(&self, node: u32) -> bool {
         self.nodes.contains_key(&node)
     }
 
-    /// The rows up to a change, without cells. Before a change of quorum, the events that programs have just received
-    /// stay: they belong to it.
-    pub(crate) fn take_rows(&mut self, change: Kind) -> Vec<Row> {
+    /// Removes and returns the rows that precede a change of the cluster, without their cells.
+    /// `change` is the kind of that change's row.
+    ///
+    /// Before a change of quorum, the events that programs have just received are held back. They
+    /// result from that change, and so belong below its row.
+    pub(crate) fn take_rows(&mut self, change: RowKind) -> Vec<Row> {
         let now = self.now.at;
         let mut items = Vec::new();
         self.nodes.retain(|&id, node| {
             let stays = node.burst.as_ref().is_some_and(|burst| {
                 let only_receives = matches!(burst.actions[..], [("receives", _)]);
-                change == Kind::Quorum && only_receives && now - burst.first.at < MOMENT
+                change == RowKind::Quorum && only_receives && now - burst.first.at < MOMENT
             });
             if !stays {
                 node.end_burst();
@@ -371,7 +429,7 @@ impl Activity {
             node.end_messages(id);
             items.extend(node.calls.take("row").map(|item| (id, item)));
             if !change.is_failure() {
-                node.output.shorten(LINES);
+                node.output.shorten(LINES_BEFORE_CHANGE);
             }
             items.extend(node.output.take("line").map(|item| (id, item)));
             stays
@@ -381,10 +439,13 @@ impl Activity {
     }
 }
 
-/// Makes one row of what several nodes did at the same moment, as far as that keeps the order of each.
-fn join_nodes(items: Vec<(u32, Item)>) -> Vec<Row> {
+/// Merges equal rows of different nodes that begin at nearly the same time. `items` contains each
+/// row with its node's id, in chronological order. Rows are not merged if that would change the
+/// order of a node's rows.
+fn join_nodes(items: Vec<(u32, NodeRow)>) -> Vec<Row> {
     let mut rows: Vec<Row> = Vec::new();
-    let mut last_of_text: HashMap<(Kind, String, usize), usize> = HashMap::new();
+    // The index of the latest row with each content, and of the latest row of each node.
+    let mut last_of_text: HashMap<(RowKind, String, usize), usize> = HashMap::new();
     let mut last_of_node: HashMap<u32, usize> = HashMap::new();
     for (node, item) in items {
         let key = (item.kind, item.text.clone(), item.times);

@@ -1,32 +1,39 @@
-//! The timeline as SVG: time runs down, beside the states of the nodes stands what happened.
+//! Draws a timeline as SVG.
+//!
+//! Time runs down. From left to right, the picture shows the times, a column of colored boxes for
+//! the states of each group of nodes, and the text of each row. Beside a column, a *lifeline* shows
+//! when the programs of its nodes run. All lengths are in pixels.
 
 use std::fmt::Write as _;
 
-use crate::timeline::{Cell, Kind, Life, Timeline, names, time};
 use crate::text::{truncate, wrap};
+use crate::timeline::{Cell, ProgramState, RowKind, Timeline, names, time};
 use crate::xml::escape_xml as escape;
 
-/// Pixels.
+/// The width of a picture without programs, in pixels.
 const WIDTH: f64 = 1000.0;
-/// The same with the output of programs.
-const WIDE: f64 = 1200.0;
-/// The left edge of the columns.
+/// The width of a picture that also shows programs and their output, in pixels.
+const WIDTH_WITH_PROGRAMS: f64 = 1200.0;
+/// The x coordinate at which the first column of nodes begins.
 const LEFT: f64 = 84.0;
+/// The y coordinate at which the first row begins.
 const TOP: f64 = 62.0;
-const LINE: f64 = 18.0;
+const LINE_HEIGHT: f64 = 18.0;
+/// The space between two columns of nodes, unless the columns are narrow.
 const GAP: f64 = 12.0;
 const MARGIN: f64 = 14.0;
-/// The most that all columns take, and the widest column.
-const COLUMNS: f64 = 528.0;
-const COLUMN: f64 = 116.0;
-/// The part of a column for the line of its programs.
-const LIFE: f64 = 14.0;
-/// The width of a character.
-const CHARACTER: f64 = 6.7;
+/// The width that all columns of nodes may take together, in pixels.
+const MAX_TOTAL_WIDTH: f64 = 528.0;
+const MAX_COLUMN_WIDTH: f64 = 116.0;
+/// The room beside a column for the line that shows when its programs run, in pixels.
+const LIFELINE_WIDTH: f64 = 14.0;
+/// The estimated width of a character, in pixels, by which text is wrapped.
+const CHAR_WIDTH: f64 = 6.7;
 
 const LEGEND: &str = "line beside a node: its program runs; dotted: stopped; cross: ended";
 
-/// Blue is dark and orange light, also without colors and for color-blind readers.
+/// The picture's style sheet. Quorate nodes are dark blue and the others light orange, so the
+/// states also differ in grayscale and for color-blind readers.
 const SHEET: &str = "\
 text{font:12px 'DejaVu Sans',Verdana,sans-serif;fill:#1b1f24}
 .title{font-size:15px;font-weight:bold}
@@ -56,20 +63,76 @@ text{fill:#e6edf3}.time,.program,.on-paused,.on-down,.on-not-seen{fill:#9da7b3}
 }
 ";
 
-/// Draws an SVG document.
+/// The y coordinates of the upper and the lower edge of a row.
+type Edges = (f64, f64);
+
+/// Returns the timeline as a complete SVG document.
 pub fn draw(timeline: &Timeline) -> String {
     let count = timeline.columns.len();
     let has_programs = timeline.has_programs();
-    let (right, life) = if has_programs {
-        (WIDE, LIFE)
+    let (right, lifeline) = if has_programs {
+        (WIDTH_WITH_PROGRAMS, LIFELINE_WIDTH)
     } else {
         (WIDTH, 0.0)
     };
-    let step = (COLUMNS / count as f64).min(COLUMN + life + GAP);
+    // The distance from one column to the next. Many columns share the available width.
+    let step = (MAX_TOTAL_WIDTH / count as f64).min(MAX_COLUMN_WIDTH + lifeline + GAP);
     let text_left = LEFT + step * count as f64 + 10.0;
     let mut body = Canvas::default();
     body.text((MARGIN, 24.0), "title", &timeline.title);
-    // Upper and lower edge of each row.
+    let edges = draw_rows(&mut body, timeline, text_left, right);
+    let gap = GAP.min(step / 4.0);
+    let lifeline = lifeline.min(step / 4.0);
+    if has_programs {
+        body.text((text_left, TOP - 10.0), "program", LEGEND);
+    }
+    let width = step - gap - lifeline;
+    let characters = (width / CHAR_WIDTH) as usize;
+    let (title, headings) = timeline.headings(characters);
+    body.text((MARGIN, TOP - 10.0), "node", title);
+    for (column, (nodes, heading)) in timeline.columns.iter().zip(&headings).enumerate() {
+        let x = LEFT + step * column as f64;
+        let heading = truncate(heading, characters.max(2));
+        body.text((x, TOP - 10.0), "node", &heading);
+        let cells = timeline.rows.iter().map(|row| row.cells[column]);
+        let cells: Vec<(Cell, &Edges)> = cells.zip(&edges).collect();
+        // Draw one box for each period in which the column's state stays the same.
+        for period in cells.chunk_by(|(one, _), (next, _)| one.looks_like(next)) {
+            let (cell, &(top, _)) = period[0];
+            let (_, &(_, bottom)) = period[period.len() - 1];
+            let class = cell.state().css_class();
+            let title = format!("{}: {}", names(nodes), cell.label(usize::MAX, 1).concat());
+            body.rect((x, top + 1.0), (width, bottom - top - 2.0), &class, &title);
+            let label = cell.label(characters, ((bottom - top) / LINE_HEIGHT) as usize);
+            for (line, text) in label.iter().enumerate() {
+                let y = top + 13.0 + LINE_HEIGHT * line as f64;
+                body.text((x + 4.0, y), &format!("on-{class}"), text);
+            }
+        }
+        draw_lifeline(&mut body, x + width + lifeline * 0.6, &cells);
+        // Draw a thick line where a partition separates this column from the next.
+        for (row, &(top, bottom)) in timeline.rows.iter().zip(&edges) {
+            let next = row.cells.get(column + 1);
+            if next.is_some_and(|next| next.is_separated(&row.cells[column])) {
+                let x = x + step - gap / 2.0;
+                body.line((x, top), (x, bottom), "wall");
+            }
+        }
+    }
+    let height = edges.last().map_or(TOP, |(_, bottom)| *bottom) + MARGIN;
+    let title = escape(&timeline.title);
+    format!(
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" role=\"img\" width=\"{right}\" \
+         height=\"{height}\" viewBox=\"0 0 {right} {height}\">\n<title>{title}</title>\n\
+         <style>\n{SHEET}</style>\n\
+         <rect class=\"ground\" width=\"100%\" height=\"100%\"/>\n{}</svg>\n",
+        body.0
+    )
+}
+
+/// Draws the time and the text of each row, and returns the edges of the rows. The text is wrapped
+/// between the x coordinates `text_left` and `right`, so rows differ in height.
+fn draw_rows(body: &mut Canvas, timeline: &Timeline, text_left: f64, right: f64) -> Vec<Edges> {
     let mut edges = Vec::new();
     let mut y = TOP;
     let mut before = String::new();
@@ -81,98 +144,51 @@ pub fn draw(timeline: &Timeline) -> String {
             before = now;
         }
         let (class, indent) = match row.kind {
-            Kind::Program | Kind::Messages | Kind::Omitted => ("program", 16.0),
-            Kind::Clue => ("clue", 16.0),
-            Kind::Output => ("output", 16.0),
-            Kind::Error | Kind::Crash => ("error", 0.0),
-            Kind::Quorum | Kind::Cluster | Kind::Process => ("", 0.0),
+            RowKind::Program | RowKind::Messages | RowKind::Omitted => ("program", 16.0),
+            RowKind::NamedOutput => ("clue", 16.0),
+            RowKind::Output => ("output", 16.0),
+            RowKind::Error | RowKind::Crash => ("error", 0.0),
+            RowKind::Quorum | RowKind::Cluster | RowKind::Process => ("", 0.0),
         };
         let (top, x) = (y, text_left + indent);
         // Bold text is wider.
-        let character = CHARACTER * if row.kind.is_failure() { 1.12 } else { 1.0 };
+        let character = CHAR_WIDTH * if row.kind.is_failure() { 1.12 } else { 1.0 };
         for line in wrap(&row.text(), ((right - MARGIN - x) / character) as usize) {
             body.text((x, y + 13.0), class, &line);
-            y += LINE;
+            y += LINE_HEIGHT;
         }
         edges.push((top, y));
     }
-    let gap = GAP.min(step / 4.0);
-    let life = life.min(step / 4.0);
-    if has_programs {
-        body.text((text_left, TOP - 10.0), "program", LEGEND);
-    }
-    let width = step - gap - life;
-    let characters = (width / CHARACTER) as usize;
-    let (title, headings) = timeline.headings(characters);
-    body.text((MARGIN, TOP - 10.0), "node", title);
-    for (column, (nodes, heading)) in timeline.columns.iter().zip(&headings).enumerate() {
-        let x = LEFT + step * column as f64;
-        let heading = truncate(heading, characters.max(2));
-        body.text((x, TOP - 10.0), "node", &heading);
-        let cells = timeline
-            .rows
-            .iter()
-            .map(|row| row.cells[column])
-            .zip(&edges);
-        let cells: Vec<(Cell, &(f64, f64))> = cells.collect();
-        for period in cells.chunk_by(|(one, _), (next, _)| one.looks_like(next)) {
-            let (cell, &(top, _)) = period[0];
-            let bottom = period[period.len() - 1].1.1;
-            let class = cell.state().text().replace(' ', "-");
-            let title = format!("{}: {}", names(nodes), cell.label(usize::MAX, 1).concat());
-            body.rect((x, top + 1.0), (width, bottom - top - 2.0), &class, &title);
-            let label = cell.label(characters, ((bottom - top) / LINE) as usize);
-            for (line, text) in label.iter().enumerate() {
-                let y = top + 13.0 + LINE * line as f64;
-                body.text((x + 4.0, y), &format!("on-{class}"), text);
-            }
-        }
-        draw_programs(&mut body, x + width + life * 0.6, &cells);
-        for (row, &(top, bottom)) in timeline.rows.iter().zip(&edges) {
-            let next = row.cells.get(column + 1);
-            if next.is_some_and(|next| next.is_separated(&row.cells[column])) {
-                let x = x + step - gap / 2.0;
-                body.line((x, top), (x, bottom), "wall");
-            }
-        }
-    }
-    let height = y + MARGIN;
-    let title = escape(&timeline.title);
-    format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" role=\"img\" width=\"{right}\" \
-         height=\"{height}\" viewBox=\"0 0 {right} {height}\">\n<title>{title}</title>\n\
-         <style>\n{SHEET}</style>\n\
-         <rect class=\"ground\" width=\"100%\" height=\"100%\"/>\n{}</svg>\n",
-        body.0
-    )
+    edges
 }
 
-/// Draws a line while a node's programs exist, and a cross where they end.
-fn draw_programs(body: &mut Canvas, x: f64, cells: &[(Cell, &(f64, f64))]) {
+/// Draws a vertical line at `x` while a column's programs exist, and a cross where they end. The
+/// line is dotted while a program is stopped.
+fn draw_lifeline(body: &mut Canvas, x: f64, cells: &[(Cell, &Edges)]) {
     let mut was_alive = false;
     for period in cells.chunk_by(|(one, _), (next, _)| one.programs == next.programs) {
         let (cell, &(top, _)) = period[0];
-        let bottom = period[period.len() - 1].1.1;
+        let (_, &(_, bottom)) = period[period.len() - 1];
         match cell.programs {
-            Life::Running => body.line((x, top), (x, bottom), "running"),
-            Life::Stopped => body.line((x, top), (x, bottom), "stopped"),
-            Life::Ended if was_alive => {
+            ProgramState::Running => body.line((x, top), (x, bottom), "running"),
+            ProgramState::Stopped => body.line((x, top), (x, bottom), "stopped"),
+            ProgramState::Ended if was_alive => {
                 for side in [-4.0, 4.0] {
                     body.line((x - side, top + 4.0), (x + side, top + 12.0), "ended");
                 }
             }
-            Life::Ended | Life::NotStarted => {}
+            ProgramState::Ended | ProgramState::NotStarted => {}
         }
-        was_alive = cell.programs > Life::Ended;
+        was_alive = cell.programs > ProgramState::Ended;
     }
 }
 
-/// SVG elements in drawing order.
+/// The markup of the SVG elements that have been drawn so far.
 #[derive(Debug, Default)]
 struct Canvas(String);
 
 impl Canvas {
-    /// A rectangle with a tooltip.
+    /// Draws a rectangle with `title` as its tooltip.
     fn rect(&mut self, (x, y): (f64, f64), (width, height): (f64, f64), class: &str, title: &str) {
         // Writing to a string does not fail.
         let _ = writeln!(

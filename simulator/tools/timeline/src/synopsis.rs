@@ -1,4 +1,5 @@
-//! What a report of a find begins with: the steps in words, and what the programs said last.
+//! The summary with which the report of a find begins: its steps in words, and the last lines that
+//! its programs printed. A *find* is a failing scenario that `quorate search` has discovered.
 
 use std::time::Duration;
 
@@ -6,18 +7,21 @@ use quorate_scenario::{ClusterEvent, ConditionKind, NodeId, Operation, Since, St
 
 use crate::timeline::names;
 
-/// The short account of a find, for the terminal and for pages.
+/// The summary of a find (a failing scenario that a search has discovered), for the terminal and
+/// for web pages.
 #[derive(Clone, Debug, Default)]
 pub struct Synopsis {
-    /// The steps of the find, in their order.
+    /// The steps of the failing scenario, in their order.
     pub steps: Vec<ListedStep>,
-    /// A sentence for each kind of delay in the find's schedule.
+    /// A sentence for each kind of artificial delay that the scenario uses, such as a stalled
+    /// thread.
     pub delays: Vec<String>,
     /// The last lines that programs have printed before the failure.
     pub last_words: String,
 }
 
-/// One table `[[step]]` of a find, or a repair that follows them.
+/// One entry in the printed list of a scenario's steps: a table `[[step]]`, or a repair that the
+/// run has made after the last step.
 #[derive(Clone, Debug)]
 pub struct ListedStep {
     /// When the step runs and what it does: `after 2s, kill corosync on node 1`.
@@ -27,8 +31,10 @@ pub struct ListedStep {
 }
 
 impl ListedStep {
-    /// Lists the steps of a scenario, which have run at these `times`. The failure has come after
-    /// `before_failure` steps.
+    /// Describes the steps of a scenario, with one entry for each table `[[step]]`.
+    ///
+    /// `times` contains the time at which each step has run, as far as that is known. The steps
+    /// from the index `before_failure` on are marked as coming after the failure.
     #[must_use]
     pub fn list(steps: &[Step], times: &[Duration], before_failure: usize) -> Vec<Self> {
         let mut listed = Vec::new();
@@ -38,7 +44,7 @@ impl ListedStep {
             |step: &Step, next: &Step| step.line == next.line && next.operation.is_none();
         for parts in steps.chunk_by(is_reaction) {
             let actions = Vec::from_iter(parts.iter().flat_map(actions));
-            let mut text = moment(&parts[0].when) + &actions.join(", and ");
+            let mut text = trigger_text(&parts[0].when) + &actions.join(", and ");
             if index >= before_failure {
                 text += " (after the failure)";
             }
@@ -59,8 +65,9 @@ impl ListedStep {
     }
 }
 
-/// The beginning of a step's text. It is empty for a step that just waits for an idle cluster.
-fn moment(when: &When) -> String {
+/// Returns the words that say when a step runs, such as `after 2s, `. They are empty for a step
+/// that just waits for an idle cluster.
+fn trigger_text(when: &When) -> String {
     let on = |ids: &[NodeId]| match ids {
         [] => String::new(),
         ids => format!(" on {}", nodes(ids)),
@@ -107,6 +114,8 @@ fn moment(when: &When) -> String {
     }
 }
 
+/// Returns a phrase for each thing that a step does: its operation, its expectations and its
+/// conditions.
 fn actions(step: &Step) -> Vec<String> {
     let mut actions = Vec::from_iter(step.operation.iter().map(operation));
     if !(step.expect.is_empty() && step.received.is_empty()) {
@@ -123,7 +132,8 @@ fn actions(step: &Step) -> Vec<String> {
     actions
 }
 
-/// An operation as an instruction. Operations that searches rarely choose keep the scenario's form.
+/// Words an operation as an instruction, such as `kill corosync on node 1`. Operations that
+/// searches rarely choose keep the syntax of the scenario file.
 fn operation(operation: &Operation) -> String {
     let program = |name: &Option<String>| name.clone().unwrap_or("the programs".to_owned());
     match operation {

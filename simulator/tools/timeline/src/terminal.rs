@@ -1,38 +1,53 @@
-//! The timeline as text: time runs down, beside the states of the nodes stands what happened.
+//! Draws a timeline as text for a terminal.
+//!
+//! Time runs down. Each line has the time, a bar for the state of each group of nodes, and what has
+//! happened:
+//!
+//! ```text
+//!            node 1          node 2
+//!   0.000 s  quorate 2/2████ quorate 2/2████  nodes 1 2 quorate, 2 of 2 votes
+//!   4.000 s  ███████████████ down···········  node 2 killed
+//! ```
+//!
+//! The bars take at most half of the width beside the times. With many columns they shrink, first
+//! to the votes and then to a single character, and in the end they are left out.
 
-use crate::timeline::{Kind, Life, Row, State, Timeline, time};
 use crate::text::{Text, truncate, wrap};
+use crate::timeline::{NodeState, ProgramState, Row, RowKind, Timeline, time};
 
-/// The terminal's properties.
+/// What the terminal can display.
 #[derive(Clone, Copy, Debug)]
 pub struct Style {
-    /// Columns.
+    /// The width of the terminal, in characters.
     pub width: usize,
-    /// Whether it has only these characters.
+    /// Whether the drawing may use only ASCII characters.
     pub ascii: bool,
-    /// Whether it has colors.
+    /// Whether the drawing may use colors.
     pub color: bool,
 }
 
-/// The width of the times.
+/// The width of the column of times, in characters.
 const TIME: usize = 9;
-/// Widths of a column with its gap: for state and votes, for votes, for a colored block.
-const CELLS: [(usize, usize); 4] = [(15, 1), (6, 1), (1, 1), (1, 0)];
+/// The possible widths of a node's column, each with the gap that follows the column. The first
+/// layout that fits is used. The layouts have room for the state and the votes, for the votes only,
+/// and for a single colored block.
+const CELL_LAYOUTS: [(usize, usize); 4] = [(15, 1), (6, 1), (1, 1), (1, 0)];
 
-/// What fills the cells of a state, and the colors of label and symbol, which differ in brightness.
-const fn symbol(state: State) -> (char, &'static str, &'static str) {
+/// Returns the character that fills the bar of a state, the color of the bar's label, and the color
+/// of the fill. The colors are ANSI SGR codes, and differ in brightness between the states.
+const fn symbol(state: NodeState) -> (char, &'static str, &'static str) {
     match state {
-        State::Quorate => ('█', "97;44", "34"),
-        State::NotQuorate => ('░', "30;103", "30;103"),
-        State::Paused => ('▚', "7", "7"),
-        State::Down => ('·', "", ""),
-        State::Unseen => (' ', "", ""),
+        NodeState::Quorate => ('█', "97;44", "34"),
+        NodeState::NotQuorate => ('░', "30;103", "30;103"),
+        NodeState::Paused => ('▚', "7", "7"),
+        NodeState::Down => ('·', "", ""),
+        NodeState::Unseen => (' ', "", ""),
     }
 }
 
 const LEGEND: &str = "program: ┃ runs, ┊ stopped, × ended";
 
-/// Replacements in ASCII.
+/// The ASCII replacement for each special character of the drawing.
 const ASCII: [(char, &str); 10] = [
     ('┃', "!"),
     ('┊', ":"),
@@ -46,14 +61,18 @@ const ASCII: [(char, &str); 10] = [
     ('…', "~"),
 ];
 
-/// Draws the timeline.
+/// Draws the timeline as lines of text that fit the terminal's width.
 pub fn draw(timeline: &Timeline, style: Style) -> Text {
     let count = timeline.columns.len();
     let fits = |(cell, gap): &(usize, usize)| (cell + gap) * count <= (style.width - TIME) / 2;
-    // In wide columns, another character is the line of the node's programs.
+    // A wide column gets one more character, for the line that shows when its programs run.
     let has_programs = timeline.has_programs();
     let widen = |(cell, gap): (usize, usize)| (cell + usize::from(has_programs && cell > 1), gap);
-    let (cell, gap) = CELLS.into_iter().map(widen).find(fits).unwrap_or((0, 0));
+    let (cell, gap) = CELL_LAYOUTS
+        .into_iter()
+        .map(widen)
+        .find(fits)
+        .unwrap_or((0, 0));
     let mut drawing = Text::default();
     let mut add = |line| add_line(&mut drawing, line, style);
     add(vec![("", truncate(&timeline.title, style.width))]);
@@ -76,11 +95,12 @@ pub fn draw(timeline: &Timeline, style: Style) -> Text {
         }
         let indent = if row.kind.is_detail() { 3 } else { 1 };
         let left = TIME + 2 + (cell + gap) * count + indent;
-        let color = if row.kind.is_failure() || row.kind == Kind::Clue {
+        let color = if row.kind.is_failure() || row.kind == RowKind::NamedOutput {
             "31"
         } else {
             ""
         };
+        // A wrapped text repeats the bars on each line, but not their labels or the time.
         for text in wrap(&row.text(), style.width - left) {
             let mut line = vec![("", format!("{now:>TIME$}  "))];
             if cell > 0 {
@@ -95,22 +115,24 @@ pub fn draw(timeline: &Timeline, style: Style) -> Text {
     drawing
 }
 
-/// Adds parts with their colors, as far as the terminal has colors and symbols.
+/// Adds a line that consists of pairs of a color and a text. Drops the colors and replaces the
+/// special characters if `style` requires it.
 fn add_line(drawing: &mut Text, mut line: Vec<(&'static str, String)>, style: Style) {
     for (color, part) in &mut line {
         if !style.color || part.is_empty() {
             *color = "";
         }
-        for (symbol, ascii) in ASCII.iter().filter(|_| style.ascii) {
-            if part.contains(*symbol) {
-                *part = part.replace(*symbol, ascii);
+        for (symbol, ascii) in ASCII {
+            if style.ascii && part.contains(symbol) {
+                *part = part.replace(symbol, ascii);
             }
         }
     }
     drawing.colored_line(&line);
 }
 
-/// The cells of a row; new states have a label.
+/// Returns the bars of a row's columns, as pairs of a color and a text. A bar has a label only if
+/// its state differs from that in the row `before`.
 fn cells(
     row: &Row,
     before: Option<&Row>,
@@ -125,29 +147,32 @@ fn cells(
         let (symbol, label_color, color) = symbol(cell.state());
         let rest = symbol.to_string().repeat(width - label.len());
         let next = row.cells.get(column + 1);
-        let separator = match next.is_some_and(|next| next.is_separated(cell)) {
-            true => "║",
-            false => " ",
-        };
-        let was = before.map_or(Life::NotStarted, |before| before.cells[column].programs);
-        let life = match cell.programs {
+        let is_separated = next.is_some_and(|next| next.is_separated(cell));
+        let separator = if is_separated { "║" } else { " " };
+        let was = before.map_or(ProgramState::NotStarted, |before| {
+            before.cells[column].programs
+        });
+        let lifeline = match cell.programs {
             _ if !has_programs => "",
-            Life::Running => "┃",
-            Life::Stopped => "┊",
-            Life::Ended if was > Life::Ended => "×",
-            Life::Ended | Life::NotStarted => " ",
+            ProgramState::Running => "┃",
+            ProgramState::Stopped => "┊",
+            ProgramState::Ended if was > ProgramState::Ended => "×",
+            ProgramState::Ended | ProgramState::NotStarted => " ",
         };
         parts.extend([
             (label_color, label),
             (color, rest),
-            ("", life.to_owned() + &separator.repeat(gap)),
+            ("", lifeline.to_owned() + &separator.repeat(gap)),
         ]);
     }
     parts
 }
 
-/// The headings above their columns. If these have one character, short headings run down, and from each of the
-/// others a line leads to its column.
+/// Returns the lines that put the headings above columns of `cell` characters.
+///
+/// If a column is only one character wide, headings of up to two characters are written downwards.
+/// If any heading is longer, each heading gets its own line, and a vertical line leads down to its
+/// column.
 fn header(headings: &[String], cell: usize, gap: usize, width: usize) -> Vec<String> {
     let gap = " ".repeat(gap);
     if cell > 1 {

@@ -1,4 +1,4 @@
-//! Snapshots of timelines, and properties of all of them.
+//! Compares timelines with snapshots, and tests properties that all timelines must have.
 
 use std::time::Duration;
 
@@ -7,15 +7,16 @@ use quorate_scenario::log::{Record, read_log};
 use roxmltree::Document;
 
 use crate::builder::Builder;
-use crate::timeline::{Cell, Kind, Row, State, Timeline};
 use crate::terminal::Style;
+use crate::timeline::{Cell, NodeState, Row, RowKind, Timeline};
 use crate::{svg, terminal};
 
-/// Node 3 fails, the others are partitioned, all rejoin, node 1 fails; a program on node 1.
+/// A log in which node 3 fails, the other nodes are partitioned, all rejoin, and node 1 fails. A
+/// program runs on node 1.
 const SPLIT: &str = include_str!("tests/split.jsonl");
-/// The example in README.md.
+/// The log of the example in README.md.
 const RESTART: &str = include_str!("tests/restart.jsonl");
-/// A recording of node 2.
+/// A log that was recorded on node 2 of a real cluster.
 const RECORDED: &str = include_str!("tests/recorded.jsonl");
 
 fn read(title: &str, log: &str) -> Timeline {
@@ -29,7 +30,7 @@ fn build<'a>(title: &str, records: impl Iterator<Item = &'a Record>) -> Timeline
     builder.finish(title)
 }
 
-/// The timeline of a simulated cluster.
+/// Simulates a cluster of `nodes` nodes with these tables `[[step]]`, and returns its timeline.
 fn simulated(nodes: u32, steps: &str) -> Timeline {
     let text = format!("[cluster]\nnodes = {nodes}\n{steps}");
     let scenario = Scenario::parse("test", &text, &|_| Err(String::new())).unwrap();
@@ -81,7 +82,7 @@ fn text_matches_snapshots() {
 #[test]
 fn label_is_wrapped_or_shortened() {
     let cell = Cell {
-        quorum: State::NotQuorate,
+        quorum: NodeState::NotQuorate,
         votes: Some((15, 32)),
         ..Cell::default()
     };
@@ -93,7 +94,7 @@ fn label_is_wrapped_or_shortened() {
     assert_eq!(label(4, 3), "");
 }
 
-/// All elements have a style that exists and are inside the picture.
+/// Each SVG element has a class that the style sheet defines, and lies inside the picture.
 #[test]
 fn svg_elements_are_styled_and_inside() {
     for timeline in all() {
@@ -131,7 +132,7 @@ fn text_fits_width() {
     }
 }
 
-/// Words and symbols say what colors say.
+/// A drawing without colors has the same words and symbols as the colored drawing.
 #[test]
 fn colors_are_not_required() {
     let split = read("log.jsonl", SPLIT);
@@ -147,7 +148,8 @@ fn colors_are_not_required() {
     assert_eq!(stripped.collect::<String>(), plain);
 }
 
-/// Nodes with the same history share a column, beside the others on their side of a partition.
+/// Nodes with the same history share a column, and the columns on one side of a partition are
+/// adjacent.
 #[test]
 fn sides_of_partition_are_adjacent() {
     let steps = step(10, "partition = [[1, 4, 6], [2, 3, 5]]") + &step(60, "kill = [2, 6]");
@@ -191,10 +193,13 @@ fn checks_are_rows() {
             .map(|row| (row.text(), row.kind))
             .collect::<Vec<_>>(),
         [
-            ("check held: grep stopped state".to_owned(), Kind::Cluster),
+            (
+                "check held: grep stopped state".to_owned(),
+                RowKind::Cluster
+            ),
             (
                 "check failed: grep stopped state: it ended with 1".to_owned(),
-                Kind::Error
+                RowKind::Error
             ),
         ]
     );
@@ -229,7 +234,7 @@ fn repeated_activity_of_program_is_one_row() {
     assert_eq!(rows[0].at, Duration::from_secs(1));
 }
 
-/// A line of a log; `rest` is the event's name and its other keys.
+/// Returns a line of a JSON log. `rest` is the event's name, followed by its other keys.
 fn line(millis: u64, node: u32, rest: &str) -> String {
     let at = millis * 1000;
     format!("{{\"time_us\":{at},\"node\":{node},\"event\":{rest}}}\n")
@@ -271,7 +276,7 @@ fn many_distinct_calls_show_first_and_last() {
     }
 }
 
-/// Nodes that received the same share a row, so that a difference stands out.
+/// Nodes that have received the same messages share a row, so that a difference stands out.
 #[test]
 fn messages_are_counted_by_sender_between_membership_changes() {
     let deliver = |millis, nodes: &[u32], sender: u32| {
@@ -308,7 +313,10 @@ fn selected_part_begins_with_state_of_that_time() {
     let rows = builder.finish("log").rows;
     assert_eq!(rows[0].text(), "network partitioned: {1} {2} {3}");
     let states: Vec<_> = rows[0].cells.iter().map(Cell::state).collect();
-    assert_eq!(states, [State::Quorate, State::Quorate, State::Down]);
+    assert_eq!(
+        states,
+        [NodeState::Quorate, NodeState::Quorate, NodeState::Down]
+    );
     assert_eq!(rows.last().unwrap().at.as_secs(), 28);
 }
 
@@ -341,7 +349,8 @@ fn timeline_beyond_limits_is_refused() {
     );
 }
 
-/// A program on two nodes is stopped, loses power, returns and crashes; then an invariant fails.
+/// Returns the log of a program on two nodes. On node 2 the program is stopped and continued. On
+/// node 1 it loses power, starts again and crashes. Then an invariant fails.
 fn programs_log() -> String {
     let event = |second: u64, node, name: &str, rest: &str| {
         line(

@@ -1,15 +1,16 @@
-//! Text for terminals: lines with colors, widths, plurals and lists of nodes.
+//! Helpers for text in a terminal: colored lines, wrapping, plurals and lists of node ids.
 
 use std::fmt::{Display, Write as _};
 
 use quorate_conf::escape;
 
-/// Lines for a terminal: their colors are the only escape sequences.
+/// Lines that are safe to print in a terminal. Control characters in the added text are escaped, so
+/// the colors of [`Self::colored_line`] are the only escape sequences.
 #[derive(Debug, Default)]
 pub struct Text(String);
 
 impl Text {
-    /// Adds one line; a line break in it is escaped.
+    /// Adds exactly one line. A line break within `line` is escaped.
     pub fn line(&mut self, line: impl Display) {
         self.0 += &escape(&line.to_string());
         self.0.push('\n');
@@ -20,7 +21,8 @@ impl Text {
         text.to_string().lines().for_each(|line| self.line(line));
     }
 
-    /// Adds a line whose parts have colors: SGR codes, or none.
+    /// Adds a line that consists of pairs of a color and a text. A color is an ANSI SGR code such
+    /// as `1;31`, or empty for plain text.
     pub fn colored_line(&mut self, parts: &[(&str, String)]) {
         for (color, part) in parts {
             let part = escape(part);
@@ -33,13 +35,13 @@ impl Text {
         self.0.push('\n');
     }
 
-    /// All lines, each with its line break.
+    /// Returns all lines, each followed by a line break.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 }
 
-/// Truncates text to a number of characters.
+/// Truncates text to `width` characters. If anything is cut off, the last character is `…`.
 pub fn truncate(text: &str, width: usize) -> String {
     if text.chars().count() <= width {
         return text.to_owned();
@@ -48,13 +50,13 @@ pub fn truncate(text: &str, width: usize) -> String {
     start.chain(['…']).collect()
 }
 
-/// `1 run`, `2 runs`
+/// Formats a count with its noun, such as `1 run` or `2 runs`.
 pub fn plural(count: impl ToString, noun: &str) -> String {
     let count = count.to_string();
     format!("{count} {noun}{}", if count == "1" { "" } else { "s" })
 }
 
-/// Breaks text between words into lines of a width.
+/// Breaks text at spaces into lines of at most `width` characters. A longer word is truncated.
 pub fn wrap(text: &str, width: usize) -> Vec<String> {
     let mut lines = vec![String::new()];
     for word in text.split(' ') {
@@ -72,13 +74,13 @@ pub fn wrap(text: &str, width: usize) -> Vec<String> {
     lines
 }
 
-/// `{1 2} {3}`
+/// Formats groups of ascending node ids, such as the sides of a partition, as `{1 2} {3}`.
 pub fn groups(groups: &[Vec<u32>]) -> String {
     let group = |group: &Vec<u32>| format!("{{{}}}", ranges(group));
     groups.iter().map(group).collect::<Vec<_>>().join(" ")
 }
 
-/// Ascending ids: `1-3 5 7-9`.
+/// Formats ascending ids as `1-3 5 7-9`. Three or more consecutive ids become a range.
 pub fn ranges(ids: &[u32]) -> String {
     let ranges = ids.chunk_by(|id, next| id.checked_add(1) == Some(*next));
     let words = ranges.flat_map(|range| match range {

@@ -1,33 +1,48 @@
-//! The content of a timeline, independent of its form: a row for each change, a column for nodes with the
-//! same history.
+//! The content of a timeline, which `builder` produces and which `terminal` and `svg` draw.
+//!
+//! A timeline is a table. Each row is a change in the cluster, or something that programs have
+//! done. Each column stands for the nodes that have gone through the same states at the same times.
+//! A cell is the state of a column's nodes after the row's event.
+//!
+//! ```text
+//!           nodes 1 2    node 3
+//! 0.000 s   quorate 3/3  quorate 3/3  nodes 1-3 quorate, 3 of 3 votes
+//! 1.000 s   quorate 3/3  down         node 3 killed
+//! 9.000 s   quorate 2/3  down         nodes 1 2 quorate, 2 of 3 votes
+//! ```
 
 use std::time::Duration;
 
 use crate::text::{ranges, wrap};
 
-/// Changes within this time are one if they are the same on several nodes, or are made by one program.
+/// Events that are less than this time apart count as simultaneous. They share a row if they are
+/// the same event on several nodes, or if they are calls and events of one node's programs.
 pub(crate) const MOMENT: Duration = Duration::from_millis(100);
-/// The most nodes in a log.
+/// The highest number of nodes that a log may mention.
 pub(crate) const MAX_NODES: usize = 4096;
 
 /// The history of a cluster, ready to be drawn.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Timeline {
     pub(crate) title: String,
-    /// The nodes of each column. Those on one side of a partition are adjacent if possible.
+    /// The node ids of each column. The columns on one side of a partition are adjacent if
+    /// possible.
     pub(crate) columns: Vec<Vec<u32>>,
-    /// In chronological order.
+    /// The rows, in chronological order.
     pub(crate) rows: Vec<Row>,
 }
 
 impl Timeline {
-    /// Whether the log says when programs ran.
+    /// Returns whether the log has recorded the start or the end of any program.
     pub(crate) fn has_programs(&self) -> bool {
         let mut cells = self.rows.iter().flat_map(|row| &row.cells);
-        cells.any(|cell| cell.programs != Life::NotStarted)
+        cells.any(|cell| cell.programs != ProgramState::NotStarted)
     }
 
-    /// The columns' headings, `node 1` or shorter, and a title for those that do not say that they are nodes.
+    /// Returns a caption for the line of column headings, and the heading of each column.
+    ///
+    /// If all headings such as `nodes 1-3` fit into `width` characters, the caption is empty.
+    /// Otherwise the headings are only the ids, such as `1-3`, and the caption is `node`.
     pub(crate) fn headings(&self, width: usize) -> (&'static str, Vec<String>) {
         let full = self.columns.iter().map(|nodes| names(nodes));
         let full: Vec<String> = full.collect();
@@ -39,130 +54,152 @@ impl Timeline {
     }
 }
 
+/// One event of a timeline, with the state of all nodes after that event.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Row {
     pub(crate) at: Duration,
-    pub(crate) kind: Kind,
-    /// Ascending; empty if it concerns the whole cluster.
+    pub(crate) kind: RowKind,
+    /// The ids of the nodes that the event concerns, ascending. The list is empty if the event
+    /// concerns the whole cluster.
     pub(crate) nodes: Vec<u32>,
+    /// The description of the event, without the names of the nodes.
     pub(crate) text: String,
-    /// The state of each column after the change.
+    /// The state of each column after the event.
     pub(crate) cells: Vec<Cell>,
 }
 
+/// What a row reports. The kind decides the row's wording, color and indentation.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub(crate) enum Kind {
+pub(crate) enum RowKind {
     /// A node lost or gained quorum or votes.
     Quorum,
     /// Anything else that happened to nodes or to the network.
     Cluster,
-    /// What programs did and received.
+    /// Calls that programs have made, and events that they have received.
     Program,
-    /// How many messages programs received from each sender.
+    /// The number of cpg messages that programs have sent, and have received from each sender.
     Messages,
     /// A line that a program or a check printed.
     Output,
-    /// A line of a program that the output of a failed check speaks of.
-    Clue,
+    /// A line that a program printed, and that the output of a failed check quotes or refers to by
+    /// an identifier.
+    NamedOutput,
     /// A program started or ended, or got a signal.
     Process,
     /// A program ended in a way that fails the run.
     Crash,
-    /// How many rows of programs are left out.
+    /// A notice that says how many rows or lines of output are left out at this place.
     Omitted,
-    /// A failed check, a violation of an invariant, or a refused start.
+    /// A check failed, an invariant was violated, or corosync refused to start.
     Error,
 }
 
-impl Kind {
-    /// Whether rows of this kind are indented below the changes of the cluster.
+impl RowKind {
+    /// Returns whether rows of this kind are indented below the changes of the cluster.
     pub(crate) fn is_detail(self) -> bool {
         matches!(
             self,
-            Kind::Program | Kind::Messages | Kind::Output | Kind::Clue | Kind::Omitted
+            RowKind::Program
+                | RowKind::Messages
+                | RowKind::Output
+                | RowKind::NamedOutput
+                | RowKind::Omitted
         )
     }
 
     pub(crate) fn is_failure(self) -> bool {
-        matches!(self, Kind::Error | Kind::Crash)
+        matches!(self, RowKind::Error | RowKind::Crash)
     }
 }
 
-/// The state of a node.
+/// The state of a node's corosync, network and programs at one row of the timeline.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct Cell {
-    pub(crate) quorum: State,
+    /// The state of corosync, regardless of a pause. [`Cell::state`] also considers `paused`.
+    pub(crate) quorum: NodeState,
     pub(crate) paused: bool,
-    /// Votes present and expected.
+    /// The total and the expected votes, or `None` if the node has not reported any since its
+    /// start.
     pub(crate) votes: Option<(u32, u32)>,
-    /// The lowest node on its side of the partitioned network.
+    /// The lowest node id on this node's side of a partition, or `None` without a partition.
     pub(crate) side: Option<u32>,
-    pub(crate) programs: Life,
+    pub(crate) programs: ProgramState,
 }
 
-/// The state of a program; for a node, the highest of its programs.
+/// The state of a program. The state of a node with several programs is the maximum of their
+/// states, so the order of the variants matters.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
-pub(crate) enum Life {
+pub(crate) enum ProgramState {
     #[default]
     NotStarted,
     Ended,
     Running,
-    /// By SIGSTOP.
+    /// The program is suspended by SIGSTOP.
     Stopped,
 }
 
+/// The state of corosync on a node, as the timeline shows it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
-pub(crate) enum State {
+pub(crate) enum NodeState {
     #[default]
     Down,
     Quorate,
     NotQuorate,
     Paused,
-    /// Not in the ring of the recorded node.
+    /// The state is unknown, because the log was recorded on another node whose ring does not
+    /// include this node.
     Unseen,
 }
 
-impl State {
+impl NodeState {
     pub(crate) const fn text(self) -> &'static str {
         match self {
-            State::Down => "down",
-            State::Quorate => "quorate",
-            State::NotQuorate => "not quorate",
-            State::Paused => "paused",
-            State::Unseen => "not seen",
+            NodeState::Down => "down",
+            NodeState::Quorate => "quorate",
+            NodeState::NotQuorate => "not quorate",
+            NodeState::Paused => "paused",
+            NodeState::Unseen => "not seen",
         }
+    }
+
+    /// Returns the CSS class that colors this state in SVG and HTML, such as `not-quorate`.
+    pub(crate) fn css_class(self) -> String {
+        self.text().replace(' ', "-")
     }
 }
 
 impl Cell {
+    /// The cell of a node about which a recording from another node knows nothing.
     pub(crate) const UNSEEN: Cell = Cell {
-        quorum: State::Unseen,
+        quorum: NodeState::Unseen,
         paused: false,
         votes: None,
         side: None,
-        programs: Life::NotStarted,
+        programs: ProgramState::NotStarted,
     };
 
-    /// Corosync has ended.
+    /// Marks the node's corosync as down. The state of the network and of the programs stays.
     pub(crate) fn stop(&mut self) {
-        (self.quorum, self.paused, self.votes) = (State::Down, false, None);
+        (self.quorum, self.paused, self.votes) = (NodeState::Down, false, None);
     }
 
-    pub(crate) fn state(&self) -> State {
+    /// Returns the state to show, in which a pause hides whether the node is quorate.
+    pub(crate) fn state(&self) -> NodeState {
         if self.paused {
-            State::Paused
+            NodeState::Paused
         } else {
             self.quorum
         }
     }
 
-    /// `not quorate 1/3`, in several lines if necessary; `1/3` or nothing if only that fits.
+    /// Returns a label such as `not quorate 1/3`, wrapped into at most `lines` lines of `width`
+    /// characters. If that does not fit, the label is only the votes, `1/3`, or else empty.
     pub(crate) fn label(&self, width: usize, lines: usize) -> Vec<String> {
         let word = self.state().text();
-        let votes = self.votes.filter(|_| !self.paused);
-        let votes = votes.map_or(String::new(), |(votes, expected)| {
-            format!("{votes}/{expected}")
-        });
+        let votes = match self.votes {
+            Some((votes, expected)) if !self.paused => format!("{votes}/{expected}"),
+            _ => String::new(),
+        };
         let full = format!("{word} {votes}");
         let labels = [full.trim_end(), &votes].map(|label| wrap(label, width));
         let fits = |label: &Vec<String>| {
@@ -171,20 +208,21 @@ impl Cell {
         labels.into_iter().find(fits).unwrap_or_default()
     }
 
-    /// Whether both look the same, apart from the partition.
+    /// Returns whether two cells show the same state and votes. Partitions and programs are drawn
+    /// separately, and are not compared.
     pub(crate) fn looks_like(&self, other: &Cell) -> bool {
         (self.state(), self.votes) == (other.state(), other.votes)
     }
 
-    /// Whether the network is partitioned between two nodes.
+    /// Returns whether the nodes of two cells are on different sides of a partition.
     pub(crate) fn is_separated(&self, other: &Cell) -> bool {
         self.side != other.side
     }
 }
 
 impl Row {
-    /// A row without cells.
-    pub(crate) fn new(at: Duration, kind: Kind, nodes: &[u32], text: String) -> Self {
+    /// Creates a row whose cells the caller has yet to fill in.
+    pub(crate) fn new(at: Duration, kind: RowKind, nodes: &[u32], text: String) -> Self {
         Self {
             at,
             kind,
@@ -194,6 +232,7 @@ impl Row {
         }
     }
 
+    /// Adds nodes to the row, and keeps the list sorted and free of duplicates.
     pub(crate) fn add_nodes(&mut self, nodes: &[u32]) {
         for node in nodes {
             if let Err(place) = self.nodes.binary_search(node) {
@@ -202,30 +241,32 @@ impl Row {
         }
     }
 
-    /// `nodes 1-3 5 started`, `node 1: program connects to votequorum; calls votequorum_getinfo`
+    /// Returns the row's description with the names of its nodes, such as `nodes 1-3 5 started` or
+    /// `node 1: program connects to votequorum; calls votequorum_getinfo`.
     pub(crate) fn text(&self) -> String {
         let (names, text) = (names(&self.nodes), &self.text);
         match (self.nodes.as_slice(), self.kind) {
-            ([], Kind::Output) => format!("> {text}"),
-            (_, Kind::Output) => format!("{names}> {text}"),
-            (_, Kind::Clue) => format!("{names}> {text} <- named by the failed check"),
-            (_, Kind::Process | Kind::Crash) => format!("{names}: {text}"),
+            ([], RowKind::Output) => format!("> {text}"),
+            (_, RowKind::Output) => format!("{names}> {text}"),
+            (_, RowKind::NamedOutput) => format!("{names}> {text} <- named by the failed check"),
+            (_, RowKind::Process | RowKind::Crash) => format!("{names}: {text}"),
             ([], _) => text.clone(),
-            ([_], Kind::Program | Kind::Messages) => format!("{names}: program {text}"),
-            (_, Kind::Program | Kind::Messages) => format!("{names}: each program {text}"),
-            (_, Kind::Omitted) => format!("{names}: ({text})"),
-            (_, Kind::Quorum | Kind::Cluster | Kind::Error) => format!("{names} {text}"),
+            ([_], RowKind::Program | RowKind::Messages) => format!("{names}: program {text}"),
+            (_, RowKind::Program | RowKind::Messages) => format!("{names}: each program {text}"),
+            (_, RowKind::Omitted) => format!("{names}: ({text})"),
+            (_, RowKind::Quorum | RowKind::Cluster | RowKind::Error) => format!("{names} {text}"),
         }
     }
 }
 
-/// `node 1`, `nodes 1-3 5`
+/// Formats ascending node ids as `node 1` or `nodes 1-3 5`.
 pub(crate) fn names(nodes: &[u32]) -> String {
     let plural = if nodes.len() == 1 { "" } else { "s" };
     format!("node{plural} {}", ranges(nodes))
 }
 
-/// `8.180 s`, `2:05.000`, `1:00:00`
+/// Formats a time as `8.180 s`, from one minute on as `2:05.000`, and from one hour on as
+/// `1:00:00`.
 pub(crate) fn time(at: Duration) -> String {
     let (seconds, millis) = (at.as_secs(), at.subsec_millis());
     match (seconds / 3600, seconds / 60 % 60, seconds % 60) {

@@ -2,8 +2,8 @@
 
 use quorate_conf::escape;
 
-/// Escapes the text of an XML attribute or element. Control characters become visible, as by
-/// [`escape`], but line breaks and tabs stay.
+/// Escapes the text of an XML attribute or element. Line breaks and tabs become character
+/// references, and [`escape`] makes all other control characters visible.
 #[must_use]
 pub fn escape_xml(text: &str) -> String {
     let lines = text.split('\n').map(|line| {

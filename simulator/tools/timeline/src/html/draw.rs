@@ -1,28 +1,31 @@
-//! Writes the lines of a page as HTML. Everything that comes from the log is escaped here.
+//! Writes the lines of a [`Page`] as HTML. All text that comes from the log is escaped here.
 
 use std::collections::BTreeSet;
 
 use super::find_summary::Lead;
-use super::page::{End, Line, Page};
-use crate::timeline::{Kind, State};
+use super::page::{Direction, Page, PageLine};
 use crate::text::plural;
+use crate::timeline::{NodeState, RowKind};
 use crate::xml::escape_xml as escape;
 
 impl Page {
-    /// The whole document. `details` are shown below the first failure, such as the backtrace of a crash.
+    /// Returns the page as a complete HTML document. `details`, such as the backtrace of a crash,
+    /// are shown below the first failure. `lead` is an introduction above the timeline.
     #[must_use]
     pub fn draw(mut self, title: &str, details: &str, lead: Option<Lead<'_>>) -> String {
         self.push_steps_before(None);
         let mut lines = Vec::from(std::mem::take(&mut self.lines));
+        // Only the end of the log tells which nodes each message has reached.
         for line in &mut lines {
-            if let Some((end, id)) = line.message {
+            if let Some((direction, id)) = line.message {
                 line.is_routine = !self.messages.is_notable(id);
-                if end == End::Sends {
-                    line.text += &self.messages.fate(id).unwrap_or_default();
+                if direction == Direction::Sends {
+                    line.text += &self.messages.describe_delivery(id).unwrap_or_default();
                 }
             }
         }
-        // Without a seeded schedule the log does not say how programs have ended.
+        // Without a seeded schedule, the log does not say how programs have ended. The failure may
+        // then have no line, and the details go at the end of the page.
         let mut end = String::new();
         match lines.iter_mut().find(|line| line.kind.is_failure()) {
             _ if details.is_empty() => {}
@@ -35,24 +38,25 @@ impl Page {
             escape(title),
             lead.map(Lead::to_html).unwrap_or_default(),
             self.header(&lines),
-            String::from_iter(parts.map(|part| self.part(part))),
+            String::from_iter(parts.map(|part| self.fold(part))),
             include_str!("timeline.js")
         );
         super::document(title, &body)
     }
 
-    fn header(&self, lines: &[Line]) -> String {
+    /// Returns the HTML above the lines: the filters, the buttons, the legend and the node ids.
+    fn header(&self, lines: &[PageLine]) -> String {
         let nodes = BTreeSet::from_iter(lines.iter().filter_map(|line| line.node));
         let options =
             String::from_iter(nodes.iter().map(|node| format!("<option>{node}</option>")));
         let states = [
-            State::Quorate,
-            State::NotQuorate,
-            State::Paused,
-            State::Down,
+            NodeState::Quorate,
+            NodeState::NotQuorate,
+            NodeState::Paused,
+            NodeState::Down,
         ];
         let legend =
-            states.map(|state| format!("<i class=\"{}\"></i>{}", class_of(state), state.text()));
+            states.map(|state| format!("<i class=\"{}\"></i>{}", state.css_class(), state.text()));
         let lanes = String::from_iter(self.lanes.keys().map(|node| format!("<i>{node}</i>")));
         let left_out = match self.left_out {
             0 => String::new(),
@@ -73,15 +77,16 @@ impl Page {
         )
     }
 
-    /// One line, or routine lines in a fold.
-    fn part(&self, lines: &[Line]) -> String {
+    /// Returns the HTML for a group of lines. A single line is shown directly, and several lines
+    /// are folded under a summary that counts them.
+    fn fold(&self, lines: &[PageLine]) -> String {
         let html = String::from_iter(lines.iter().map(|line| self.line(line)));
         let [_, .., last] = lines else {
             return html;
         };
         let output = lines
             .iter()
-            .filter(|line| line.kind == Kind::Output)
+            .filter(|line| line.kind == RowKind::Output)
             .count();
         let counts = [(output, "output line"), (lines.len() - output, "event")];
         let counts = counts
@@ -95,13 +100,15 @@ impl Page {
         )
     }
 
-    fn line(&self, line: &Line) -> String {
+    /// Returns the HTML for one line. The page's script finds nodes and messages by the `data-`
+    /// attributes.
+    fn line(&self, line: &PageLine) -> String {
         let class = match line.kind {
             _ if line.step.is_some() => "step",
-            Kind::Error | Kind::Crash => "failure",
-            Kind::Clue => "named",
-            Kind::Output => "output",
-            Kind::Cluster | Kind::Process => "change",
+            RowKind::Error | RowKind::Crash => "failure",
+            RowKind::NamedOutput => "named",
+            RowKind::Output => "output",
+            RowKind::Cluster | RowKind::Process => "change",
             _ if !line.is_routine => "notable",
             _ => "routine",
         };
@@ -112,8 +119,8 @@ impl Page {
             (None, None) => String::new(),
         };
         let attribute = match (line.message, line.step) {
-            (Some((End::Sends, id)), _) => format!(" data-sends=\"{id}\""),
-            (Some((End::Receives, id)), _) => format!(" data-receives=\"{id}\""),
+            (Some((Direction::Sends, id)), _) => format!(" data-sends=\"{id}\""),
+            (Some((Direction::Receives, id)), _) => format!(" data-receives=\"{id}\""),
             (None, Some(number)) => format!(" id=\"step-{number}\""),
             (None, None) => String::new(),
         };
@@ -127,19 +134,15 @@ impl Page {
         )
     }
 
-    fn lanes_of(&self, line: &Line, marked: Option<u32>) -> String {
+    /// Returns the colored stripes that show each node's state at a line. The stripe of the node
+    /// `marked` gets a dot.
+    fn lanes_of(&self, line: &PageLine, marked: Option<u32>) -> String {
         let lane = |node: &u32| {
             let state = line.states.iter().find(|(other, _)| other == node);
             let mark = if marked == Some(*node) { " own" } else { "" };
-            format!(
-                "<i class=\"{}{mark}\"></i>",
-                class_of(state.map_or(State::Down, |it| it.1))
-            )
+            let state = state.map_or(NodeState::Down, |(_, state)| *state);
+            format!("<i class=\"{}{mark}\"></i>", state.css_class())
         };
         self.lanes.keys().map(lane).collect()
     }
-}
-
-fn class_of(state: State) -> String {
-    state.text().replace(' ', "-")
 }

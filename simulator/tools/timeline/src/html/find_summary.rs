@@ -1,18 +1,20 @@
-//! The part of a page that tells what a find is, before any timeline.
+//! Writes the summary of a find as HTML: its steps, the last output of its programs, and its
+//! failure. A *find* is a failing scenario that `quorate search` has discovered.
 
 use crate::synopsis::Synopsis;
 use crate::xml::escape_xml as escape;
 
-/// What the page of a find shows above its timeline.
+/// The introduction above the timeline on the page of a find (a failing scenario that a search has
+/// discovered).
 #[derive(Clone, Copy, Debug)]
 pub struct Lead<'a> {
-    /// The steps, which are also marked in the timeline, and the last words.
+    /// The scenario's steps, which are also marked in the timeline, and the programs' last output.
     pub synopsis: &'a Synopsis,
-    /// What explains the failure, such as the output of a property.
+    /// The text that explains the failure, such as the output of a property's command.
     pub cause: &'a str,
-    /// The command that replays the find.
+    /// The shell command that runs the failing scenario again.
     pub replay: &'a str,
-    /// The relative address of the page that lists all finds.
+    /// The relative URL of the page that lists all failing scenarios of the search.
     pub overview: &'a str,
 }
 
@@ -27,7 +29,9 @@ impl Lead<'_> {
     }
 }
 
-/// The steps, last words and cause of a find. On a page with a timeline, steps link to their rows.
+/// Returns HTML with the steps of a failing scenario, the last output of its programs, and the
+/// `cause` of the failure. If the page has a timeline, each step that has run links to its line
+/// there.
 #[must_use]
 pub fn synopsis(synopsis: &Synopsis, cause: &str, has_timeline: bool) -> String {
     let mut html = String::new();
@@ -57,7 +61,7 @@ pub fn synopsis(synopsis: &Synopsis, cause: &str, has_timeline: bool) -> String 
     html
 }
 
-/// Text whose lines stay as they are, or nothing for an empty text.
+/// Returns text as an escaped `<pre>` element, or an empty string if the text is empty.
 #[must_use]
 pub fn block(text: &str) -> String {
     if text.is_empty() {

@@ -1,12 +1,15 @@
-//! The timeline as a page for a browser. It is one file, and loads nothing.
+//! Draws an event log as a web page. The page is a single file, and loads nothing else.
 //!
-//! Unlike the other forms, the page has a line for each event. Routine lines are folded, but stay in the document as text.
-//! Its script only adds the filters, the jump to the failure, and the lines from a cpg message to its deliveries.
+//! Unlike the timelines for the terminal and in SVG, the page has a line for each event. Routine
+//! lines are folded, but stay in the document as text. The page's script only adds the filters, the
+//! jump to the failure, and the curves from a cpg message to its deliveries.
+//!
+//! `page` turns the records into lines, and `draw` writes those lines as HTML.
 
+mod cpg_messages;
 mod draw;
 mod find_summary;
 mod page;
-mod cpg_messages;
 mod votequorum_text;
 
 use crate::xml::escape_xml;
@@ -14,7 +17,8 @@ use crate::xml::escape_xml;
 pub use find_summary::{Lead, block, synopsis};
 pub use page::Page;
 
-/// A whole document with this HTML as its body, in the style that all pages share.
+/// Returns a complete HTML document with the style sheet that all of Quorate's pages share. `title`
+/// is plain text, and `body` must be HTML.
 #[must_use]
 pub fn document(title: &str, body: &str) -> String {
     format!(

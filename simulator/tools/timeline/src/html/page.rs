@@ -1,4 +1,14 @@
-//! Turns the records of a log into the lines of a page, and decides which of them are folded.
+//! Turns the records of a log into the lines of a web page, and decides which lines are folded.
+//!
+//! A page has a line for each event, but a reader should first see only the changes of the cluster
+//! and the unusual output. All other lines are *routine*, and consecutive routine lines are folded.
+//! Beside its text, each line has a *lane* for each node: a colored stripe that shows the node's
+//! state.
+//!
+//! A browser cannot open a page of any length. So the page keeps a window of lines that slides
+//! along the log until the first failure, and then grows by a limited number of lines. The lines of
+//! steps never leave the window, and a line of output returns to it if a failed check names that
+//! line.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, VecDeque};
@@ -7,73 +17,85 @@ use std::time::Duration;
 
 use quorate_scenario::log::{LogEvent, Record};
 
-use super::cpg_messages::{MessageId, Messages};
+use super::cpg_messages::{MessageId, MessageTracker};
 use super::votequorum_text;
-use crate::timeline::{Kind, State, time};
-use crate::novelty::News;
+use crate::event_text::{self, Received};
+use crate::novelty::NoveltyDetector;
 use crate::synopsis::ListedStep;
 use crate::text::truncate;
-use crate::event_text::{self, Received};
+use crate::timeline::{Cell, NodeState, RowKind, time};
 
-/// The most lines up to the first failure, and after it. A browser opens so many within a few seconds.
-const BEFORE_FAILURE: usize = 20_000;
-const AFTER_FAILURE: usize = 2000;
+/// The number of lines that a page keeps before the first failure. A browser opens a page of this
+/// size within a few seconds.
+const MAX_BEFORE_FAILURE: usize = 20_000;
+/// The number of lines by which a page may exceed [`MAX_BEFORE_FAILURE`] after the first failure.
+const MAX_AFTER_FAILURE: usize = 2000;
 
-/// The most earlier lines of output that are kept in case the failure names them.
-const EARLIER_OUTPUT: usize = 50_000;
+/// The number of lines of output that are remembered after they have been dropped from the page, in
+/// case a failed check refers to them.
+const MAX_EARLIER_OUTPUT: usize = 50_000;
 
-/// A larger cluster has lanes for its first nodes only.
+/// The highest number of nodes whose state is drawn beside the lines. In a larger cluster, these
+/// are the nodes that the log mentions first.
 const MAX_LANES: usize = 16;
 
-const CHARACTERS: usize = 2000;
+/// The length at which the text of an event is truncated.
+const MAX_CHARACTERS: usize = 2000;
 
-/// The number of each node's last lines before the failure that are not folded.
-const LAST_WORDS: usize = 3;
+/// The number of each node's last lines of output before the failure that are never folded.
+const UNFOLDED_LINES: usize = 3;
 
+/// One line of the page: an event of the log, or the mark of a scenario's step.
 #[derive(Debug)]
-pub(super) struct Line {
+pub(super) struct PageLine {
     pub(super) at: Duration,
     pub(super) node: Option<u32>,
-    pub(super) kind: Kind,
-    /// The program that has printed the text, if the line is output.
+    pub(super) kind: RowKind,
+    /// The name of the program that has printed the text. It is empty unless the line is output.
     pub(super) program: String,
     pub(super) text: String,
+    /// Whether the line is of so little interest that it is folded with its routine neighbors.
     pub(super) is_routine: bool,
-    /// The number of the step, if the line marks one.
+    /// The number of the scenario's step, counted from 1, if the line marks a step.
     pub(super) step: Option<usize>,
-    /// The event, if it is a refused call, and how often it has happened.
+    /// For the line of a refused call: the event, and how often the call has been refused.
     refusals: Option<(LogEvent, usize)>,
-    pub(super) message: Option<(End, MessageId)>,
-    /// The state of each lane after the event.
-    pub(super) states: Vec<(u32, State)>,
+    /// The cpg message that is sent or received in this line, if any.
+    pub(super) message: Option<(Direction, MessageId)>,
+    /// The state of each node after the event, by node id, for the stripes beside the text.
+    pub(super) states: Vec<(u32, NodeState)>,
 }
 
-/// An end of a message's way.
+/// Whether a line shows the sending or the receipt of a cpg message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum End {
+pub(super) enum Direction {
     Sends,
     Receives,
 }
 
-/// Builds the page from the records of a log, one at a time.
+/// Builds a web page that shows an event log. Pass each record to [`Self::add`], and then call
+/// [`Self::draw`].
 #[derive(Debug)]
 pub struct Page {
+    /// The period whose events get lines.
     shown: RangeInclusive<Duration>,
-    pub(super) lines: VecDeque<Line>,
-    earlier_output: VecDeque<Line>,
+    pub(super) lines: VecDeque<PageLine>,
+    /// Lines of output that have been dropped from `lines`, but that a failed check may yet name.
+    earlier_output: VecDeque<PageLine>,
+    /// The number of lines that have been dropped because the page is full.
     pub(super) left_out: usize,
     has_failed: bool,
-    /// The state of each node with a lane, and whether its corosync is paused.
-    pub(super) lanes: BTreeMap<u32, (State, bool)>,
-    pub(super) messages: Messages,
-    /// The kinds of output since the last change of the cluster.
-    news: News,
-    /// The lines of the steps that the log has not reached yet.
-    steps: VecDeque<Line>,
+    /// The current state of each node that has a lane (a colored stripe beside the lines).
+    pub(super) lanes: BTreeMap<u32, Cell>,
+    pub(super) messages: MessageTracker,
+    /// Recognizes the output that is novel since the last change of the cluster.
+    novelty: NoveltyDetector,
+    /// The lines for the scenario's steps whose time the log has not reached yet.
+    steps: VecDeque<PageLine>,
 }
 
 impl Page {
-    /// Only these times get lines.
+    /// Creates a page that has lines only for the events in the period `shown`.
     #[must_use]
     pub fn new(shown: RangeInclusive<Duration>) -> Self {
         Self {
@@ -83,8 +105,8 @@ impl Page {
             left_out: 0,
             has_failed: false,
             lanes: BTreeMap::new(),
-            messages: Messages::default(),
-            news: News::default(),
+            messages: MessageTracker::default(),
+            novelty: NoveltyDetector::default(),
             steps: VecDeque::new(),
         }
     }
@@ -92,10 +114,10 @@ impl Page {
     /// Gives each step that has run a line of its own. Call this before the first record.
     pub fn mark_steps(&mut self, steps: &[ListedStep]) {
         let lines = (1..).zip(steps).filter_map(|(number, step)| {
-            Some(Line {
+            Some(PageLine {
                 at: step.at?,
                 node: None,
-                kind: Kind::Cluster,
+                kind: RowKind::Cluster,
                 program: String::new(),
                 text: step.text.clone(),
                 is_routine: false,
@@ -108,12 +130,13 @@ impl Page {
         self.steps = lines.collect();
     }
 
-    /// Adds the lines of the steps that precede a record, or without a record all that are left.
+    /// Adds the lines of the steps that precede `record`, or of all remaining steps if `record` is
+    /// `None`.
     ///
-    /// The log has no event for a step. Among the events of its microsecond, a step comes just
-    /// before the first one that an operation can have caused.
+    /// The log has no event for a step. Among the events of the same microsecond, a step is put
+    /// just before the first event that an operation can have caused.
     pub(super) fn push_steps_before(&mut self, record: Option<&Record>) {
-        let precedes = |step: &Line| {
+        let precedes = |step: &PageLine| {
             record.is_none_or(
                 |record| match step.at.as_micros().cmp(&record.at.as_micros()) {
                     Ordering::Less => true,
@@ -125,23 +148,20 @@ impl Page {
         let count = self.steps.iter().take_while(|step| precedes(step)).count();
         for step in Vec::from_iter(self.steps.drain(..count)) {
             let states = self.states();
-            self.push(Line { states, ..step });
+            self.push(PageLine { states, ..step });
         }
     }
 
-    fn states(&self) -> Vec<(u32, State)> {
+    /// Returns the current state of each node that has a lane.
+    fn states(&self) -> Vec<(u32, NodeState)> {
         let lanes = self.lanes.iter();
-        lanes
-            .map(|(node, (state, is_paused))| {
-                (*node, if *is_paused { State::Paused } else { *state })
-            })
-            .collect()
+        lanes.map(|(node, lane)| (*node, lane.state())).collect()
     }
 
-    /// Adds a record that is not earlier than the last one.
+    /// Adds the next record, which must not be earlier than the previous record.
     pub fn add(&mut self, record: &Record) {
         self.push_steps_before(Some(record));
-        self.follow_state(record);
+        self.update_lane(record);
         let Some(mut line) = self.line_of(record) else {
             return;
         };
@@ -150,7 +170,7 @@ impl Page {
         }
         if line.kind.is_failure() && !self.has_failed {
             self.has_failed = true;
-            self.unfold_last_words();
+            self.unfold_last_output();
         }
         if let LogEvent::Check {
             output: Some(output),
@@ -166,19 +186,14 @@ impl Page {
         self.push(line);
     }
 
-    /// Counts a refused call in the line of its first refusal since the last change of the cluster.
-    fn push_refusal(&mut self, mut line: Line, event: &LogEvent) {
-        let recent = self
-            .lines
-            .iter_mut()
-            .rev()
-            .take_while(|earlier| earlier.kind != Kind::Cluster);
+    /// Adds the line of a refused call. If the same call has been refused on that node since the
+    /// last change of the cluster, counts a repetition in the earlier line instead.
+    fn push_refusal(&mut self, mut line: PageLine, event: &LogEvent) {
+        let newest_first = self.lines.iter_mut().rev();
+        let recent = newest_first.take_while(|earlier| earlier.kind != RowKind::Cluster);
         for earlier in recent.filter(|earlier| earlier.node == line.node) {
-            if let Some((_, times)) = earlier
-                .refusals
-                .as_mut()
-                .filter(|(first, _)| first == event)
-            {
+            let refusals = earlier.refusals.as_mut();
+            if let Some((_, times)) = refusals.filter(|(first, _)| first == event) {
                 *times += 1;
                 earlier.text = format!("{} ({times} times until {})", line.text, time(line.at));
                 return;
@@ -189,7 +204,8 @@ impl Page {
         self.push(line);
     }
 
-    fn follow_state(&mut self, record: &Record) {
+    /// Applies a record to the state of its node, and gives a new node a lane if one is free.
+    fn update_lane(&mut self, record: &Record) {
         let Some(node) = record.node.map(|node| node.0) else {
             return;
         };
@@ -198,58 +214,62 @@ impl Page {
         }
         let lane = self.lanes.entry(node).or_default();
         match &record.event {
-            LogEvent::Quorum { quorate: true, .. } => lane.0 = State::Quorate,
-            LogEvent::View(view) if view.quorate => lane.0 = State::Quorate,
+            LogEvent::Quorum { quorate: true, .. } => lane.quorum = NodeState::Quorate,
+            LogEvent::View(view) if view.quorate => lane.quorum = NodeState::Quorate,
             LogEvent::Started | LogEvent::Quorum { .. } | LogEvent::View(_) => {
-                lane.0 = State::NotQuorate
+                lane.quorum = NodeState::NotQuorate
             }
             LogEvent::Killed
             | LogEvent::PoweredOff
             | LogEvent::Stopped
-            | LogEvent::Disconnected { .. } => *lane = (State::Down, false),
-            LogEvent::Paused => lane.1 = true,
-            LogEvent::Resumed => lane.1 = false,
+            | LogEvent::Disconnected { .. } => lane.stop(),
+            LogEvent::Paused => lane.paused = true,
+            LogEvent::Resumed => lane.paused = false,
             _ => {}
         }
     }
 
-    fn line_of(&mut self, record: &Record) -> Option<Line> {
+    /// Returns the line for a record, or `None` if the record gets no line. Also passes the record
+    /// on to the tracking of cpg messages and of novel output.
+    fn line_of(&mut self, record: &Record) -> Option<PageLine> {
         let node = record.node.map_or(0, |node| node.0);
-        let kind = kind_of(&record.event);
-        let mut line = Line {
+        let kind = event_text::kind_of(&record.event);
+        let mut line = PageLine {
             at: record.at,
             node: record.node.map(|node| node.0),
             kind,
             program: String::new(),
-            text: truncate(&votequorum_text::of(&record.event), CHARACTERS),
-            is_routine: matches!(kind, Kind::Program | Kind::Quorum),
+            text: truncate(&votequorum_text::describe(&record.event), MAX_CHARACTERS),
+            is_routine: matches!(kind, RowKind::Program | RowKind::Quorum),
             step: None,
             message: None,
             refusals: None,
             states: self.states(),
         };
-        if !line.is_routine && kind != Kind::Output {
-            self.news = News::default();
+        // After a change of the cluster, even familiar output shows how a program reacts.
+        if !line.is_routine && kind != RowKind::Output {
+            self.novelty = NoveltyDetector::default();
         }
         match &record.event {
             LogEvent::Output { program, text } => {
                 line.program.clone_from(program);
-                line.text = truncate(text, CHARACTERS);
-                line.is_routine = !self.news.add(node, &line.text);
+                line.text = truncate(text, MAX_CHARACTERS);
+                line.is_routine = !self.novelty.add(node, &line.text);
             }
             LogEvent::Ring { ring, members } => self.messages.form_ring(ring, members),
             &LogEvent::CpgSent { number } => {
-                let id = MessageId(node, number);
+                let id = MessageId { node, number };
                 self.messages.send(id);
                 line.text = format!("sends message {id}");
-                line.message = Some((End::Sends, id));
+                line.message = Some((Direction::Sends, id));
             }
             &LogEvent::CpgDelivered {
                 client,
                 from,
                 number,
             } => {
-                self.messages.queue(node, client, MessageId(from, number));
+                let id = MessageId { node: from, number };
+                self.messages.queue(node, client, id);
                 return None;
             }
             LogEvent::Notification {
@@ -257,8 +277,9 @@ impl Page {
                 notification,
             } if matches!(event_text::received(notification), Received::Message(_)) => {
                 if let Some(id) = self.messages.receive(node, *client) {
-                    line.text = format!("receives message {id}: {}", event_text::line(notification));
-                    line.message = Some((End::Receives, id));
+                    line.text =
+                        format!("receives message {id}: {}", event_text::line(notification));
+                    line.message = Some((Direction::Receives, id));
                 }
             }
             _ => {}
@@ -266,80 +287,64 @@ impl Page {
         Some(line)
     }
 
-    fn push(&mut self, line: Line) {
-        if self.lines.len() >= BEFORE_FAILURE + AFTER_FAILURE {
+    /// Appends a line. If the page is full before the first failure, drops the oldest line that is
+    /// not a step. If the page is full after the failure, drops the new line.
+    fn push(&mut self, line: PageLine) {
+        if self.lines.len() >= MAX_BEFORE_FAILURE + MAX_AFTER_FAILURE {
             self.left_out += 1;
             return;
         }
-        if self.lines.len() >= BEFORE_FAILURE && !self.has_failed {
+        if self.lines.len() >= MAX_BEFORE_FAILURE && !self.has_failed {
             self.left_out += 1;
             let oldest = self.lines.iter().position(|line| line.step.is_none());
             let oldest = oldest.and_then(|index| self.lines.remove(index));
             self.earlier_output
-                .extend(oldest.filter(|line| line.kind == Kind::Output));
-            if self.earlier_output.len() > EARLIER_OUTPUT {
+                .extend(oldest.filter(|line| line.kind == RowKind::Output));
+            if self.earlier_output.len() > MAX_EARLIER_OUTPUT {
                 self.earlier_output.pop_front();
             }
         }
         self.lines.push_back(line);
     }
 
-    fn unfold_last_words(&mut self) {
+    /// Keeps the last few lines of each node's output from being folded.
+    fn unfold_last_output(&mut self) {
         let mut counts = BTreeMap::<_, usize>::new();
-        for line in self
-            .lines
-            .iter_mut()
-            .rev()
-            .filter(|line| line.kind == Kind::Output)
-        {
+        let newest_first = self.lines.iter_mut().rev();
+        for line in newest_first.filter(|line| line.kind == RowKind::Output) {
             let count = counts.entry(line.node).or_default();
             *count += 1;
-            line.is_routine &= *count > LAST_WORDS;
+            line.is_routine &= *count > UNFOLDED_LINES;
         }
     }
 
+    /// Highlights the lines of output that `message`, the output of a failed check, names. Named
+    /// lines that have been dropped from the page are put back.
     fn mark_named(&mut self, message: &str) {
         let all = self.earlier_output.iter_mut().chain(&mut self.lines);
-        let mut output = Vec::from_iter(all.filter(|line| line.kind == Kind::Output));
-        for index in crate::named_lines::named(message, output.iter().map(|line| &*line.text).enumerate())
-        {
-            output[index].kind = Kind::Clue;
+        let mut output = Vec::from_iter(all.filter(|line| line.kind == RowKind::Output));
+        let texts = output.iter().map(|line| &*line.text).enumerate();
+        for index in crate::named_lines::named(message, texts) {
+            output[index].kind = RowKind::NamedOutput;
             output[index].is_routine = false;
         }
-        for line in self
-            .earlier_output
-            .drain(..)
-            .rev()
-            .filter(|line| line.kind == Kind::Clue)
-        {
+        // The dropped lines are older than all remaining lines, except for those of steps.
+        let newest_first = self.earlier_output.drain(..).rev();
+        for line in newest_first.filter(|line| line.kind == RowKind::NamedOutput) {
             self.left_out -= 1;
-            let is_earlier_step = |other: &&Line| other.step.is_some() && other.at <= line.at;
+            let is_earlier_step = |other: &&PageLine| other.step.is_some() && other.at <= line.at;
             let index = self.lines.iter().take_while(is_earlier_step).count();
             self.lines.insert(index, line);
         }
     }
 }
 
+/// Returns whether an event can be the direct effect of a step's operation, and not just a later
+/// consequence.
 fn is_effect_of_step(event: &LogEvent) -> bool {
     let is_consequence = matches!(
         event,
         LogEvent::Quorum { .. } | LogEvent::ProgramStarted { .. }
     );
-    !is_consequence && event_text::event(event).is_some()
-}
-
-fn kind_of(event: &LogEvent) -> Kind {
-    match event {
-        LogEvent::Violation { .. }
-        | LogEvent::StartFailed { .. }
-        | LogEvent::Check {
-            failure: Some(_), ..
-        } => Kind::Error,
-        LogEvent::ProgramEnded { failed: true, .. } => Kind::Crash,
-        LogEvent::Output { .. } => Kind::Output,
-        LogEvent::Quorum { .. } => Kind::Quorum,
-        LogEvent::Ring { .. } | LogEvent::Epoch(_) => Kind::Cluster,
-        other if event_text::event(other).is_some() => Kind::Cluster,
-        _ => Kind::Program,
-    }
+    !is_consequence && event_text::describe(event).is_some()
 }

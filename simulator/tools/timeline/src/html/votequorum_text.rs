@@ -1,17 +1,19 @@
 //! Puts votequorum's events, requests and replies into words.
 //!
 //! The log stores them in a short form with numeric states and flags, such as `quorum 0: 2/2 1/1`.
-//! That form is a stable format, so the page translates it. Any other text stays as it is.
+//! That form is a stable format, so the page translates it, in this case to `a quorum event: not
+//! quorate; member: node 1; dead: node 2`. A function here returns `None` for a text that it does
+//! not recognize, and the page then shows the text as it is.
 
 use quorate_scenario::log::LogEvent;
 
-use crate::timeline::names;
 use crate::text::plural;
+use crate::timeline::names;
 
-/// The meaning of each `VOTEQUORUM_NODESTATE_*`.
+/// The value of each `VOTEQUORUM_NODESTATE_*` constant, with its meaning.
 const STATES: [(&str, &str); 3] = [("1", "member"), ("2", "dead"), ("3", "leaving")];
 
-/// The bits of `VOTEQUORUM_INFO_*`, from the lowest.
+/// The meanings of the `VOTEQUORUM_INFO_*` flags, from the lowest bit up.
 const INFO_FLAGS: [&str; 11] = [
     "two_node",
     "quorate",
@@ -26,7 +28,8 @@ const INFO_FLAGS: [&str; 11] = [
     "device has extra information",
 ];
 
-/// The bits of the flags that nodes send to each other, from the lowest.
+/// The meanings of the flags in votequorum's `nodeinfo` message, which nodes send to each other,
+/// from the lowest bit up.
 const NODE_FLAGS: [&str; 9] = [
     "quorate",
     "leaving",
@@ -39,14 +42,16 @@ const NODE_FLAGS: [&str; 9] = [
     "device has extra information",
 ];
 
+/// The names of the flags of `votequorum_trackstart` and `quorum_trackstart`, from the lowest bit
+/// up.
 const TRACK_FLAGS: [&str; 3] = [
     "CS_TRACK_CURRENT",
     "CS_TRACK_CHANGES",
     "CS_TRACK_CHANGES_ONLY",
 ];
 
-/// The text of an event's row.
-pub(super) fn of(event: &LogEvent) -> String {
+/// Returns the text of an event's line on the page, with votequorum's short forms spelled out.
+pub(super) fn describe(event: &LogEvent) -> String {
     let sentence = match event {
         LogEvent::Notification {
             client,
@@ -73,6 +78,7 @@ fn words(text: &str) -> Vec<&str> {
     text.split(' ').collect()
 }
 
+/// Spells out a notification about quorum, the node list or the expected votes.
 fn notification(text: &str) -> Option<String> {
     Some(match &words(text)[..] {
         ["quorum", "1:", nodes @ ..] => format!("a quorum event: quorate{}", by_state(nodes)?),
@@ -92,7 +98,8 @@ fn notification(text: &str) -> Option<String> {
     })
 }
 
-/// Turns `2/2 3/2 1/1` into `; member: node 1; dead: nodes 2 3`.
+/// Groups pairs of a node id and a state by the state: turns `2/2 3/2 1/1` into `; member: node 1;
+/// dead: nodes 2 3`. The id 0 stands for the quorum device.
 fn by_state(nodes: &[&str]) -> Option<String> {
     let mut text = String::new();
     let pairs = nodes.iter().filter_map(|node| node.split_once('/'));
@@ -115,6 +122,7 @@ fn node_list<'a>(ids: impl Iterator<Item = &'a str>) -> Option<String> {
     Some(names(&ids))
 }
 
+/// Spells out a request such as `getinfo 2` as the library call that has sent it.
 fn request(text: &str) -> Option<String> {
     Some(match words(text)[..] {
         ["getinfo", "0"] => "votequorum_getinfo for its own node".to_owned(),
@@ -127,6 +135,8 @@ fn request(text: &str) -> Option<String> {
     })
 }
 
+/// Spells out the reply to `votequorum_getinfo`, which the log stores as pairs of a name and a
+/// value: `node 2 state 1 votes 1` and so on.
 fn node_info(reply: &str) -> Option<String> {
     let words = words(reply);
     let value = |name: &str| {
@@ -150,6 +160,7 @@ fn node_info(reply: &str) -> Option<String> {
     ))
 }
 
+/// Spells out a message in which a node tells its ring its own votes or those of its quorum device.
 fn multicast(message: &str) -> Option<String> {
     Some(match words(message)[..] {
         [
@@ -173,7 +184,8 @@ fn multicast(message: &str) -> Option<String> {
     })
 }
 
-/// The names of the bits of a number in parentheses, or nothing if no bit is set.
+/// Returns the names of the bits that are set in a decimal `number`, in parentheses, or an empty
+/// string if no bit is set. Returns `None` if `number` is invalid, or has a bit without a name.
 fn flags(number: &str, names: &[&str]) -> Option<String> {
     let bits: u32 = number.parse().ok()?;
     if bits == 0 {
