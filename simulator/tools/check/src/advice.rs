@@ -1,4 +1,12 @@
-//! Advice that follows from the simulated failures.
+//! Derives advice from the simulated failures of a cluster.
+//!
+//! `quorate-conf` advises on what the file alone reveals. The simulation reveals three more
+//! weaknesses: a split that leaves both sides quorate, a node whose loss stops the cluster, and a
+//! *stall* (a time in which corosync delivers no messages) so long that a watchdog may reset
+//! healthy nodes.
+//!
+//! A recommended change can bring a weakness of its own. So this module also simulates the cluster
+//! with each change, and adds the new weaknesses to the advice. All times are in milliseconds.
 
 use quorate_conf::{Advice, ClusterConfig, Review, quorum_config};
 use quorate_timeline::text::plural;
@@ -7,11 +15,19 @@ use crate::failures::{Case, Failures, SimulatedFailure, simulate_failures};
 use crate::table::{Effect, name, seconds};
 
 /// The watchdog timeout of Proxmox's HA manager, in milliseconds.
-const PROXMOX: u64 = 60_000;
-/// sbd's default.
-const SBD: u64 = 5000;
+const PROXMOX_TIMEOUT: u64 = 60_000;
+/// The default watchdog timeout of sbd, the fencing daemon of Pacemaker, in milliseconds.
+const SBD_TIMEOUT: u64 = 5000;
 
-/// The options that make a side without a majority quorate, in the order of suspicion.
+/// The default of `totem.token`, in milliseconds.
+const DEFAULT_TOKEN: u32 = 3000;
+/// The default of `totem.token_coefficient`, in milliseconds.
+const DEFAULT_COEFFICIENT: u32 = 650;
+/// The default of `quorum.device.timeout`, in milliseconds.
+const DEFAULT_DEVICE_TIMEOUT: u32 = 10_000;
+
+/// The options that can make a side without a majority quorate. The first of them that a file sets
+/// is blamed for a split brain.
 const MINORITY_KEYS: [&str; 5] = [
     "quorum.auto_tie_breaker",
     "quorum.last_man_standing",
@@ -20,81 +36,78 @@ const MINORITY_KEYS: [&str; 5] = [
     "quorum.device.model",
 ];
 
-/// Advice on these keys already explains why the loss of one node stops a cluster.
-const LACKING_KEYS: [&str; 4] = [
+/// If there is advice on one of these keys, that advice already explains why the loss of one node
+/// stops the cluster.
+const MISSING_VOTES_KEYS: [&str; 4] = [
     "quorum.two_node",
     "quorum.expected_votes",
     "quorum.device.net.host",
     "quorum.device.net.force_ip_version",
 ];
 
-/// Fixes are simulated in clusters of at most this size, and this number of them.
-const FOLLOWED: usize = 8;
+/// The size of the largest cluster that is simulated again with each recommended change.
+const MAX_NODES_FOR_FIXES: usize = 8;
+/// The highest number of recommended changes whose side effects are simulated.
+const MAX_FIXES: usize = 8;
 
-/// What resets a node that stalls.
+/// What is known about the watchdog, which resets a node if corosync stalls for too long.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Watchdog {
-    /// In milliseconds, if the user has stated it.
+    /// The watchdog's timeout in milliseconds, if the user has passed `--watchdog`.
     pub(crate) timeout: Option<u64>,
-    /// Proxmox has its own, and no sbd.
+    /// Whether the cluster seems to run Proxmox, which has its own watchdog and does not use sbd.
     pub(crate) is_proxmox: bool,
 }
 
+/// Adds advice on the weaknesses that the simulated `failures` reveal. Then simulates the changes
+/// that the advice in `review` recommends, and records the weaknesses that each change would bring.
 pub(crate) fn add(
     review: &mut Review,
     config: &ClusterConfig,
     failures: &Failures,
-    stated: Watchdog,
+    watchdog: Watchdog,
 ) {
-    let found = simulated(config, failures, stated);
-    found
-        .iter()
-        .for_each(|advice| review.advise(advice.clone()));
+    let found = weaknesses(config, failures, watchdog);
+    for advice in &found {
+        review.advise(advice.clone());
+    }
+    // A stall that endangers only sbd's short default is just a note, because the file does not say
+    // whether the nodes run sbd.
     let stall = longest_stall(failures);
-    if stated.timeout.is_none()
-        && !stated.is_proxmox
-        && is_near(stall, SBD)
-        && !is_near(stall, PROXMOX)
+    if watchdog.timeout.is_none()
+        && !watchdog.is_proxmox
+        && is_near(stall, SBD_TIMEOUT)
+        && !is_near(stall, PROXMOX_TIMEOUT)
     {
-        let reason = stalls(stall, "sbd's default", SBD);
+        let reason = stall_reason(stall, "sbd's default", SBD_TIMEOUT);
         let change = "if the nodes run sbd, state its timeout with --watchdog";
         review.note(Advice::new("totem.token", reason, change));
     }
-    let fixes = review
-        .advice
-        .iter_mut()
-        .filter(|advice| !advice.fix.is_empty());
-    for advice in fixes
-        .take(FOLLOWED)
-        .filter(|_| config.nodes().len() <= FOLLOWED)
-    {
+    if config.nodes().len() > MAX_NODES_FOR_FIXES {
+        return;
+    }
+    let all = review.advice.iter_mut();
+    for advice in all.filter(|advice| !advice.fix.is_empty()).take(MAX_FIXES) {
         let Ok(fixed) = config.fixed(advice) else {
             continue;
         };
         let Ok(after) = simulate_failures(&fixed, &[]) else {
             continue;
         };
-        let new = simulated(&fixed, &after, stated)
-            .into_iter()
-            .filter(|new| !found.contains(new));
-        advice
-            .brings
-            .extend(new.map(|new| format!("{}: {}", new.key, new.reason)));
+        let mut new = weaknesses(&fixed, &after, watchdog);
+        new.retain(|new| !found.contains(new));
+        let new = new.iter().map(|new| format!("{}: {}", new.key, new.reason));
+        advice.brings.extend(new);
         advice.brings.extend(fewer_losses(failures, &after));
     }
 }
 
-/// Says so if a change lowers the number of nodes that may fail.
+/// Returns a warning if a cluster survives the loss of fewer nodes, one after another, `after` a
+/// change than `before` it.
 fn fewer_losses(before: &Failures, after: &Failures) -> Option<String> {
     let limit = |failures: &Failures| {
-        Some(
-            failures
-                .survives
-                .as_ref()?
-                .one_after_another
-                .as_ref()?
-                .nodes,
-        )
+        let survives = failures.survives.as_ref()?;
+        Some(survives.one_after_another.as_ref()?.nodes)
     };
     let (before, after) = (limit(before)?, limit(after)?);
     (after < before).then(|| {
@@ -105,42 +118,32 @@ fn fewer_losses(before: &Failures, after: &Failures) -> Option<String> {
     })
 }
 
-/// The weaknesses that the file's own advice does not explain.
-fn simulated(config: &ClusterConfig, failures: &Failures, watchdog: Watchdog) -> Vec<Advice> {
-    let (known, mut found) = (config.advice(), Vec::new());
-    let has_two_sides = failures
-        .cases
-        .iter()
-        .any(|case| Effect::of(case) == Effect::SplitBrain);
+/// Returns advice on the weaknesses that the simulated failures reveal, unless the advice of
+/// `quorate-conf` on the file already explains them.
+fn weaknesses(config: &ClusterConfig, failures: &Failures, watchdog: Watchdog) -> Vec<Advice> {
+    let known = config.advice();
+    let mut found = Vec::new();
+    let mut effects = failures.cases.iter().map(Effect::of);
+    let has_two_sides = effects.any(|effect| effect == Effect::SplitBrain);
     if has_two_sides && !known.iter().any(|advice| advice.split_brain) {
-        let is_set = |key: &&str| {
-            config
-                .keys()
-                .get(key)
-                .is_some_and(|value| value.to_string() != "0")
-        };
-        let key = MINORITY_KEYS
-            .into_iter()
-            .find(is_set)
-            .unwrap_or("quorum.provider");
-        let reason = "with these votes it can leave two sides of a split quorate";
-        found.push(Advice::removal(key, reason, "remove it").splitting());
+        found.push(cause_of_split_brain(config));
     }
     let lacks_votes = failures.nodes.iter().any(|node| !node.joins)
         || !config.device_refusals().is_empty()
         || known
             .iter()
-            .any(|advice| LACKING_KEYS.contains(&&advice.key[..]));
+            .any(|advice| MISSING_VOTES_KEYS.contains(&&advice.key[..]));
     if !lacks_votes {
         found.extend(indispensable_node(config, failures));
     }
-    let (stall, timeout) = (longest_stall(failures), watchdog.timeout.unwrap_or(PROXMOX));
+    let stall = longest_stall(failures);
+    let timeout = watchdog.timeout.unwrap_or(PROXMOX_TIMEOUT);
     // A single node has no peer whose failure could stall it.
     if is_near(stall, timeout) && config.nodes().len() > 1 {
         let reason = match watchdog.timeout {
-            Some(_) => stalls(stall, "the", timeout),
-            None if watchdog.is_proxmox => stalls(stall, "Proxmox's", timeout),
-            None => stalls(stall, "Proxmox's", timeout) + " and above sbd's usual ones",
+            Some(_) => stall_reason(stall, "the", timeout),
+            None if watchdog.is_proxmox => stall_reason(stall, "Proxmox's", timeout),
+            None => stall_reason(stall, "Proxmox's", timeout) + " and above sbd's usual ones",
         };
         found.push(shorter_timeouts(
             config,
@@ -149,14 +152,28 @@ fn simulated(config: &ClusterConfig, failures: &Failures, watchdog: Watchdog) ->
         ));
     }
     if let (Some(timeout), false) = (watchdog.timeout, watchdog.is_proxmox) {
-        found.extend(rule_of_sbd(config, timeout));
+        found.extend(sync_timeout_for_sbd(config, timeout));
     }
     found
 }
 
-/// A node that waits for its device's vote reports nothing, so sbd could reset it later than the others assume. sbd compares
-/// whole seconds.
-fn rule_of_sbd(config: &ClusterConfig, watchdog: u64) -> Option<Advice> {
+/// Returns the advice to remove the option that most likely lets both sides of a split be quorate.
+fn cause_of_split_brain(config: &ClusterConfig) -> Advice {
+    let is_set = |key: &&str| {
+        let value = config.keys().get(key);
+        value.is_some_and(|value| value.to_string() != "0")
+    };
+    let suspect = MINORITY_KEYS.into_iter().find(is_set);
+    let key = suspect.unwrap_or("quorum.provider");
+    let reason = "with these votes it can leave two sides of a split quorate";
+    Advice::removal(key, reason, "remove it").splitting()
+}
+
+/// Returns advice if the quorum device's `sync_timeout` exceeds the `watchdog` timeout of sbd.
+///
+/// A node that waits for its device's vote reports nothing, so sbd could reset the node later than
+/// the other nodes assume. sbd compares the two timeouts in whole seconds.
+fn sync_timeout_for_sbd(config: &ClusterConfig, watchdog: u64) -> Option<Advice> {
     const KEY: &str = "quorum.device.sync_timeout";
     let timeout = u64::from(quorum_config(config.keys()).device?.sync_timeout);
     // Less than a second counts as 0, but the key cannot be 0.
@@ -171,6 +188,8 @@ fn rule_of_sbd(config: &ClusterConfig, watchdog: u64) -> Option<Advice> {
     (timeout / 1000 * 1000 > highest).then(|| Advice::new(KEY, reason, change).sets(KEY, highest))
 }
 
+/// Returns the longest time, in milliseconds, for which any simulated failure keeps corosync from
+/// delivering messages.
 fn longest_stall(failures: &Failures) -> u64 {
     failures
         .cases
@@ -180,7 +199,9 @@ fn longest_stall(failures: &Failures) -> u64 {
         .unwrap_or(0)
 }
 
-fn stalls(stall: u64, whose: &str, timeout: u64) -> String {
+/// Words the warning that a stall comes near or exceeds the watchdog's `timeout`. `whose` is the
+/// word before "watchdog timeout", such as `Proxmox's`.
+fn stall_reason(stall: u64, whose: &str, timeout: u64) -> String {
     let relation = if stall > timeout { "above" } else { "near" };
     let (stall, timeout) = (seconds(stall), seconds(timeout));
     format!(
@@ -188,11 +209,12 @@ fn stalls(stall: u64, whose: &str, timeout: u64) -> String {
     )
 }
 
+/// Returns whether a stall lasts at least three quarters of the watchdog's timeout.
 fn is_near(stall: u64, watchdog: u64) -> bool {
     stall >= watchdog / 4 * 3
 }
 
-/// Advice on a node whose loss alone stops the cluster.
+/// Returns advice if the loss of a single node leaves all other nodes without quorum.
 fn indispensable_node(config: &ClusterConfig, failures: &Failures) -> Option<Advice> {
     let fatal = |case: &Case| match case.failures[..] {
         [SimulatedFailure::Node(node)] if case.quorate.is_empty() && !case.inquorate.is_empty() => {
@@ -221,28 +243,28 @@ fn indispensable_node(config: &ClusterConfig, failures: &Failures) -> Option<Adv
     })
 }
 
-/// Timeouts with which no stall is longer than 60 % of the watchdog's.
+/// Returns advice to shorten the timeouts that cause long stalls, so that no stall takes more than
+/// 60 % of the `watchdog` timeout.
 fn shorter_timeouts(config: &ClusterConfig, reason: String, watchdog: u64) -> Advice {
     let longest = watchdog / 5 * 3;
     let timing = config.timing();
-    let (mut changes, keys) = (Vec::new(), config.keys());
-    if is_near(
-        (timing.token + timing.consensus).as_millis() as u64,
-        watchdog,
-    ) {
-        // The consensus timeout is 1.2 times the token timeout.
+    let keys = config.keys();
+    // Each change is a key with its highest value, or with `None` if the key should be removed.
+    let mut changes = Vec::new();
+    let membership_stall = (timing.token + timing.consensus).as_millis() as u64;
+    if is_near(membership_stall, watchdog) {
+        // The stall is the token timeout plus the consensus timeout, which by default is 1.2 times
+        // the token timeout.
         let highest = longest / 22 * 10;
-        let token = u64::from(
-            keys.u32("totem.token")
-                .filter(|token| *token > 0)
-                .unwrap_or(3000),
-        );
-        let coefficient = u64::from(keys.u32("totem.token_coefficient").unwrap_or(650));
-        let more = config.nodes().len().saturating_sub(2) as u64;
+        let token = keys.u32("totem.token").filter(|token| *token > 0);
+        let token = u64::from(token.unwrap_or(DEFAULT_TOKEN));
+        let coefficient = keys.u32("totem.token_coefficient");
+        let coefficient = u64::from(coefficient.unwrap_or(DEFAULT_COEFFICIENT));
+        let nodes_beyond_two = config.nodes().len().saturating_sub(2) as u64;
         changes.extend((token > highest).then_some(("totem.token", Some(highest))));
         let lower = highest
             .saturating_sub(token)
-            .checked_div(more)
+            .checked_div(nodes_beyond_two)
             .filter(|lower| *lower < coefficient);
         changes.extend(lower.map(|lower| ("totem.token_coefficient", Some(lower))));
         changes.extend(
@@ -250,11 +272,13 @@ fn shorter_timeouts(config: &ClusterConfig, reason: String, watchdog: u64) -> Ad
                 .map(|_| ("totem.consensus", None)),
         );
     }
-    // A device needs up to 1.6 timeouts to give its server up.
-    let timeout = u64::from(keys.u32("quorum.device.timeout").unwrap_or(10_000));
+    // A device needs up to 1.6 times its timeout to conclude that its server is lost.
+    let timeout = keys.u32("quorum.device.timeout");
+    let timeout = u64::from(timeout.unwrap_or(DEFAULT_DEVICE_TIMEOUT));
     if config.device().is_some() && is_near(timeout * 8 / 5, watchdog) {
         changes.push(("quorum.device.timeout", Some(longest / 8 * 5)));
     }
+    // If neither the membership nor the device causes the stall, a link's ping timeout does.
     let Some((key, _)) = changes.first() else {
         return Advice::new("totem.interface.knet_ping_timeout", reason, "remove it");
     };

@@ -1,6 +1,8 @@
-//! The question that `quorate check` is asked, and its answer.
-
-use std::time::Duration;
+//! The result of `quorate check`, and the order in which its parts are computed.
+//!
+//! [`Assessment::new`] first lets `quorate-conf` review the file. If the file describes a cluster,
+//! it then simulates the cluster's failures, and with `--from` plans the edit. The field names of
+//! the types here are the keys of `--json`.
 
 use quorate_cluster::OperationError;
 use quorate_conf::{Advice, ClusterConfig, ConfigError, Machine, Review};
@@ -11,90 +13,69 @@ use crate::advice::Watchdog;
 use crate::down;
 use crate::edit::EditVerdict;
 use crate::failures::{Failures, SimulatedFailure, simulate_failures};
+use crate::question::{Question, SourceFile};
 use crate::table::{Row, Statement, rows, summary};
 
-/// The corosync whose rules decide.
+/// The version of corosync by whose rules a file is accepted or refused.
 pub const COROSYNC: &str = "3.1.7";
 
-/// A file that the user has named.
-#[derive(Debug)]
-pub struct SourceFile {
-    /// The path as the user has written it.
-    pub name: String,
-    /// The content.
-    pub text: Vec<u8>,
-}
-
-/// The arguments of `quorate check`, with the content of their files.
-#[derive(Debug)]
-pub struct Question {
-    /// The corosync.conf to judge.
-    pub file: SourceFile,
-    /// The file that the cluster runs with.
-    pub from: Option<SourceFile>,
-    /// A file like `/etc/hosts`.
-    pub hosts: Option<SourceFile>,
-    /// Whether the files are for other machines.
-    pub is_other_machine: bool,
-    /// The nodes, links and quorum device that have already failed, as the user has named them.
-    pub down: Vec<String>,
-    /// The timeout of the nodes' watchdog.
-    pub watchdog: Option<Duration>,
-}
-
-/// Why a question has no answer.
+/// The reasons for which `quorate check` cannot assess a file.
 #[derive(Debug, Error)]
 pub enum CheckError {
-    /// corosync refuses the old file.
+    /// corosync refuses the file that `--from` names, so no cluster can be running with it.
     #[error("--from: no cluster runs with this file: {}", .0.render())]
     OldFile(Box<ConfigError>),
-    /// The cluster cannot have the failures of `--down`, or they cannot be simulated.
+    /// The cluster cannot have the failures that `--down` names, or they cannot be simulated.
     #[error("--down: {0}")]
     Down(#[source] down::DownError),
-    /// The simulation has refused an operation.
+    /// The simulated cluster has refused an operation.
     #[error(transparent)]
     Simulation(#[from] OperationError),
 }
 
-/// The answer, as in the output of `--json`.
+/// Everything that `quorate check` has found out about a corosync.conf. `--json` prints this
+/// structure.
 #[derive(Debug, Default, Serialize)]
 pub struct Assessment {
-    /// The name of the file.
+    /// The path of the corosync.conf, as the user has written it.
     pub file: String,
-    /// The version of corosync that `valid` and `errors` are about.
+    /// The version of corosync by whose rules the file is accepted or refused.
     corosync: &'static str,
     /// The major version of corosync that the file is written for.
     pub written_for: u8,
     /// Whether corosync starts with the file.
     pub valid: bool,
-    /// Why corosync does not start.
+    /// The errors that keep corosync from starting with the file.
     pub errors: Vec<FileError>,
-    /// Dangerous settings.
+    /// Warnings about dangerous settings, each with the change that is recommended.
     pub advice: Vec<Advice>,
-    /// Remarks that `--strict` ignores.
+    /// Less urgent remarks, which `--strict` ignores.
     pub notes: Vec<Advice>,
-    /// `totem.cluster_name`.
+    /// The value of `totem.cluster_name`, if the file has that key.
     pub cluster_name: Option<String>,
     /// The failures that the cluster survives, in a few sentences.
     pub summary: Vec<Statement>,
-    /// The table of failures.
+    /// The rows of the table that shows which nodes keep quorum after each kind of failure.
     pub rows: Vec<Row>,
-    /// `None` if neither corosync 2 nor 3 starts, or without votequorum.
+    /// The results of the simulated failures. `None` if neither corosync 2 nor corosync 3 starts
+    /// with the file, or if the cluster does not use votequorum.
     pub failures: Option<Failures>,
-    /// With `--from`, if corosync starts with the file.
+    /// The recommended procedure for the edit. `None` without `--from`, or if corosync refuses the
+    /// new file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub edit: Option<EditVerdict>,
-    /// For a file that only corosync 2 runs: an equivalent one for corosync 3.
+    /// The text of an equivalent file for corosync 3, if only corosync 2 runs the user's file.
     #[serde(skip)]
     pub(crate) upgraded: Option<String>,
 }
 
+/// An error that keeps corosync from starting with the file, as `--json` prints it.
 #[derive(Debug, Serialize)]
 pub struct FileError {
     pub line: Option<usize>,
     pub column: Option<usize>,
     pub reason: String,
-    /// corosync's message.
+    /// The message that corosync itself prints for this error.
     pub corosync: String,
     /// Whether `corosync -t` accepts the file although the daemon does not start.
     pub passes_test: bool,
@@ -113,33 +94,19 @@ impl From<&ConfigError> for FileError {
     }
 }
 
-impl Question {
-    /// The machine on which the files are read, and a warning for each line of the hosts file that is ignored.
-    #[must_use]
-    pub fn machine(&self) -> (Machine, Vec<String>) {
-        let mut machine = Machine::default().remembering_lookups();
-        if self.is_other_machine {
-            machine = machine.other();
-        }
-        match &self.hosts {
-            Some(hosts) => machine.with_hosts_file(&hosts.name, &hosts.text),
-            None => (machine, Vec::new()),
-        }
-    }
-}
-
 impl Assessment {
-    /// Answers a question on its [machine](Question::machine).
+    /// Assesses the files of a question. `machine` must come from [`Question::machine`].
     ///
     /// # Errors
     ///
-    /// See [`CheckError`]. A file that corosync refuses is not an error, but a verdict.
+    /// See [`CheckError`]. If corosync refuses the file to be judged, that is a result and not an
+    /// error.
     pub fn new(question: &Question, machine: &Machine) -> Result<Self, CheckError> {
         let parse = |file: &SourceFile| ClusterConfig::parse_on(machine, &file.name, &file.text);
         let old = question.from.as_ref().map(parse).transpose();
         let old = old.map_err(|error| CheckError::OldFile(Box::new(error)))?;
         let mut review = Review::of(machine, &question.file.name, &question.file.text);
-        let mut verdict = Assessment {
+        let mut assessment = Assessment {
             file: question.file.name.clone(),
             corosync: COROSYNC,
             written_for: if review.is_for_corosync_2 { 2 } else { 3 },
@@ -149,6 +116,7 @@ impl Assessment {
             ..Assessment::default()
         };
         if let Some(config) = review.config.clone() {
+            // `--down` names parts of the running cluster, which with `--from` has the old file.
             let running = old.as_ref().unwrap_or(&config);
             let down = down::parse(running, &question.down).map_err(CheckError::Down)?;
             let watchdog = Watchdog {
@@ -157,9 +125,9 @@ impl Assessment {
                     .map(|time| u64::try_from(time.as_millis()).unwrap_or(u64::MAX)),
                 is_proxmox: question.file.name.starts_with("/etc/pve/") || is_of_proxmox(&config),
             };
-            verdict.cluster_name = config.cluster_name().map(str::to_owned);
+            assessment.cluster_name = config.cluster_name().map(str::to_owned);
             if config.has_votequorum() {
-                verdict.add_failures(
+                assessment.add_failures(
                     &mut review,
                     &config,
                     &down::after_edit(&down, running, &config),
@@ -167,26 +135,28 @@ impl Assessment {
                 )?;
             }
             match &question.from {
-                Some(from) if verdict.valid => {
+                Some(from) if assessment.valid => {
                     let edit = EditVerdict::new((from, running), (&question.file, &config), &down);
                     advise_on_version(&mut review, &edit, watchdog.is_proxmox);
-                    verdict.edit = Some(edit);
+                    assessment.edit = Some(edit);
                 }
                 _ => {}
             }
         }
-        verdict.advice = review.advice;
-        verdict.notes = review.notes;
-        Ok(verdict)
+        assessment.advice = review.advice;
+        assessment.notes = review.notes;
+        Ok(assessment)
     }
 
-    /// Whether `--strict` accepts the file and its edit.
+    /// Returns whether `--strict` accepts the file: there is no advice, and any edit is known to
+    /// keep quorum.
     #[must_use]
     pub fn is_safe(&self) -> bool {
         self.advice.is_empty() && self.edit.as_ref().is_none_or(EditVerdict::is_safe)
     }
 
-    /// Whether `--scenarios` has anything to write.
+    /// Returns whether `--scenarios` has anything to write: a row of the table, or the steps of an
+    /// edit.
     #[must_use]
     pub fn has_scenarios(&self) -> bool {
         !self.rows.is_empty()
@@ -196,6 +166,8 @@ impl Assessment {
                 .is_some_and(|edit| edit.scenario.is_some())
     }
 
+    /// Simulates the cluster's failures on top of those in `down`, and fills in the summary and the
+    /// table. Adds the resulting advice to `review`.
     fn add_failures(
         &mut self,
         review: &mut Review,
@@ -206,7 +178,7 @@ impl Assessment {
         let simulate = |down| {
             let mut failures = simulate_failures(config, down)?;
             if self.upgraded.is_some() {
-                forget_times_of_knet(&mut failures);
+                clear_link_stalls(&mut failures);
             }
             Ok::<_, OperationError>(failures)
         };
@@ -223,6 +195,8 @@ impl Assessment {
     }
 }
 
+/// Adds the advice to raise `config_version` for an edit. That the version leaves no room for the
+/// edit's intermediate files is advice on Proxmox, and only a note elsewhere.
 fn advise_on_version(review: &mut Review, edit: &EditVerdict, is_proxmox: bool) {
     if let Some(advice) = edit.advice() {
         review.advise(advice);
@@ -234,7 +208,8 @@ fn advise_on_version(review: &mut Review, edit: &EditVerdict, is_proxmox: bool) 
     }
 }
 
-/// pvecm writes a version and every node's votes, which pcs and crmsh leave out.
+/// Guesses whether Proxmox has written a configuration. Its tool pvecm writes `config_version` and
+/// every node's votes, which pcs and crmsh leave out.
 fn is_of_proxmox(config: &ClusterConfig) -> bool {
     let has = |key: &str| config.keys().get(key).is_some();
     let mut nodes = config.nodes().iter();
@@ -242,10 +217,12 @@ fn is_of_proxmox(config: &ClusterConfig) -> bool {
         && nodes.all(|node| has(&format!("nodelist.node.{}.quorum_votes", node.position)))
 }
 
-/// corosync 2 changes to another ring by rules of its own.
-fn forget_times_of_knet(failures: &mut Failures) {
+/// Marks the stall as unknown in the cases in which a link fails and all nodes stay together. Those
+/// stalls are calculated from knet's timers, but corosync 2 switches to another ring by rules of
+/// its own.
+fn clear_link_stalls(failures: &mut Failures) {
     for case in &mut failures.cases {
-        let has = |is_it: fn(&SimulatedFailure) -> bool| case.failures.iter().any(is_it);
+        let has = |predicate: fn(&SimulatedFailure) -> bool| case.failures.iter().any(predicate);
         let is_whole = case.quorate.len() + case.inquorate.len() == 1;
         if is_whole && has(SimulatedFailure::is_link) && !has(SimulatedFailure::is_node) {
             case.stall_ms = None;

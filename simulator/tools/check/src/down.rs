@@ -1,14 +1,17 @@
-//! `--down`: the nodes, links and quorum device that have already failed.
+//! Interprets `--down`, which names the nodes, links and quorum device that have already failed.
+//!
+//! The names refer to the running cluster. With `--from`, the edit may end some of these failures,
+//! so this module also decides which failures remain with the new file.
 
 use quorate_conf::{ClusterConfig, escape};
 use quorate_engine::NodeId;
 
 use crate::failures::SimulatedFailure;
 
-/// The reason for which the words of `--down` are refused.
+/// The reasons for which the arguments of `--down` are refused.
 #[derive(Debug, thiserror::Error)]
 pub enum DownError {
-    /// A word names no part of the cluster. The message lists what could be named.
+    /// An argument names no part of the cluster. The message lists the valid names.
     #[error("{0}")]
     Unknown(String),
     #[error("no node is left; at least one node must run")]
@@ -19,15 +22,18 @@ pub enum DownError {
     Simulation(#[from] quorate_cluster::OperationError),
 }
 
-/// Reads the words of `--down`. The error says what to write.
+/// Turns the arguments of `--down` into a sorted list of failures without duplicates. Fails if an
+/// argument names no part of the cluster, if no node would be left, or if the cluster does not use
+/// votequorum.
 pub(crate) fn parse(
     config: &ClusterConfig,
     words: &[String],
 ) -> Result<Vec<SimulatedFailure>, DownError> {
     let mut failures = Vec::new();
     for word in words {
-        let failure = named(config, word.trim()).filter(|failure| exists(config, failure));
-        failures.push(failure.ok_or_else(|| DownError::Unknown(unknown(config, word)))?);
+        let failure = resolve(config, word.trim()).filter(|failure| exists(config, failure));
+        failures
+            .push(failure.ok_or_else(|| DownError::Unknown(unknown_name_message(config, word)))?);
     }
     failures.sort();
     failures.dedup();
@@ -41,8 +47,9 @@ pub(crate) fn parse(
     Ok(failures)
 }
 
-/// A node's name takes precedence over all other meanings.
-fn named(config: &ClusterConfig, word: &str) -> Option<SimulatedFailure> {
+/// Interprets one argument of `--down` as a node's name, a word for the quorum device, a link such
+/// as `link1`, or a node id, in this order of precedence.
+fn resolve(config: &ClusterConfig, word: &str) -> Option<SimulatedFailure> {
     let mut nodes = config.nodes().iter();
     if let Some(node) = nodes.find(|node| node.name.eq_ignore_ascii_case(word)) {
         return Some(SimulatedFailure::Node(node.id.0));
@@ -56,6 +63,7 @@ fn named(config: &ClusterConfig, word: &str) -> Option<SimulatedFailure> {
     }
 }
 
+/// Returns whether the cluster has the node, link or quorum device that a failure concerns.
 fn exists(config: &ClusterConfig, failure: &SimulatedFailure) -> bool {
     match failure {
         SimulatedFailure::Node(node) => config.node(NodeId(*node)).is_some(),
@@ -64,7 +72,8 @@ fn exists(config: &ClusterConfig, failure: &SimulatedFailure) -> bool {
     }
 }
 
-fn unknown(config: &ClusterConfig, word: &str) -> String {
+/// Returns the error message for an argument of `--down` that names no part of the cluster.
+fn unknown_name_message(config: &ClusterConfig, word: &str) -> String {
     let nodes = config.nodes().iter().map(|node| node.name.clone());
     let links = config.links().into_iter().map(|link| format!("link{link}"));
     let device = config.has_device().then(|| "device".to_owned());
@@ -75,8 +84,9 @@ fn unknown(config: &ClusterConfig, word: &str) -> String {
     .to_string()
 }
 
-/// The failures that remain after an edit. The edit ends a failure by removing what has failed, by naming another server,
-/// or by following [machines that have moved](moved_links).
+/// Returns the failures of `down` that remain after an edit from `old` to `new`. An edit ends a
+/// failure if it removes the failed part, names another server for the quorum device, or follows
+/// [machines that have moved](moved_links) to new addresses.
 pub(crate) fn after_edit(
     down: &[SimulatedFailure],
     old: &ClusterConfig,
@@ -91,14 +101,15 @@ pub(crate) fn after_edit(
     down.iter().filter(remains).cloned().collect()
 }
 
-/// Whether all links of a cluster are down.
+/// Returns whether `down` includes every link of the cluster.
 pub(crate) fn has_no_network(down: &[SimulatedFailure], config: &ClusterConfig) -> bool {
     let mut links = config.links().into_iter();
     !down.is_empty() && links.all(|link| down.contains(&SimulatedFailure::Link(link as u8)))
 }
 
-/// The links that get new addresses in a cluster without a working link. Its machines have moved
-/// to those addresses, so the edit is the repair.
+/// Returns the links whose addresses an edit changes, if all links of the cluster are down, and
+/// otherwise nothing. The machines of such a cluster are assumed to have moved to the new
+/// addresses, so the edit repairs these links.
 pub(crate) fn moved_links(
     down: &[SimulatedFailure],
     old: &ClusterConfig,
@@ -118,13 +129,14 @@ pub(crate) fn moved_links(
     links.filter(has_moved).map(|link| link as u8).collect()
 }
 
+/// Returns whether two configurations name the same host and port for the quorum device's server.
 pub(crate) fn has_same_server(one: &ClusterConfig, other: &ClusterConfig) -> bool {
     let keys = ["quorum.device.net.host", "quorum.device.net.port"];
     keys.iter()
         .all(|key| one.keys().get(key) == other.keys().get(key))
 }
 
-/// For example, `pve3, link 1`.
+/// Lists the failed parts of a cluster for a message, such as `pve3, link 1`.
 pub(crate) fn describe(config: &ClusterConfig, down: &[SimulatedFailure]) -> String {
     let words = down.iter().filter_map(|failure| match failure {
         SimulatedFailure::Node(node) => Some(escape(&config.node(NodeId(*node))?.name).to_string()),

@@ -1,9 +1,19 @@
-//! Computes the result of `quorate check`. The command only reads its arguments and prints the [`Assessment`].
+//! Computes the result of `quorate check`. The command itself only reads its arguments into a
+//! [`Question`], and prints the [`Assessment`].
+//!
+//! `quorate-conf` judges the corosync.conf itself. This crate adds everything that requires a
+//! simulated cluster:
+//!
+//! | module | job |
+//! |---|---|
+//! | `failures` | simulates network splits, and failures of nodes, links and the quorum device |
+//! | `table` | puts the results into words: the table of failures, and the summary above it |
+//! | `advice` | derives advice from the results |
+//! | `down` | interprets `--down`, which names what has failed already |
+//! | `edit` | plans the steps from the running file to the new file, for `--from` |
+//! | `scenarios` | writes the table's rows and the planned steps as scenarios, for `--scenarios` |
 //!
 //! Internal to Quorate: any release may change its interface.
-//!
-//! `quorate-conf` judges the file itself. This crate adds everything that requires a simulated cluster: `failures` simulates
-//! them, `table` and `advice` put them into words, and `edit` plans the way from a running file to the new one.
 #![forbid(unsafe_code)]
 
 mod advice;
@@ -11,10 +21,12 @@ mod assessment;
 mod down;
 mod edit;
 mod failures;
+mod question;
 mod scenarios;
 mod table;
 
+pub use assessment::{Assessment, COROSYNC, CheckError};
 pub use edit::{EditVerdict, Procedure, ReloadEffect};
+pub use question::{Question, SourceFile};
 pub use scenarios::write_scenarios;
 pub use table::{Effect, Sign, Statement, seconds};
-pub use assessment::{Assessment, COROSYNC, CheckError, Question, SourceFile};

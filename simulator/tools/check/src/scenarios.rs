@@ -1,4 +1,8 @@
-//! `--scenarios`: writes each row of the table and the procedure of an edit as scenarios, with the files that they need.
+//! Writes the files of `--scenarios`, with which a user can confirm the results on real daemons.
+//!
+//! Each row of the table becomes a scenario that causes the row's failure and expects its outcome.
+//! With `--from`, the scenario `00-edit.toml` rehearses the steps of the edit. The directory also
+//! gets copies of the configuration files that these scenarios name.
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write as _};
@@ -7,14 +11,18 @@ use std::path::Path;
 
 use quorate_scenario::Operation;
 
+use crate::assessment::Assessment;
+use crate::question::Question;
 use crate::table::Row;
-use crate::assessment::{Assessment, Question};
 
+/// The name under which the judged corosync.conf is copied into the directory of scenarios.
 pub(crate) const CONFIG: &str = "cluster.conf";
+/// The name under which the file of `--from` is copied into the directory of scenarios.
 pub(crate) const OLD_CONFIG: &str = "old.conf";
 const HOSTS: &str = "hosts";
 
-/// Writes the scenarios of a verdict, and the files that they name, into a new or empty directory.
+/// Writes a scenario for each row of the table of failures and for the edit, and the files that
+/// these scenarios name, into a new or empty directory.
 ///
 /// # Errors
 ///
@@ -22,7 +30,7 @@ const HOSTS: &str = "hosts";
 pub fn write_scenarios(
     directory: &Path,
     question: &Question,
-    verdict: &Assessment,
+    assessment: &Assessment,
 ) -> io::Result<()> {
     fs::create_dir_all(directory)?;
     if fs::read_dir(directory)?.next().is_some() {
@@ -30,7 +38,7 @@ pub fn write_scenarios(
             "not empty; expected a new or empty directory",
         ));
     }
-    let config = verdict
+    let config = assessment
         .upgraded
         .as_ref()
         .map_or(&question.file.text[..], String::as_bytes);
@@ -38,7 +46,7 @@ pub fn write_scenarios(
     if let Some(hosts) = &question.hosts {
         fs::write(directory.join(HOSTS), &hosts.text)?;
     }
-    if let Some((old, edit)) = question.from.as_ref().zip(verdict.edit.as_ref()) {
+    if let Some((old, edit)) = question.from.as_ref().zip(assessment.edit.as_ref()) {
         if let Some(steps) = &edit.scenario {
             write_config(&directory.join(OLD_CONFIG), &old.text)?;
             fs::write(
@@ -50,20 +58,21 @@ pub fn write_scenarios(
             write_config(&directory.join(&stage.file), &stage.text)?;
         }
     }
-    for (number, row) in (1..).zip(&verdict.rows) {
+    for (number, row) in (1..).zip(&assessment.rows) {
         let words = row.failure.split(|c: char| !c.is_ascii_alphanumeric());
         let mut name = Vec::from_iter(words.filter(|word| !word.is_empty())).join("-");
         name.truncate(80);
         fs::write(
             directory.join(format!("{number:02}-{name}.toml")),
-            scenario(question, verdict, row),
+            scenario(question, assessment, row),
         )?;
     }
     Ok(())
 }
 
+/// Creates a copy of a corosync.conf. Only the owner may read the copy if the text may contain the
+/// cluster's encryption key.
 fn write_config(file: &Path, text: &[u8]) -> io::Result<()> {
-    // The file can contain the cluster's key.
     let has_key = text.windows(4).any(|bytes| bytes == b"key:");
     let mut options = OpenOptions::new();
     options
@@ -73,7 +82,8 @@ fn write_config(file: &Path, text: &[u8]) -> io::Result<()> {
     options.open(file)?.write_all(text)
 }
 
-/// The beginning of a scenario, up to the end of `[cluster]`.
+/// Returns the beginning of a scenario: its name, and a table `[cluster]` that uses the file
+/// `config`. The caller may append further keys of that table.
 fn header(question: &Question, name: &str, config: &str) -> String {
     let mut text = format!(
         "name = {}\n\n[cluster]\nconfig = \"{config}\"\n",
@@ -88,7 +98,9 @@ fn header(question: &Question, name: &str, config: &str) -> String {
     text + "compat = [\"corosync-3.1\"]\n"
 }
 
-/// The end of `[cluster]` and the tables `[[setup]]`; nothing if the operations just start all nodes.
+/// Returns the part of a scenario that starts the cluster by `operations`: the last key of
+/// `[cluster]`, and the tables `[[setup]]`. Returns an empty text if the operations just start all
+/// `nodes`, which a scenario does by default.
 pub(crate) fn setup(operations: &[Operation], nodes: usize) -> String {
     if matches!(operations, [Operation::Up(started)] if started.len() == nodes) {
         return String::new();
@@ -99,14 +111,17 @@ pub(crate) fn setup(operations: &[Operation], nodes: usize) -> String {
     format!("start = false\n{}", tables.collect::<String>())
 }
 
-fn scenario(question: &Question, verdict: &Assessment, row: &Row) -> String {
+/// Returns a scenario that causes the failures of a table's row, and expects the simulated outcome.
+fn scenario(question: &Question, assessment: &Assessment, row: &Row) -> String {
     let name = format!("{}; quorate: {}", row.failure, row.quorate);
     let mut text = header(question, &name, CONFIG);
-    if let Some(failures) = &verdict.failures {
+    if let Some(failures) = &assessment.failures {
         text += &setup(&failures.setup, failures.nodes.len());
     }
     for (index, operations) in row.case.operations.iter().enumerate() {
         for (position, operation) in operations.iter().enumerate() {
+            // A step waits for an idle cluster by default, which would separate operations that
+            // must happen at once.
             let follows = position > 0 || index > 0 && row.case.at_once;
             let time = if follows { "after = \"0s\"\n" } else { "" };
             text += &format!("\n[[step]]\n{time}{operation}\n");
@@ -120,7 +135,7 @@ fn scenario(question: &Question, verdict: &Assessment, row: &Row) -> String {
         }
     }
     text += "]\n";
-    if verdict.advice.iter().any(|advice| advice.split_brain) {
+    if assessment.advice.iter().any(|advice| advice.split_brain) {
         text += "\n[expect]\nviolations = \"any\"\n";
     }
     text

@@ -1,38 +1,54 @@
-//! Proposes the files that could follow a file on the way to the new one. Each differs from it in one respect.
+//! Proposes the intermediate files that could come next on the way to the new corosync.conf.
 //!
-//! A proposal need not be valid or safe: the planner parses it and simulates its stage. Earlier proposals win among
-//! procedures of equal length, so those that stop no node come first.
+//! Each proposal differs from the current file in one respect: a link, a node, a group of settings,
+//! or a node's votes. A proposal need not be valid or safe, because the planner parses it and
+//! simulates its stage. Among procedures of equal length, the earlier proposal wins, so the
+//! proposals that stop no node come first.
+//!
+//! For example, corosync refuses to change an address. If all nodes get new addresses on the
+//! cluster's only link, these proposals lead around the refusal:
+//!
+//! ```text
+//! stage 1    add a temporary link 1 with the new addresses, and let it carry the traffic
+//! stage 2    remove link 0
+//! stage 3    add link 0 with the new addresses, and let it carry the traffic
+//! new file   has only link 0
+//! ```
 
 use std::collections::BTreeSet;
 
 use quorate_conf::{ClusterConfig, NodeConfig, Transport};
 use quorate_engine::NodeId;
 
-use super::Task;
-use super::changes::{Edit, Need};
-use super::config_text::Draft;
-use super::config_file::File;
-use super::settings::{CLUSTER_NAME, READ_AT_START};
+use super::EditTask;
+use super::changes::Edit;
+use super::config_file::ConfigFile;
+use super::config_text::ConfigText;
+use super::settings::{CLUSTER_NAME, Need, READ_AT_START};
 
 /// The number of links that knet supports.
-const LINKS: usize = 8;
-/// The number of nodes that may be out of the node list for a new address at a time. Two nodes can swap their addresses.
-const NODES_ON_THE_MOVE: usize = 2;
+const MAX_LINKS: usize = 8;
+/// The number of nodes that may be missing from the node list at a time, in order to return with a
+/// new address. The limit of two lets two nodes swap their addresses.
+const MAX_UNLISTED_NODES: usize = 2;
 
+/// Collects the texts of the intermediate files that could follow the current file of an edit.
 struct Proposals<'a> {
-    task: &'a Task<'a>,
-    current: &'a File,
-    /// From the current file to the new one.
+    task: &'a EditTask<'a>,
+    current: &'a ConfigFile,
+    /// The changes that remain, from the current file to the user's new file.
     rest: Edit<'a>,
-    drafts: Vec<Draft>,
+    texts: Vec<ConfigText>,
 }
 
-pub(super) fn candidates(task: &Task<'_>, current: &File) -> Vec<Draft> {
+/// Returns the texts of the intermediate files that could follow `current`, in the order of
+/// preference.
+pub(super) fn candidates(task: &EditTask<'_>, current: &ConfigFile) -> Vec<ConfigText> {
     let mut proposals = Proposals {
         task,
         current,
         rest: Edit::new(&current.config, &task.new.config),
-        drafts: Vec::new(),
+        texts: Vec::new(),
     };
     if current.config.transport() == Transport::Knet {
         proposals.change_links();
@@ -41,114 +57,120 @@ pub(super) fn candidates(task: &Task<'_>, current: &File) -> Vec<Draft> {
     proposals.remove_nodes();
     proposals.change_settings();
     proposals.change_votes();
-    proposals.drafts
+    proposals.texts
 }
 
 impl Proposals<'_> {
-    fn propose(&mut self, change: impl FnOnce(&mut Draft)) {
-        let mut draft = self.current.draft.clone();
-        change(&mut draft);
-        self.drafts.push(draft);
+    /// Proposes a copy of the current file with `change` applied.
+    fn propose(&mut self, change: impl FnOnce(&mut ConfigText)) {
+        let mut text = self.current.text.clone();
+        change(&mut text);
+        self.texts.push(text);
     }
 
-    /// Removes a link that must change, or adds one of the new file. A temporary link stands in for the only one.
+    /// Proposes to move the traffic to a link that stays, to remove a link that must change or go,
+    /// and to add a link of the new file. If the only working link must change, also proposes a
+    /// temporary link.
     fn change_links(&mut self) {
         let Edit { old, new, .. } = self.rest;
-        let target = &self.task.new.draft;
-        let add = |draft: &mut Draft, link: usize, number: usize| {
+        let target = &self.task.new.text;
+        // Gives the link `number` the addresses that the link `link` has in the new file.
+        let add = |text: &mut ConfigText, link: usize, number: usize| {
             for node in old.nodes() {
                 if let Some(address) = target.get(&address_path(node.id, link)) {
-                    draft.set(&address_path(node.id, number), address);
+                    text.set(&address_path(node.id, number), address);
                 }
             }
         };
         let lasting = self.rest.lasting_links();
-        // A link can go only after another link has taken over its traffic.
+        // A link can be removed only after another link has taken over its traffic, which
+        // `take_over` arranges by a higher priority.
         let leaving = self
             .task
             .link_in_use(old)
             .filter(|link| !lasting.contains(link));
-        let take_over = |draft: &mut Draft, link: usize| {
+        let take_over = |text: &mut ConfigText, link: usize| {
             if let Some((leaving, pings)) =
                 leaving.and_then(|leaving| Some((leaving, old.pings(leaving)?)))
             {
-                draft.set_link_priority(link, pings.priority.saturating_add(1));
+                text.set_link_priority(link, pings.priority.saturating_add(1));
                 if pings.priority == u8::MAX {
-                    draft.set_link_priority(leaving, 1);
+                    text.set_link_priority(leaving, 1);
                 }
             }
         };
         if let Some(&link) = lasting.iter().find(|link| !self.task.is_link_down(**link)) {
-            self.propose(|draft| take_over(draft, link));
+            self.propose(|text| take_over(text, link));
         }
         for link in &old.links() - &lasting {
-            self.propose(|draft| {
-                draft.remove(&format!("totem.interface.{link}"));
+            self.propose(|text| {
+                text.remove(&format!("totem.interface.{link}"));
                 for node in old.nodes() {
-                    draft.remove(&address_path(node.id, link));
+                    text.remove(&address_path(node.id, link));
                 }
             });
         }
         for link in &new.links() - &old.links() {
-            self.propose(|draft| {
-                draft.take(target, &format!("totem.interface.{link}"));
-                add(draft, link, link);
-                take_over(draft, link);
+            self.propose(|text| {
+                text.copy_from(target, &format!("totem.interface.{link}"));
+                add(text, link, link);
+                take_over(text, link);
             });
         }
         let used = &self.task.old.config.links() | &new.links();
-        let spare = (0..LINKS).find(|link| !used.contains(link));
+        let spare = (0..MAX_LINKS).find(|link| !used.contains(link));
         let mut working = old.links();
         working.retain(|link| !self.task.is_link_down(*link));
         if let (Some(spare), &[only]) = (spare, &Vec::from_iter(working)[..]) {
             if !lasting.contains(&only) {
-                self.propose(|draft| {
-                    add(draft, only, spare);
-                    take_over(draft, spare);
+                self.propose(|text| {
+                    add(text, only, spare);
+                    take_over(text, spare);
                 });
             }
         }
     }
 
+    /// Proposes to add a node of the new file, with only the links that the cluster has so far.
     fn add_nodes(&mut self) {
         let Edit { old, new, .. } = self.rest;
-        let target = &self.task.new.draft;
+        let target = &self.task.new.text;
         for node in self.representatives(new, self.rest.added()) {
-            self.propose(|draft| {
-                draft.take(target, &node_path(node.id));
+            self.propose(|text| {
+                text.copy_from(target, &node_path(node.id));
                 for link in &new.links() - &old.links() {
-                    draft.remove(&address_path(node.id, link));
+                    text.remove(&address_path(node.id, link));
                 }
-                fit_quorum(draft, old.nodes().len() + 1, new.votes(node).into());
+                adapt_quorum(text, old.nodes().len() + 1, new.votes(node).into());
             });
         }
     }
 
+    /// Proposes to remove a node that the new file lacks, or a node that must return with a new
+    /// address.
     fn remove_nodes(&mut self) {
         let old = self.rest.old;
         let mut nodes = self.rest.removed();
         let absent = self.rest.added().into_iter();
-        let on_the_move = absent.filter(|node| self.task.old.config.node(node.id).is_some());
-        if on_the_move.count() < NODES_ON_THE_MOVE {
-            nodes.extend(
-                self.rest
-                    .changes
-                    .iter()
-                    .filter_map(|change| match change.need {
-                        Need::NewAddress { node, .. } => old.node(node),
-                        _ => None,
-                    }),
-            );
+        let unlisted = absent.filter(|node| self.task.old.config.node(node.id).is_some());
+        if unlisted.count() < MAX_UNLISTED_NODES {
+            for change in &self.rest.changes {
+                if let Need::NewAddress { node, .. } = change.need {
+                    nodes.extend(old.node(node));
+                }
+            }
         }
         for node in self.representatives(old, nodes) {
-            self.propose(|draft| {
-                draft.remove(&node_path(node.id));
-                fit_quorum(draft, old.nodes().len() - 1, -i64::from(old.votes(node)));
+            self.propose(|text| {
+                text.remove(&node_path(node.id));
+                adapt_quorum(text, old.nodes().len() - 1, -i64::from(old.votes(node)));
             });
         }
     }
 
-    /// In a long list, the first of the nodes that count alike stands for all of them.
+    /// Reduces a long list of nodes to the first node for each number of votes, separately for
+    /// running and for failed nodes. Proposals for the other nodes would have the same effect on
+    /// quorum.
     fn representatives<'a>(
         &self,
         config: &ClusterConfig,
@@ -164,10 +186,12 @@ impl Proposals<'_> {
         nodes
     }
 
-    /// Applies some settings ahead of the other changes.
+    /// Proposes to apply the section `quorum`, or the keys that need a restart, ahead of the other
+    /// changes. Also proposes to remove the quorum device if the device or the cluster's name
+    /// changes.
     fn change_settings(&mut self) {
         let Edit { old, new, .. } = self.rest;
-        let target = &self.task.new.draft;
+        let target = &self.task.new.text;
         let total = |config: &ClusterConfig| -> i64 {
             config
                 .nodes()
@@ -176,20 +200,25 @@ impl Proposals<'_> {
                 .sum()
         };
         if self.rest.changes_key("quorum") {
-            self.propose(|draft| {
-                draft.take(target, "quorum");
-                fit_quorum(draft, old.nodes().len(), total(old) - total(new));
+            self.propose(|text| {
+                text.copy_from(target, "quorum");
+                adapt_quorum(text, old.nodes().len(), total(old) - total(new));
             });
         }
         if self.rest.needs(Need::Restart) {
-            self.propose(|draft| READ_AT_START.iter().for_each(|key| draft.take(target, key)));
+            self.propose(|text| {
+                READ_AT_START
+                    .iter()
+                    .for_each(|key| text.copy_from(target, key))
+            });
         }
         if self.rest.changes_key("quorum.device") || self.rest.changes_key(CLUSTER_NAME) {
-            self.propose(|draft| draft.remove("quorum.device"));
+            self.propose(|text| text.remove("quorum.device"));
         }
     }
 
-    /// Moves the votes of a node towards their new value.
+    /// Proposes to give a node its new number of votes, or to move its votes by one towards that
+    /// number.
     fn change_votes(&mut self) {
         let Edit { old, new, .. } = self.rest;
         let common = self.rest.common();
@@ -198,35 +227,36 @@ impl Proposals<'_> {
             let difference = i64::from(new.votes(target)) - i64::from(old.votes(node));
             changes.extend([(*node, difference), (*node, difference.signum())]);
         }
-        // With a borrowed vote, one node stays quorate while a second node comes or goes. Unlike two_node, that cannot
-        // make both sides of a split quorate.
+        // With a temporary extra vote, one node stays quorate while a second node comes or goes.
+        // Unlike two_node, that cannot make both sides of a split quorate.
         if let [[node, _]] = common[..] {
             if old.nodes().len() <= 2 && old.votes(node) == 1 && self.task.down.is_empty() {
                 changes.push((node, 1));
             }
         }
         for (node, change) in changes.into_iter().filter(|(_, change)| *change != 0) {
-            self.propose(|draft| {
+            self.propose(|text| {
                 let votes = i64::from(old.votes(node)) + change;
-                draft.set(&format!("{}.quorum_votes", node_path(node.id)), votes);
-                fit_quorum(draft, old.nodes().len(), change);
+                text.set(&format!("{}.quorum_votes", node_path(node.id)), votes);
+                adapt_quorum(text, old.nodes().len(), change);
             });
         }
     }
 }
 
-/// Adapts the section `quorum` to a node list that it was not written for.
-fn fit_quorum(draft: &mut Draft, nodes: usize, added_votes: i64) {
+/// Adapts the section `quorum` to a node list that it was not written for. Removes `two_node` if
+/// there are more than two `nodes`, and adds `added_votes` to an explicit `expected_votes`.
+fn adapt_quorum(text: &mut ConfigText, nodes: usize, added_votes: i64) {
     const EXPECTED: &str = "quorum.expected_votes";
 
     if nodes > 2 {
-        draft.remove("quorum.two_node");
+        text.remove("quorum.two_node");
     }
-    let expected = draft
+    let expected = text
         .get(EXPECTED)
         .and_then(|votes| votes.parse::<i64>().ok());
     if let Some(expected) = expected.filter(|votes| *votes > 0) {
-        draft.set(EXPECTED, expected + added_votes);
+        text.set(EXPECTED, expected + added_votes);
     }
 }
 

@@ -1,4 +1,9 @@
-//! Lists the differences between two configurations, and what each of them alone would need.
+//! Lists the differences between two configurations, and what each difference alone would need.
+//!
+//! The comparison uses the parsed keys, so comments, layout and the order of the nodes do not
+//! matter. Related keys become a single change: a new node is one change, and not one for each of
+//! its keys. Each change has a text for the user, and a [`Need`] from which the planner chooses its
+//! steps.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -9,56 +14,35 @@ use quorate_engine::NodeId;
 use serde::Serialize;
 
 use super::Procedure;
-use super::settings::{CLUSTER_NAME, CONFIG_VERSION, ENCRYPTION, is_within, link_key, need_of};
+use super::settings::{
+    CLUSTER_NAME, CONFIG_VERSION, ENCRYPTION, Need, is_within, link_key, need_of,
+};
 
-/// What a reload does with a change.
+/// What corosync does with one change of its file when it reloads the file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ReloadEffect {
     /// The change takes effect, unless corosync refuses another change of the same file.
     Applied,
-    /// The reload succeeds without the change.
+    /// The reload succeeds, but the change does not take effect.
     Ignored,
-    /// The whole reload fails.
+    /// The change makes the whole reload fail.
     Refused,
-    /// Quorate cannot tell.
+    /// Quorate does not know what a reload does with the change.
     Unknown,
 }
 
-/// What makes a change take effect.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Need {
-    Reload,
-    /// A reload while corosync-qdevice is stopped on all nodes.
-    DeviceRestart,
-    /// A restart of corosync on one node at a time.
-    Restart,
-    /// The node or the link is removed and added again. Restarts also work while another link connects the nodes.
-    NewAddress {
-        node: NodeId,
-        link: usize,
-    },
-    /// The link is removed and added again, because its port or protocol changes.
-    NewSocket {
-        link: usize,
-    },
-    Stop,
-    /// The answer depends on the address of a host name.
-    Hosts,
-    /// The change has not been compared with real daemons.
-    Unknown,
-}
-
-/// One difference between two files.
+/// One difference between the old and the new corosync.conf.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Change {
-    /// Its key or section. Keys of nodes have no position: `nodelist.node.quorum_votes`.
+    /// The key or section that changes. The key of a node does not contain the node's position, as
+    /// in `nodelist.node.quorum_votes`.
     pub key: String,
-    /// The difference, for people.
+    /// The description of the change for the user, such as `link 1 is added`.
     pub text: String,
     /// What a reload does with the change.
     pub reload: ReloadEffect,
-    /// The usual procedure for the change alone.
+    /// The usual procedure if this were the only change of the edit.
     procedure: Procedure,
     #[serde(skip)]
     pub(super) need: Need,
@@ -69,11 +53,12 @@ pub struct Change {
 pub(super) struct Edit<'a> {
     pub(super) old: &'a ClusterConfig,
     pub(super) new: &'a ClusterConfig,
-    /// Without the change of `totem.config_version`.
+    /// All differences, except for a change of `totem.config_version`.
     pub(super) changes: Vec<Change>,
 }
 
 impl<'a> Edit<'a> {
+    /// Compares two configurations.
     pub(super) fn new(old: &'a ClusterConfig, new: &'a ClusterConfig) -> Self {
         let changes = Vec::new();
         let mut edit = Self { old, new, changes };
@@ -86,10 +71,12 @@ impl<'a> Edit<'a> {
         edit
     }
 
+    /// Returns whether any change of the edit has this need.
     pub(super) fn needs(&self, need: Need) -> bool {
         self.changes.iter().any(|change| change.need == need)
     }
 
+    /// Returns whether the edit changes `key`, or anything in the section of that name.
     pub(super) fn changes_key(&self, key: &str) -> bool {
         self.changes
             .iter()
@@ -100,23 +87,24 @@ impl<'a> Edit<'a> {
         ENCRYPTION.iter().any(|key| self.changes_key(key))
     }
 
-    /// The nodes that only the new file has.
+    /// Returns the nodes that only the new file has.
     pub(super) fn added(&self) -> Vec<&'a NodeConfig> {
         only_in(self.new, self.old)
     }
 
-    /// The nodes that only the old file has.
+    /// Returns the nodes that only the old file has.
     pub(super) fn removed(&self) -> Vec<&'a NodeConfig> {
         only_in(self.old, self.new)
     }
 
-    /// The old and the new entry of each node that both files have.
+    /// Returns the old and the new entry of each node that both files have.
     pub(super) fn common(&self) -> Vec<[&'a NodeConfig; 2]> {
         let pair = |old: &'a NodeConfig| Some([old, self.new.node(old.id)?]);
         self.old.nodes().iter().filter_map(pair).collect()
     }
 
-    /// The links that connect nodes with the old file to nodes with the new file.
+    /// Returns the links whose port, protocol and addresses are the same in both files. These links
+    /// connect nodes that still have the old file to nodes that have the new file.
     pub(super) fn lasting_links(&self) -> BTreeSet<usize> {
         let common = self.common();
         let mut links = &self.old.links() & &self.new.links();
@@ -129,7 +117,7 @@ impl<'a> Edit<'a> {
         links
     }
 
-    /// The addresses that nodes have only in the new file.
+    /// Returns each address that a node has in the new file but not in the old file, with the node.
     pub(super) fn new_addresses(&self) -> Vec<(&'a NodeConfig, Address)> {
         let mut found = Vec::new();
         for node in self.new.nodes() {
@@ -139,6 +127,8 @@ impl<'a> Edit<'a> {
         found
     }
 
+    /// Records a change, and derives from its `need` what a reload does and which procedure is
+    /// usual.
     fn add(&mut self, key: &str, text: String, need: Need) {
         use ReloadEffect::{Applied, Ignored, Refused, Unknown};
         let (reload, procedure) = match need {
@@ -166,7 +156,9 @@ impl<'a> Edit<'a> {
         });
     }
 
+    /// Records the nodes that are added or removed.
     fn compare_node_lists(&mut self) {
+        // If an id comes from an unresolved host name, a removed and an added node may be one node.
         let may_be_same = !self.added().is_empty() && !self.removed().is_empty();
         for (config, nodes, verb) in [
             (self.old, self.removed(), "removed"),
@@ -191,16 +183,18 @@ impl<'a> Edit<'a> {
         }
     }
 
+    /// Records the changed keys of the nodes that both files have, except for their addresses.
     fn compare_node_keys(&mut self) {
         let keys = |config: &ClusterConfig, node: &NodeConfig| {
-            let mut keys = texts(config, &format!("nodelist.node.{}.", node.position));
+            let mut keys = values_below(config, &format!("nodelist.node.{}.", node.position));
             keys.retain(|name, _| !(name.starts_with("ring") && name.ends_with("_addr")));
             keys.insert("quorum_votes".to_owned(), config.votes(node).to_string());
             keys
         };
         let common = self.common();
         for [old, new] in &common {
-            // corosync finds its own entry by the host name, so another running node could take this entry.
+            // corosync finds its own entry by the host name. If the new name is the old name of
+            // another node, that node could take this entry.
             let is_taken = common
                 .iter()
                 .any(|[other, _]| other.id != new.id && other.name == new.name);
@@ -216,6 +210,7 @@ impl<'a> Edit<'a> {
         }
     }
 
+    /// Records that a link is added or removed, or else each address that changes on the link.
     fn compare_link(&mut self, link: usize) {
         let key = format!("nodelist.node.ring{link}_addr");
         let [had, has] = [self.old, self.new].map(|config| config.links().contains(&link));
@@ -240,6 +235,7 @@ impl<'a> Edit<'a> {
         }
     }
 
+    /// Records the changes outside the nodes' entries.
     fn compare_settings(&mut self) {
         if self.old.has_device() != self.new.has_device() {
             let verb = if self.new.has_device() {
@@ -259,7 +255,7 @@ impl<'a> Edit<'a> {
             let text = format!("totem.transport changes from {old} to {new}");
             self.add("totem.transport", text, Need::Stop);
         }
-        for (key, text) in differences(&texts(self.old, ""), &texts(self.new, "")) {
+        for (key, text) in differences(&values_below(self.old, ""), &values_below(self.new, "")) {
             let Some(need) = self.need_of_setting(&key) else {
                 continue;
             };
@@ -269,7 +265,8 @@ impl<'a> Edit<'a> {
         }
     }
 
-    /// `None` if the key has no effect, or belongs to a change that is listed already.
+    /// Returns what it takes to apply a change of `key`. Returns `None` if the key has no effect,
+    /// or belongs to a change that is recorded elsewhere, such as a new link or quorum device.
     fn need_of_setting(&self, key: &str) -> Option<Need> {
         let is_listed = is_within(key, "nodelist.node")
             || [CONFIG_VERSION, "totem.transport"].contains(&key)
@@ -295,7 +292,8 @@ impl<'a> Edit<'a> {
     }
 }
 
-/// The addresses of a node on all links; none if the file does not have the node.
+/// Returns the addresses of a node on all links. The set is empty if the file does not have the
+/// node.
 pub(super) fn addresses(config: &ClusterConfig, node: NodeId) -> BTreeSet<Address> {
     let links = config.links().into_iter();
     links
@@ -303,25 +301,32 @@ pub(super) fn addresses(config: &ClusterConfig, node: NodeId) -> BTreeSet<Addres
         .collect()
 }
 
-/// Without knet, a node without `nodeid` takes its IPv4 address as its id. `clear_node_high_bit` may clear the highest bit.
+/// Returns whether a node's id derives from a placeholder address, which Quorate has made up for a
+/// host name that does not resolve here.
+///
+/// Without knet, a node without `nodeid` takes its IPv4 address as its id. The comparison ignores
+/// the highest bit, which `clear_node_high_bit` may clear.
 fn has_made_up_id(config: &ClusterConfig, node: &NodeConfig) -> bool {
     let is_id = |address| matches!(address, IpAddr::V4(address) if address.to_bits() << 1 == node.id.0 << 1);
     matches!(config.address(node, 0), Some(Address::Unresolved(_)))
         && node.addresses[0].is_some_and(is_id)
 }
 
+/// Returns the nodes of `one` whose ids `other` does not have.
 fn only_in<'a>(one: &'a ClusterConfig, other: &ClusterConfig) -> Vec<&'a NodeConfig> {
     let nodes = one.nodes().iter();
     nodes.filter(|node| other.node(node.id).is_none()).collect()
 }
 
-/// The keys below a prefix, without the prefix.
-fn texts(config: &ClusterConfig, prefix: &str) -> BTreeMap<String, String> {
+/// Returns the values of the keys that begin with `prefix`, as text, by the rest of their key.
+fn values_below(config: &ClusterConfig, prefix: &str) -> BTreeMap<String, String> {
     let keys = config.keys().below(prefix);
     keys.map(|(name, value)| (name.to_owned(), value.to_string()))
         .collect()
 }
 
+/// Returns each key whose value differs between `old` and `new`, with a phrase that describes the
+/// [`difference`].
 fn differences(
     old: &BTreeMap<String, String>,
     new: &BTreeMap<String, String>,
@@ -331,7 +336,8 @@ fn differences(
         .collect()
 }
 
-/// Completes a sentence that begins with the name of a value.
+/// Describes how a value changes, such as `changes from 1 to 2`, for a sentence that begins with
+/// the value's name. Returns `None` if the value stays the same.
 fn difference<T: Display + PartialEq>(old: Option<&T>, new: Option<&T>) -> Option<String> {
     match (old, new) {
         (Some(old), Some(new)) if old != new => Some(format!("changes from {old} to {new}")),

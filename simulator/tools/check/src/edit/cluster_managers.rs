@@ -1,12 +1,15 @@
-//! What an edit means for Pacemaker and for Proxmox, which run on corosync.
+//! Adds the steps and warnings for the cluster managers that run on corosync: Pacemaker and
+//! Proxmox.
 //!
-//! The sentences rely on these facts:
+//! The simulation contains only corosync, and a corosync.conf does not say which manager the
+//! cluster uses. So the sentences begin with "with Pacemaker" or "on Proxmox", and the user skips
+//! those that do not apply. They rely on these facts:
 //!
-//! * `pacemaker.service` requires `corosync.service`. So it stops with corosync, but does not start
-//!   with it.
-//! * Proxmox's pmxcfs accepts a write to `/etc/pve` only with quorum. Each member then copies the
-//!   file to `/etc/corosync`, unless its `config_version` is missing or lower than the local one,
-//!   and the writing node reloads (`dcdb_sync_corosync_conf` in pve-cluster 9.1.6).
+//! * `pacemaker.service` requires `corosync.service`. So Pacemaker stops with corosync, but does
+//!   not start with it.
+//! * Proxmox's file system pmxcfs accepts a write to `/etc/pve` only with quorum. Each member then
+//!   copies the file to `/etc/corosync`, unless its `config_version` is missing or lower than the
+//!   local one, and the writing node reloads (`dcdb_sync_corosync_conf` in pve-cluster 9.1.6).
 //! * pmxcfs repeats that copy when it starts or synchronizes, and never copies the other way.
 
 use quorate_conf::{ClusterConfig, NodeConfig};
@@ -14,35 +17,43 @@ use quorate_engine::NodeId;
 use quorate_scenario::{ExpectedVotes, Operation};
 
 use super::changes::Edit;
-use super::config_file::File;
+use super::config_file::ConfigFile;
+use super::dry_run::DryRun;
 use super::settings::CLUSTER_NAME;
 use super::step::{EditStep, names};
-use super::dry_run::Trial;
 
-pub(super) const FENCING: &str = "Pacemaker or Proxmox HA can fence a node while its corosync is down or without quorum. \
+/// The warning for a procedure that stops corosync on any node.
+pub(super) const FENCING_NOTE: &str = "Pacemaker or Proxmox HA can fence a node while its corosync is down or without quorum. \
     The steps say when to stop and start Pacemaker; 'pcs cluster stop' or 'crm cluster stop' stops it and then corosync, and \
     'start' starts both. With Proxmox HA, first stop pve-ha-lrm on all nodes and then pve-ha-crm, \
     and start both after the last step; skip that if the cluster has no quorum, which a clean stop needs";
 
-/// A node discards the old encryption when its own message returns, without waiting for the other
-/// nodes. It then cannot read a node that has not yet switched (`exec/cfg.c` of corosync).
-pub(super) const NEW_ENCRYPTION: &str = "in rare cases, a reload that changes the encryption \
+/// The warning for a reload that changes the encryption. A node discards the old settings when its
+/// own message returns, without waiting for the other nodes. It then cannot read a node that has
+/// not yet switched (`exec/cfg.c` of corosync).
+pub(super) const ENCRYPTION_NOTE: &str = "in rare cases, a reload that changes the encryption \
     drops a node for some seconds, which the simulation does not show. That node loses quorum, and \
     can be fenced. To be safe, stop Pacemaker or Proxmox HA on all nodes during that reload";
 
-pub(super) const UNCLEAN: &str = "Pacemaker fences a lost node before it starts resources or stops. If fencing fails, 'crm_mon -1' \
+/// The warning for an edit of a cluster in which a node, or the whole network, is down.
+pub(super) const UNCLEAN_NOTE: &str = "Pacemaker fences a lost node before it starts resources or stops. If fencing fails, 'crm_mon -1' \
     keeps showing that node as UNCLEAN: power the node off yourself, and only then run 'stonith_admin --confirm NODE'";
 
-pub(super) const ADDRESSES: &str = "these steps change only corosync's addresses; also check /etc/hosts, and with Pacemaker the \
+/// The warning for an edit of a cluster whose links are all down, as after a move to another
+/// subnet.
+pub(super) const ADDRESSES_NOTE: &str = "these steps change only corosync's addresses; also check /etc/hosts, and with Pacemaker the \
     floating addresses and fence devices";
 
-pub(super) const PROXMOX: &str = "on Proxmox, copy a file to all nodes by saving it as /etc/pve/corosync.conf, which also \
+/// The explanation of how to copy a file to all nodes of a running Proxmox cluster.
+pub(super) const PROXMOX_NOTE: &str = "on Proxmox, copy a file to all nodes by saving it as /etc/pve/corosync.conf, which also \
     reloads it. That misses the nodes whose corosync is stopped, so copy it to /etc/corosync/corosync.conf there";
 
-pub(super) const NAMES: &str = "these steps do not rename anything outside corosync. Pacemaker, Proxmox and DLM also store the \
+/// The warning for an edit that changes the name of the cluster, or the name or id of a node.
+pub(super) const RENAMING_NOTE: &str = "these steps do not rename anything outside corosync. Pacemaker, Proxmox and DLM also store the \
     names or ids of the nodes or of the cluster, so read their manuals first";
 
-/// Whether an edit changes how a cluster manager knows the cluster or one of its nodes.
+/// Returns whether an edit changes a name or id by which a cluster manager knows the cluster or one
+/// of its nodes.
 pub(super) fn changes_identity(edit: &Edit<'_>) -> bool {
     // Pacemaker names a node without `name` after its first address.
     let name = |config: &ClusterConfig, node: &NodeConfig| {
@@ -60,46 +71,51 @@ pub(super) fn changes_identity(edit: &Edit<'_>) -> bool {
         || edit.removed().into_iter().any(has_new_id)
 }
 
-/// Proxmox cannot work with a file that has no version.
-pub(super) fn may_be_proxmox(file: &File) -> bool {
+/// Returns whether a file could belong to a Proxmox cluster. Proxmox cannot work with a file that
+/// has no `config_version`.
+pub(super) fn may_be_proxmox(file: &ConfigFile) -> bool {
     file.version().is_some()
 }
 
-/// Makes `/etc/pve` writable for the reload of a file, if the cluster has no quorum.
+/// Adds a step that lets users of Proxmox install `file` for a reload, if the cluster has no quorum
+/// and `/etc/pve` is therefore read-only.
 ///
-/// Only users of Proxmox lower the expected votes. So that is advised only if the simulation shows
-/// the same cluster after the reload, with and without it.
-pub(super) fn before_reload(trial: &mut Trial, file: &File, node: NodeId) {
-    if trial.has_quorum() || !may_be_proxmox(file) {
+/// The step lowers the expected votes on `node`. Other users skip that step, so it is advised only
+/// if the simulation shows the same cluster after the reload with and without it. Otherwise the
+/// step is that of [`before_copy`].
+pub(super) fn before_reload(dry_run: &mut DryRun, file: &ConfigFile, node: NodeId) {
+    if dry_run.has_quorum() || !may_be_proxmox(file) {
         return;
     }
-    let votes = trial.state()[&node].total_votes;
+    let votes = dry_run.state()[&node].total_votes;
     let lowering = Operation::SetExpected(ExpectedVotes { node, votes });
-    if !trial.gives_quorum_only_until(lowering, &EditStep::reload(file, node)) {
-        return before_copy(trial, file);
+    if !dry_run.gives_quorum_only_until(lowering, &EditStep::reload(file, node)) {
+        return before_copy(dry_run, file);
     }
-    trial.instruct(format!(
+    dry_run.add_manual_step(format!(
         "on Proxmox, /etc/pve is read-only without quorum: make sure that the missing nodes are off, and run \
          'pvecm expected {votes}' on {}",
         names(&file.config, &[node])
     ));
 }
 
-/// Leads a file past `/etc/pve`, if the cluster has no quorum.
-pub(super) fn before_copy(trial: &mut Trial, file: &File) {
-    if !trial.has_quorum() && may_be_proxmox(file) {
-        trial.has_bypassed_pmxcfs = true;
-        trial.instruct(
+/// Adds a step that tells users of Proxmox to copy `file` directly to `/etc/corosync`, if the
+/// cluster has no quorum and `/etc/pve` is therefore read-only.
+pub(super) fn before_copy(dry_run: &mut DryRun, file: &ConfigFile) {
+    if !dry_run.has_quorum() && may_be_proxmox(file) {
+        dry_run.has_bypassed_pmxcfs = true;
+        dry_run.add_manual_step(
             "on Proxmox, /etc/pve is read-only now, so copy to /etc/corosync/corosync.conf in the next step; the file needs a \
              higher config_version than the one in /etc/pve, or Proxmox may put that one back",
         );
     }
 }
 
-/// The steps that are left when corosync has the new file.
-pub(super) fn after_edit(trial: &mut Trial, edit: &Edit<'_>, new: &File) {
-    if trial.has_bypassed_pmxcfs {
-        trial.instruct(format!(
+/// Adds the steps that remain once corosync runs with the new file: Proxmox must get the file if
+/// earlier steps have bypassed `/etc/pve`, and Pacemaker must forget the removed nodes.
+pub(super) fn after_edit(dry_run: &mut DryRun, edit: &Edit<'_>, new: &ConfigFile) {
+    if dry_run.has_bypassed_pmxcfs {
+        dry_run.add_manual_step(format!(
             "on Proxmox, save {} as /etc/pve/corosync.conf on one node, as soon as the cluster has quorum; otherwise the \
              next edit there undoes this one",
             new.name
@@ -107,7 +123,7 @@ pub(super) fn after_edit(trial: &mut Trial, edit: &Edit<'_>, new: &File) {
     }
     for node in edit.removed() {
         if edit.new.nodes().iter().all(|other| other.name != node.name) {
-            trial.instruct(format!(
+            dry_run.add_manual_step(format!(
                 "with Pacemaker, run 'crm_node --force --remove {}' on one running node",
                 node.name
             ));

@@ -1,7 +1,21 @@
-//! Edits the text of a valid corosync.conf, so that an intermediate file keeps the administrator's comments and spelling.
+//! Edits the text of a valid corosync.conf, line by line.
 //!
-//! Each line has a path, such as `totem.token`. A section's braces and comments have the path of the section. Nodes are
-//! numbered by their id, and interfaces by their link: `nodelist.node.3.name`, `totem.interface.1.mcastport`.
+//! The user installs the intermediate files of an edit on the cluster. They should therefore keep
+//! the administrator's comments and spelling, which a file that is generated from the parsed keys
+//! would lose.
+//!
+//! Each line has a *path*, by which it is found. The braces and comments of a section have the path
+//! of the section. Nodes are numbered by their id and interfaces by their link, so that a path
+//! means the same in the old and in the new file:
+//!
+//! ```text
+//! nodelist {              nodelist
+//!     node {              nodelist.node.3
+//!         name: pve3      nodelist.node.3.name
+//!         nodeid: 3       nodelist.node.3.nodeid
+//!     }                   nodelist.node.3
+//! }                       nodelist
+//! ```
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -11,15 +25,17 @@ use quorate_conf::ClusterConfig;
 use super::settings::is_within;
 
 #[derive(Clone, Debug)]
-struct Line {
+struct ConfigLine {
+    /// The full name of the line's key, such as `totem.token`, or else of the line's section.
     path: String,
-    /// `None` for braces, comments and empty lines.
+    /// The value of the line's key. `None` for braces, comments and empty lines.
     value: Option<String>,
-    /// Without the line feed.
+    /// The bytes of the line, without the line feed.
     text: Vec<u8>,
 }
 
-impl Line {
+impl ConfigLine {
+    /// Creates the line `name: value`, where the name is the last part of `path`.
     fn key(path: &str, value: impl Display, indent: &str) -> Self {
         let (_, name) = path.rsplit_once('.').unwrap_or_default();
         Self {
@@ -30,38 +46,42 @@ impl Line {
     }
 }
 
+/// The text of a corosync.conf, in which keys and sections can be changed without touching the
+/// comments and layout of the other lines.
 #[derive(Clone, Debug)]
-pub(super) struct Draft(Vec<Line>);
+pub(super) struct ConfigText(Vec<ConfigLine>);
 
-impl Draft {
-    /// `config` must be the result of parsing `text`.
+impl ConfigText {
+    /// Divides `text` into lines, and gives each line its path. `config` must be the result of
+    /// parsing `text`.
     pub(super) fn new(text: &[u8], config: &ClusterConfig) -> Self {
-        let mut lines: Vec<Line> = Vec::new();
-        // The first line of each open section.
+        let mut lines: Vec<ConfigLine> = Vec::new();
+        // The index of the first line of each section that is still open.
         let mut open: Vec<usize> = Vec::new();
         let mut positions = 0..;
         for text in text.split(|byte| *byte == b'\n') {
             let section = open.last().map_or("", |first| &lines[*first].path);
-            let words = String::from_utf8_lossy(text);
-            let words = if words.trim_start().starts_with('#') {
+            let content = String::from_utf8_lossy(text);
+            let content = if content.trim_start().starts_with('#') {
                 ""
             } else {
-                words.trim()
+                content.trim()
             };
-            let mut line = Line {
+            let mut line = ConfigLine {
                 path: section.to_owned(),
                 value: None,
                 text: text.to_vec(),
             };
-            if let Some((name, _)) = words.split_once('{') {
+            if let Some((name, _)) = content.split_once('{') {
                 line.path = join(section, name);
                 open.push(lines.len());
-            } else if let Some((name, value)) = words.split_once(':') {
+            } else if let Some((name, value)) = content.split_once(':') {
                 line.path = join(section, name);
                 line.value = Some(value.trim().to_owned());
             }
             lines.push(line);
-            if words == "}" {
+            // The number of a node or an interface is certain only at the end of its section.
+            if content == "}" {
                 let section = &mut lines[open.pop().unwrap_or(0)..];
                 if section[0].path == "nodelist.node" {
                     let position = positions.next();
@@ -69,20 +89,21 @@ impl Draft {
                         .nodes()
                         .iter()
                         .find(|node| Some(node.position) == position);
-                    number(section, node.map_or(0, |node| node.id.0));
+                    insert_number(section, node.map_or(0, |node| node.id.0));
                 } else if section[0].path == "totem.interface" {
-                    number(section, link_number(section).unwrap_or(0));
+                    insert_number(section, link_number(section).unwrap_or(0));
                 }
             }
         }
         Self(lines)
     }
 
-    pub(super) fn text(&self) -> Vec<u8> {
+    pub(super) fn to_bytes(&self) -> Vec<u8> {
         Vec::from_iter(self.0.iter().map(|line| &line.text[..])).join(&b'\n')
     }
 
-    /// All values by their paths. Files with the same values differ only in their layout.
+    /// Returns the values of all keys, by their paths. Files with the same values differ only in
+    /// their layout and comments.
     pub(super) fn values(&self) -> BTreeMap<String, String> {
         let lines = self.0.iter();
         lines
@@ -90,6 +111,7 @@ impl Draft {
             .collect()
     }
 
+    /// Returns the value of the key at `path`. If the key is repeated, the last value counts.
     pub(super) fn get(&self, path: &str) -> Option<&str> {
         self.0
             .iter()
@@ -98,41 +120,42 @@ impl Draft {
             .as_deref()
     }
 
-    /// Removes a key or a section.
+    /// Removes the key or the whole section at `path`.
     pub(super) fn remove(&mut self, path: &str) {
         self.0.retain(|line| !is_within(&line.path, path));
     }
 
-    /// Makes a key or a section the same as in another file, which may lack it.
-    pub(super) fn take(&mut self, other: &Self, path: &str) {
+    /// Makes the key or section at `path` the same as in `other`, or removes it if `other` lacks
+    /// it.
+    pub(super) fn copy_from(&mut self, other: &Self, path: &str) {
         let lines = other.0.iter().filter(|line| is_within(&line.path, path));
         self.replace(path, lines.cloned().collect());
     }
 
-    /// Sets a key of an existing section.
+    /// Sets or adds a key. The key's section must exist.
     pub(super) fn set(&mut self, path: &str, value: impl Display) {
         let (section, _) = path.rsplit_once('.').unwrap_or_default();
-        let line = Line::key(path, value, &self.indentation(section));
+        let line = ConfigLine::key(path, value, &self.indentation(section));
         self.replace(path, vec![line]);
     }
 
-    /// Sets `knet_link_priority`, in a new section `interface` if the link has none.
+    /// Sets a link's `knet_link_priority`, and creates a section `interface` if the link has none.
     pub(super) fn set_link_priority(&mut self, link: usize, priority: u8) {
         let section = format!("totem.interface.{link}");
         if !self.0.iter().any(|line| line.path == section) {
             let indent = self.indentation("totem");
-            let brace = |text| Line {
+            let brace = |text| ConfigLine {
                 path: section.clone(),
                 value: None,
                 text: format!("{indent}{text}").into(),
             };
-            let number = Line::key(&format!("{section}.linknumber"), link, &indent.repeat(2));
+            let number = ConfigLine::key(&format!("{section}.linknumber"), link, &indent.repeat(2));
             self.replace(&section, vec![brace("interface {"), number, brace("}")]);
         }
         self.set(&format!("{section}.knet_link_priority"), priority);
     }
 
-    /// The blanks before the first key of a section.
+    /// Returns the blanks before the first key of a section.
     fn indentation(&self, section: &str) -> String {
         let mut keys = self.0.iter().filter(|line| line.value.is_some());
         let first = keys.find(|line| is_within(&line.path, section));
@@ -143,8 +166,9 @@ impl Draft {
             .collect()
     }
 
-    /// A new key or section goes before the closing brace of the innermost section that contains its path.
-    fn replace(&mut self, path: &str, lines: Vec<Line>) {
+    /// Replaces the key or section at `path` by `lines`. If the file does not have `path`, the
+    /// lines go before the closing brace of the innermost section that would contain it.
+    fn replace(&mut self, path: &str, lines: Vec<ConfigLine>) {
         let old = self.0.iter().position(|line| is_within(&line.path, path));
         self.remove(path);
         let outer = self
@@ -160,6 +184,7 @@ impl Draft {
     }
 }
 
+/// Returns the path of the key or section `name` within `section`.
 fn join(section: &str, name: &str) -> String {
     let name = name.trim_end_matches([' ', '\t', ':']);
     if section.is_empty() {
@@ -169,9 +194,11 @@ fn join(section: &str, name: &str) -> String {
     }
 }
 
-fn link_number(interface: &[Line]) -> Option<u32> {
-    let is_number =
-        |line: &&Line| line.path.ends_with(".linknumber") || line.path.ends_with(".ringnumber");
+/// Returns the link that the lines of a section `interface` configure, if they state its number.
+fn link_number(interface: &[ConfigLine]) -> Option<u32> {
+    let is_number = |line: &&ConfigLine| {
+        line.path.ends_with(".linknumber") || line.path.ends_with(".ringnumber")
+    };
     interface
         .iter()
         .rfind(is_number)?
@@ -181,8 +208,9 @@ fn link_number(interface: &[Line]) -> Option<u32> {
         .ok()
 }
 
-/// Inserts the number of a repeated section into the paths of its lines.
-fn number(section: &mut [Line], number: u32) {
+/// Inserts a number into the paths of a section's lines, so that `nodelist.node.name` becomes
+/// `nodelist.node.3.name`.
+fn insert_number(section: &mut [ConfigLine], number: u32) {
     let end = section[0].path.len();
     for line in section {
         line.path.insert_str(end, &format!(".{number}"));

@@ -1,4 +1,9 @@
-//! Carries out steps in the simulation, judges each of them, and writes them as a scenario.
+//! Carries out the steps of an edit in a simulated cluster, and rejects a step that is not safe.
+//!
+//! A step is safe if no node that stays running loses quorum, even for a moment, and if all running
+//! nodes end up in one ring. A [`DryRun`] records each step that has passed, with the state of the
+//! nodes after the step. The printed instructions and the scenario for real daemons both come from
+//! that record. The planner clones a dry run to try different continuations.
 
 use std::collections::BTreeMap;
 
@@ -11,12 +16,13 @@ use thiserror::Error;
 
 use super::step::EditStep;
 
-/// In a larger cluster, this number of nodes stands for all.
-const VARIED_NODES: usize = 8;
+/// The number of nodes that are tried in turn as the node that requests a reload, or that fails. In
+/// a larger cluster, the first nodes stand for all.
+const MAX_VARIED_NODES: usize = 8;
 
-/// Why a stage must not be recommended.
+/// The reason why a step or a stage of an edit must not be recommended.
 #[derive(Clone, Debug, Error)]
-pub(super) enum Setback {
+pub(super) enum Rejection {
     #[error("quorum would be lost at the step \"{0}\"")]
     LosesQuorum(String),
     #[error("a node would stay outside the cluster after the step \"{0}\"")]
@@ -25,26 +31,28 @@ pub(super) enum Setback {
         "votequorum would disable the quorum device, which conflicts with an option that only a restart ends"
     )]
     DisablesDevice,
+    /// The stage is ruled out without a simulation, for the reason that the text gives.
     #[error("{0}")]
     Impossible(&'static str),
     #[error(transparent)]
     Operation(#[from] OperationError),
 }
 
-/// A simulated cluster, and the steps that it has been through.
+/// A simulated cluster, and the steps of an edit that have been carried out in it.
 #[derive(Clone, Debug)]
-pub(super) struct Trial {
+pub(super) struct DryRun {
     pub(super) cluster: Cluster,
-    /// Each step with the state that follows it.
-    steps: Vec<(EditStep, State)>,
-    /// Whether the nodes have got a file that Proxmox's `/etc/pve` lacks.
+    /// Each step with the state of the nodes after the step. The state is empty for a manual step.
+    steps: Vec<(EditStep, NodeStatuses)>,
+    /// Whether a step has copied a file directly to the nodes, so that Proxmox's `/etc/pve` lacks
+    /// that file.
     pub(super) has_bypassed_pmxcfs: bool,
 }
 
-/// The running nodes.
-pub(super) type State = BTreeMap<NodeId, NodeStatus>;
+/// The members, votes and quorum that each running node reports.
+pub(super) type NodeStatuses = BTreeMap<NodeId, NodeStatus>;
 
-impl Trial {
+impl DryRun {
     pub(super) fn new(cluster: Cluster) -> Self {
         let steps = Vec::new();
         Self {
@@ -54,7 +62,7 @@ impl Trial {
         }
     }
 
-    pub(super) fn state(&self) -> State {
+    pub(super) fn state(&self) -> NodeStatuses {
         state(&self.cluster)
     }
 
@@ -66,16 +74,17 @@ impl Trial {
         self.state().values().any(|status| status.quorate)
     }
 
-    /// Whether an operation would give all running nodes quorum, and leave no trace after a step.
+    /// Returns whether `operation` would give all running nodes quorum, and would make no
+    /// difference once `step` has safely followed it. The dry run itself does not change.
     pub(super) fn gives_quorum_only_until(&self, operation: Operation, step: &EditStep) -> bool {
         let compare = || {
             let mut with = self.cluster.clone();
             operate(&mut with, &[operation])?;
             let is_quorate = state(&with).values().all(|status| status.quorate);
-            judge(&mut with, &step.operations, &step.text)?;
+            operate_safely(&mut with, &step.operations, &step.text)?;
             let mut without = self.clone();
             operate(&mut without.cluster, &step.operations)?;
-            Ok::<_, Setback>(is_quorate && without.behaves_like(&with)?)
+            Ok::<_, Rejection>(is_quorate && without.behaves_like(&with)?)
         };
         compare().unwrap_or(false)
     }
@@ -84,13 +93,16 @@ impl Trial {
         self.steps.iter().map(|(step, _)| step)
     }
 
-    /// Adds a [manual step](EditStep::manual).
-    pub(super) fn instruct(&mut self, text: impl AsRef<str>) {
-        self.steps.push((EditStep::manual(text), State::new()));
+    /// Adds an instruction that the user carries out by hand, and that changes nothing in the
+    /// simulated cluster.
+    pub(super) fn add_manual_step(&mut self, text: impl AsRef<str>) {
+        self.steps
+            .push((EditStep::manual(text), NodeStatuses::new()));
     }
 
-    /// Carries out a step that must keep quorum, and must leave all running nodes in one ring.
-    pub(super) fn run(&mut self, step: EditStep) -> Result<(), Setback> {
+    /// Carries out and records a step that must keep quorum, and must leave all running nodes in
+    /// one ring. After an error, the dry run must not be continued.
+    pub(super) fn run(&mut self, step: EditStep) -> Result<(), Rejection> {
         if let [
             Operation::Reload(Reload {
                 file,
@@ -99,45 +111,45 @@ impl Trial {
         ] = &step.operations[..]
         {
             // The node that requests the reload decides the order in which the new votes arrive.
-            for node in self
-                .running()
-                .into_iter()
-                .take(VARIED_NODES)
-                .filter(|node| node != first)
-            {
+            // The user may choose any node, so the other nodes are tried on copies of the cluster.
+            let requesters = self.running().into_iter().take(MAX_VARIED_NODES);
+            for node in requesters.filter(|node| node != first) {
                 let reload = Reload {
                     file: file.clone(),
                     loaded: Some((node, config.clone())),
                 };
-                judge(
+                operate_safely(
                     &mut self.cluster.clone(),
                     &[Operation::Reload(reload)],
                     &step.text,
                 )?;
             }
         }
-        judge(&mut self.cluster, &step.operations, &step.text)?;
+        operate_safely(&mut self.cluster, &step.operations, &step.text)?;
         self.steps.push((step, self.state()));
         Ok(())
     }
 
-    /// Carries out a step of a procedure that stops the cluster.
+    /// Carries out and records a step without requiring quorum, for a procedure that stops the
+    /// whole cluster.
     pub(super) fn run_in_outage(&mut self, step: EditStep) -> Result<(), OperationError> {
         operate(&mut self.cluster, &step.operations)?;
         self.steps.push((step, self.state()));
         Ok(())
     }
 
-    /// Whether the cluster counts votes as another one does, also after the loss of a node.
+    /// Returns whether each node has the same votes and quorum as in the cluster `other`, both as
+    /// the clusters are and after the loss of a node.
     pub(super) fn behaves_like(&self, other: &Cluster) -> Result<bool, OperationError> {
         let votes = |cluster: &Cluster, operations: &[Operation]| {
             let mut cluster = cluster.clone();
             operate(&mut cluster, operations)?;
             let nodes = state(&cluster).into_iter();
-            let votes = nodes.map(|(node, it)| (node, it.quorate, it.total_votes, it.quorum));
+            let votes = nodes
+                .map(|(node, status)| (node, status.quorate, status.total_votes, status.quorum));
             Ok::<_, OperationError>(Vec::from_iter(votes))
         };
-        let nodes = self.running().into_iter().take(VARIED_NODES);
+        let nodes = self.running().into_iter().take(MAX_VARIED_NODES);
         let losses = nodes.map(|node| vec![Operation::PowerOff(vec![node])]);
         for operations in std::iter::once(Vec::new()).chain(losses) {
             if votes(&self.cluster, &operations)? != votes(other, &operations)? {
@@ -147,7 +159,8 @@ impl Trial {
         Ok(true)
     }
 
-    /// The tables `[[step]]`. Each printed step is a comment, followed by its operations and the state that they lead to.
+    /// Returns the recorded steps as the tables `[[step]]` of a scenario. Each instruction becomes
+    /// a comment, followed by its operations and by the state that they must lead to.
     pub(super) fn scenario(&self) -> String {
         let mut text = String::new();
         for (number, (step, state)) in (1..).zip(&self.steps) {
@@ -164,8 +177,9 @@ impl Trial {
     }
 }
 
-/// One table for each group of nodes that are in the same state.
-fn expectations(state: &State) -> Vec<String> {
+/// Returns the elements of a scenario's `expect`: an inline table for each group of nodes that are
+/// in the same state.
+fn expectations(state: &NodeStatuses) -> Vec<String> {
     let mut groups: BTreeMap<_, Vec<u32>> = BTreeMap::new();
     for (node, status) in state {
         let group = (
@@ -182,13 +196,14 @@ fn expectations(state: &State) -> Vec<String> {
     tables.collect()
 }
 
-fn state(cluster: &Cluster) -> State {
+fn state(cluster: &Cluster) -> NodeStatuses {
     let nodes = cluster.nodes();
     nodes
         .filter_map(|node| Some((node, cluster.votequorum(node)?)))
         .collect()
 }
 
+/// Applies operations at the same instant, and runs the cluster until it is idle.
 fn operate(cluster: &mut Cluster, operations: &[Operation]) -> Result<(), OperationError> {
     for operation in operations {
         cluster.operate(operation)?;
@@ -198,7 +213,14 @@ fn operate(cluster: &mut Cluster, operations: &[Operation]) -> Result<(), Operat
     Ok(())
 }
 
-fn judge(cluster: &mut Cluster, operations: &[Operation], step: &str) -> Result<(), Setback> {
+/// Applies operations, and fails if a node loses quorum, if votequorum disables the quorum device,
+/// or if the running nodes do not end up in one ring. `step` is the instruction that an error
+/// quotes.
+fn operate_safely(
+    cluster: &mut Cluster,
+    operations: &[Operation],
+    step: &str,
+) -> Result<(), Rejection> {
     let before = state(cluster);
     operate(cluster, operations)?;
     let after = state(cluster);
@@ -210,13 +232,13 @@ fn judge(cluster: &mut Cluster, operations: &[Operation], step: &str) -> Result<
             && record.node.is_some_and(must_stay_quorate)
     });
     if has_lost_quorum || after.is_empty() {
-        return Err(Setback::LosesQuorum(step.to_owned()));
+        return Err(Rejection::LosesQuorum(step.to_owned()));
     }
     let mut engines = after.keys().filter_map(|node| cluster.engine(*node));
     if engines
         .any(|engine| engine.runtime_keys().get("qdevice_can_operate") == Some(&KeyValue::U8(0)))
     {
-        return Err(Setback::DisablesDevice);
+        return Err(Rejection::DisablesDevice);
     }
     let has_started = operations.iter().all(|operation| match operation {
         Operation::Up(nodes) => nodes.iter().all(|node| after.contains_key(node)),
@@ -228,6 +250,6 @@ fn judge(cluster: &mut Cluster, operations: &[Operation], step: &str) -> Result<
     if has_started && after.values().all(has_joined) {
         Ok(())
     } else {
-        Err(Setback::DoesNotJoin(step.to_owned()))
+        Err(Rejection::DoesNotJoin(step.to_owned()))
     }
 }

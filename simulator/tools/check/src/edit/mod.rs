@@ -1,29 +1,34 @@
-//! `--from`: the steps that give a running cluster a new file.
+//! Plans the steps that give a running cluster a new corosync.conf, for `quorate check --from`.
 //!
-//! A *stage* takes the cluster from one file to the next. Most edits are a single stage. corosync applies a file entirely or
-//! not at all, so an edit with a change that it refuses needs intermediate files. So does an edit that would lose quorum.
+//! A *stage* takes the cluster from one file to the next, and most edits are a single stage. But
+//! corosync applies a file entirely or not at all, so an edit with a change that corosync refuses
+//! needs intermediate files. So does an edit that would lose quorum if it were made at once.
+//!
+//! The planner has no rules about which steps keep quorum. It carries out each proposed step in a
+//! simulated cluster, which is called a *dry run*, and prints only steps that have passed.
 //!
 //! | module | job |
 //! |---|---|
 //! | `changes`, `settings` | compare two files |
 //! | `step`, `preconditions`, `verification` | word the steps |
-//! | `managers` | adds what Pacemaker and Proxmox need |
+//! | `cluster_managers` | adds what Pacemaker and Proxmox need |
 //! | `stage` | orders the steps between two files |
-//! | `trial` | simulates and records steps; a step exists only as part of a trial |
-//! | `plan`, `candidates`, `draft` | search for intermediate files |
+//! | `dry_run` | simulates the steps, and records those that pass |
+//! | `plan`, `candidates` | search for intermediate files |
+//! | `config_file`, `config_text` | represent and edit those files |
 //! | `verdict` | chooses the recommendation, and says what it promises |
 
 mod candidates;
 mod changes;
-mod config_text;
-mod config_file;
 mod cluster_managers;
+mod config_file;
+mod config_text;
+mod dry_run;
 mod plan;
 mod preconditions;
 mod settings;
 mod stage;
 mod step;
-mod dry_run;
 mod verdict;
 mod verification;
 
@@ -36,24 +41,25 @@ use quorate_engine::NodeId;
 use quorate_scenario::Operation;
 use serde::Serialize;
 
-use crate::failures::{SimulatedFailure, Subject};
+use crate::failures::{Baseline, SimulatedFailure};
 use changes::Edit;
-use config_file::File;
-use dry_run::Trial;
+use config_file::ConfigFile;
+use dry_run::DryRun;
 
-/// The kind of a recommendation, from the least to the most disruptive.
+/// The way in which `quorate check --from` recommends to apply an edit, from the least to the most
+/// disruptive.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Procedure {
-    /// The files have the same keys.
+    /// Nothing needs to be done, because the old and the new file have the same settings.
     Nothing,
     /// The cluster reloads the new file.
     Reload,
     /// corosync restarts on one node at a time.
     Restart,
-    /// The cluster reloads intermediate files first.
+    /// The cluster reloads one or more intermediate files before the new file.
     Stages,
-    /// The edit keeps quorum only if what `--down` names is repaired first.
+    /// The edit keeps quorum only if the failures that `--down` names are repaired first.
     Repair,
     /// corosync stops on all nodes before it starts again on any.
     Stop,
@@ -61,33 +67,38 @@ pub enum Procedure {
     Unknown,
 }
 
-/// An edit to plan.
-struct Task<'a> {
-    old: &'a File,
-    new: &'a File,
-    /// What has failed before the edit, and stays so.
+/// The problem that the planner solves: the old and the new corosync.conf, and the simulated
+/// clusters at the start and at the goal.
+struct EditTask<'a> {
+    old: &'a ConfigFile,
+    new: &'a ConfigFile,
+    /// The failures that `--down` names, which exist before the edit and during its steps.
     down: &'a [SimulatedFailure],
+    /// Whether the quorum device's server is down before the edit.
     is_server_down: bool,
-    /// The operations that start the old cluster and cause those failures.
+    /// The operations that start the cluster with the old file, and cause the failures of `down`.
     setup: Vec<Operation>,
-    /// The old cluster, with the preconditions of the edit as its first steps.
-    start: Trial,
-    /// A cluster that has started with the new file. The table of failures describes it.
+    /// The dry run from which every plan continues: the cluster with the old file, and the manual
+    /// preparations for the edit as the first steps.
+    start: DryRun,
+    /// A cluster that has started with the new file. The table of failures describes this cluster,
+    /// so the edited cluster should behave like it.
     goal: Cluster,
 }
 
-impl<'a> Task<'a> {
+impl<'a> EditTask<'a> {
+    /// Starts one simulated cluster with the old file and one with the new file.
     fn new(
-        old: &'a File,
-        new: &'a File,
+        old: &'a ConfigFile,
+        new: &'a ConfigFile,
         down: &'a [SimulatedFailure],
     ) -> Result<Self, OperationError> {
-        let running = Subject::start(&old.config, down)?;
+        let running = Baseline::start(&old.config, down)?;
         let still_down = crate::down::after_edit(down, &old.config, &new.config);
-        let mut start = Trial::new(running.complete);
+        let mut start = DryRun::new(running.cluster);
         let down_nodes = Vec::from_iter(down.iter().filter_map(SimulatedFailure::node));
         for text in preconditions::of_edit(&Edit::new(&old.config, &new.config), &down_nodes) {
-            start.instruct(text);
+            start.add_manual_step(text);
         }
         Ok(Self {
             old,
@@ -96,7 +107,7 @@ impl<'a> Task<'a> {
             is_server_down: running.setup.contains(&Operation::QnetdDown),
             setup: running.setup,
             start,
-            goal: Subject::start(&new.config, &still_down)?.complete,
+            goal: Baseline::start(&new.config, &still_down)?.cluster,
         })
     }
 
@@ -108,7 +119,8 @@ impl<'a> Task<'a> {
         self.down.contains(&SimulatedFailure::Link(link as u8))
     }
 
-    /// The one link that carries the traffic in knet's passive mode: the first with the highest priority.
+    /// Returns the link that carries the traffic in knet's passive mode: the working link with the
+    /// highest priority, and among equal links the first. Returns `None` in other modes.
     fn link_in_use(&self, config: &ClusterConfig) -> Option<usize> {
         if !config.is_passive() {
             return None;
@@ -117,11 +129,13 @@ impl<'a> Task<'a> {
             .links()
             .into_iter()
             .filter(|link| !self.is_link_down(*link));
+        // `max_by_key` returns the last of equal links, so reverse their order.
         working
             .rev()
             .max_by_key(|link| config.pings(*link).map(|pings| pings.priority))
     }
 
+    /// Returns the nodes of a configuration that `--down` does not name.
     fn startable_nodes(&self, config: &ClusterConfig) -> Vec<NodeId> {
         let nodes = config.nodes().iter().map(|node| node.id);
         nodes.filter(|node| !self.is_node_down(*node)).collect()

@@ -1,111 +1,125 @@
 //! Searches for the fewest stages that lead to the new file and keep quorum.
 //!
-//! The search is breadth-first over files. `candidates` proposes the next files, `stage` knows the steps between two files,
-//! and the simulation decides whether those steps are safe. No rule about quorum is repeated here.
+//! The planner first tries to install the new file directly. If that fails, it searches
+//! breadth-first over intermediate files. `candidates` proposes the next files, `stage` knows the
+//! steps between two files, and the simulation decides whether those steps are safe. No rule about
+//! quorum is repeated here.
+//!
+//! For example, three nodes cannot become seven by one reload, because the quorum would rise to
+//! four votes before any new node runs. The search then tries a file with one more node, and from
+//! each file that it reaches safely, it tries the new file again.
 
 use std::collections::{BTreeSet, VecDeque};
 
 use quorate_conf::ClusterConfig;
 
 use super::candidates::candidates;
-use super::changes::{Edit, Need};
-use super::config_text::Draft;
-use super::config_file::File;
-use super::settings::CONFIG_VERSION;
+use super::changes::Edit;
+use super::config_file::ConfigFile;
+use super::config_text::ConfigText;
+use super::dry_run::{DryRun, Rejection};
+use super::settings::{CONFIG_VERSION, Need};
 use super::stage::{Stage, restart};
 use super::step::EditStep;
-use super::dry_run::{Setback, Trial};
-use super::{Procedure, Task};
+use super::{EditTask, Procedure};
 
-/// The search gives up when it has reached this number of intermediate files.
-const MOST_FILES: usize = 400;
+/// The search for a plan gives up when it has reached more than this number of different files.
+const MAX_FILES: usize = 400;
 
-/// A simulated procedure.
+/// A procedure for an edit, all of whose steps have been simulated.
 pub(super) struct Plan {
     pub(super) procedure: Procedure,
-    pub(super) trial: Trial,
-    /// The intermediate files in their order.
-    pub(super) stages: Vec<File>,
+    /// The steps of the procedure, and the simulated cluster after them.
+    pub(super) dry_run: DryRun,
+    /// The files that the cluster reloads before the new file, in their order.
+    pub(super) stages: Vec<ConfigFile>,
 }
 
-/// Why there is no plan that keeps quorum.
+/// The reason why the search has found no plan that keeps quorum.
 pub(super) enum NoPlan {
-    /// All proposals have been tried. This speaks against a single stage.
-    Exhausted(Setback),
+    /// All proposed intermediate files have been tried. The value says why the new file cannot be
+    /// installed directly.
+    Exhausted(Rejection),
+    /// The search has given up after [`MAX_FILES`] files, so a plan may still exist.
     TooManyFiles,
 }
 
-pub(super) fn keeping_quorum(task: &Task<'_>) -> Result<Plan, NoPlan> {
+/// Returns a plan that applies the edit to the running cluster without losing quorum, with as few
+/// intermediate files as the search can find.
+pub(super) fn keeping_quorum(task: &EditTask<'_>) -> Result<Plan, NoPlan> {
     let direct = Stage::new(task, task.old, task.new);
     let edit = Edit::new(&task.old.config, &task.new.config);
     let has_new_address = edit
         .changes
         .iter()
         .any(|change| matches!(change.need, Need::NewAddress { .. }));
-    let (procedure, trial) = if has_new_address {
+    let (procedure, dry_run) = if has_new_address {
         (Procedure::Restart, direct.by_restarts(&task.start))
     } else if edit.needs(Need::Restart) {
         (Procedure::Restart, direct.by_reload(&task.start))
     } else {
         (Procedure::Reload, direct.by_reload(&task.start))
     };
-    let stages = Vec::new();
-    let plan = trial.and_then(|trial| {
-        complete(
-            task,
-            Plan {
-                procedure,
-                trial,
-                stages,
-            },
-        )
+    let plan = dry_run.map(|dry_run| Plan {
+        procedure,
+        dry_run,
+        stages: Vec::new(),
     });
-    plan.or_else(|setback| in_stages(task, setback))
+    let plan = plan.and_then(|plan| add_final_steps(task, plan));
+    plan.or_else(|rejection| in_stages(task, rejection))
 }
 
-fn in_stages(task: &Task<'_>, setback: Setback) -> Result<Plan, NoPlan> {
-    let identity = |draft: &Draft| {
-        let mut values = draft.values();
+/// Searches breadth-first for intermediate files that lead to the new file by reloads. `rejection`
+/// is the reason why a single stage has failed, and is returned if the search fails too.
+fn in_stages(task: &EditTask<'_>, rejection: Rejection) -> Result<Plan, NoPlan> {
+    // Files that differ only in their version or layout count as the same file.
+    let identity = |text: &ConfigText| {
+        let mut values = text.values();
         values.remove(CONFIG_VERSION);
         values
     };
-    let mut reached = BTreeSet::from([identity(&task.old.draft), identity(&task.new.draft)]);
+    let mut reached = BTreeSet::from([identity(&task.old.text), identity(&task.new.text)]);
+    // Each entry has the intermediate files so far, and the dry run that has installed them.
     let mut queue = VecDeque::from([(Vec::new(), task.start.clone())]);
     while let Some((earlier, before)) = queue.pop_front() {
-        if reached.len() > MOST_FILES {
+        if reached.len() > MAX_FILES {
             return Err(NoPlan::TooManyFiles);
         }
         let current = earlier.last().unwrap_or(task.old);
-        for draft in candidates(task, current) {
-            if reached.contains(&identity(&draft)) {
+        for text in candidates(task, current) {
+            if reached.contains(&identity(&text)) {
                 continue;
             }
-            let file = File::of_stage(earlier.len() + 1, draft, task.old, task.new);
+            let file = ConfigFile::of_stage(earlier.len() + 1, text, task.old, task.new);
             let Some(file) = file.filter(|file| is_sound(task, &file.config)) else {
                 continue;
             };
-            let Ok(trial) = Stage::new(task, current, &file).by_reload(&before) else {
+            let Ok(dry_run) = Stage::new(task, current, &file).by_reload(&before) else {
                 continue;
             };
-            reached.insert(identity(&file.draft));
-            let last = Stage::new(task, &file, task.new).by_reload(&trial);
+            // The file counts as reached only here: a file that fails from one predecessor may work
+            // from another.
+            reached.insert(identity(&file.text));
+            let last = Stage::new(task, &file, task.new).by_reload(&dry_run);
             let stages = [&earlier[..], &[file]].concat();
-            let plan = last.map(|trial| Plan {
+            let plan = last.map(|dry_run| Plan {
                 procedure: Procedure::Stages,
-                trial,
+                dry_run,
                 stages: stages.clone(),
             });
-            match plan.and_then(|plan| complete(task, plan)) {
+            match plan.and_then(|plan| add_final_steps(task, plan)) {
                 Ok(plan) => return Ok(plan),
-                Err(_) => queue.push_back((stages, trial)),
+                Err(_) => queue.push_back((stages, dry_run)),
             }
         }
     }
-    Err(NoPlan::Exhausted(setback))
+    Err(NoPlan::Exhausted(rejection))
 }
 
-/// Whether a cluster may run with an intermediate file: it must have no fault that the administrator's files lack.
-fn is_sound(task: &Task<'_>, config: &ClusterConfig) -> bool {
+/// Returns whether a cluster may run with an intermediate configuration. It must let all nodes
+/// start, must not put two links on one address and port, and must have no risk of a split brain or
+/// fault of the quorum device that the user's own files lack.
+fn is_sound(task: &EditTask<'_>, config: &ClusterConfig) -> bool {
     let own = [&task.old.config, &task.new.config];
     let split_brain_keys = |config: &ClusterConfig| {
         let advice = config
@@ -114,7 +128,8 @@ fn is_sound(task: &Task<'_>, config: &ClusterConfig) -> bool {
             .filter(|advice| advice.split_brain);
         BTreeSet::from_iter(advice.map(|advice| advice.key))
     };
-    // The device must work as before or afterwards, and must not lose the node on which its server runs.
+    // The device must work as with the old or the new file, and must not lose the node on which its
+    // server runs.
     let device = |config: &ClusterConfig| {
         let host = config.keys().get("quorum.device.net.host").cloned();
         (
@@ -138,25 +153,27 @@ fn is_sound(task: &Task<'_>, config: &ClusterConfig) -> bool {
         && (!config.has_device() || own.iter().any(|own| device(own) == device(config)))
 }
 
-/// Adds the steps after which the cluster behaves as if it had started with the new file, which the table assumes.
-fn complete(task: &Task<'_>, mut plan: Plan) -> Result<Plan, Setback> {
+/// Adds the steps after which the cluster behaves as if it had started with the new file, which the
+/// table of failures assumes. These are a second reload if knet's ping timers are outdated, and a
+/// restart of each node if that is needed, is safe and helps.
+fn add_final_steps(task: &EditTask<'_>, mut plan: Plan) -> Result<Plan, Rejection> {
     let new = &task.new.config;
-    let running = plan.trial.running();
+    let running = plan.dry_run.running();
     let has_old_timers = running.iter().any(|node| {
-        let config = plan.trial.cluster.running_config(*node);
+        let config = plan.dry_run.cluster.running_config(*node);
         new.links()
             .into_iter()
             .any(|link| config.pings(link) != new.pings(link))
     });
     if has_old_timers {
-        plan.trial
+        plan.dry_run
             .run(EditStep::reload_again(task.new, running[0]))?;
     }
-    if !plan.trial.behaves_like(&task.goal)? {
-        let mut restarted = plan.trial.clone();
+    if !plan.dry_run.behaves_like(&task.goal)? {
+        let mut restarted = plan.dry_run.clone();
         let restarts = restart(&mut restarted, new, &running);
         if restarts.is_ok() && restarted.behaves_like(&task.goal)? {
-            plan.trial = restarted;
+            plan.dry_run = restarted;
             plan.procedure = plan.procedure.max(Procedure::Restart);
         }
     }

@@ -1,5 +1,9 @@
-//! What must be true of the machines before corosync gets a file. corosync checks none of it on the other nodes: a reload
-//! prints "Done" if it has succeeded on the local node alone.
+//! Words the manual steps that prepare the machines for a new corosync.conf.
+//!
+//! A file can need an encryption key, a plugin, a directory, an address or an open port on every
+//! node. corosync checks none of that on the other nodes: a reload prints "Done" if it has
+//! succeeded on the local node alone. The simulation cannot check it either, and assumes that the
+//! user has followed these steps.
 
 use quorate_conf::{ClusterConfig, Transport};
 use quorate_engine::NodeId;
@@ -9,7 +13,7 @@ use super::settings::CLUSTER_NAME;
 use super::step::names;
 use crate::down::has_same_server;
 
-/// The steps before the first stage of an edit.
+/// Returns the manual steps that precede the whole edit. `down` lists the nodes that have failed.
 pub(super) fn of_edit(edit: &Edit<'_>, down: &[NodeId]) -> Vec<String> {
     let mut steps = Vec::new();
     if !down.is_empty() {
@@ -39,6 +43,8 @@ pub(super) fn of_edit(edit: &Edit<'_>, down: &[NodeId]) -> Vec<String> {
     steps
 }
 
+/// Returns the step that makes sure that all nodes have the same key file, if the edit changes the
+/// encryption or adds a node to an encrypted cluster.
 fn key(edit: &Edit<'_>) -> Option<String> {
     let file = edit.new.key_file()?;
     let compare = format!("'sha256sum {file}' must print the same sum on all nodes");
@@ -59,6 +65,8 @@ fn key(edit: &Edit<'_>) -> Option<String> {
     }
 }
 
+/// Returns the steps that prepare the server, the certificates and the heuristics of the quorum
+/// device, as far as the edit affects them.
 fn device(edit: &Edit<'_>) -> Vec<String> {
     let mut steps = Vec::new();
     let Some(device) = edit.new.device() else {
@@ -96,8 +104,11 @@ fn device(edit: &Edit<'_>) -> Vec<String> {
     steps
 }
 
-/// The steps before a stage installs its file, and after the nodes that the stage removes have stopped. What the
-/// `first` file of the whole edit uses needs no preparation.
+/// Returns the manual steps that precede the installation of one stage's file, such as adding an
+/// address or opening a port. They follow the stop of the nodes that the stage removes.
+///
+/// `first` is the configuration from before the whole edit. The addresses and ports that it uses
+/// need no preparation.
 pub(super) fn of_stage(edit: &Edit<'_>, first: &ClusterConfig) -> Vec<String> {
     let mut steps = Vec::new();
     let addresses = edit

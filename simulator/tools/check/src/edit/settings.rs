@@ -1,14 +1,38 @@
-//! What it takes to change a key outside the node list, with corosync 3.1.7 and corosync-qdevice 3.0.
+//! Lists what it takes to change each key outside the node list, with corosync 3.1.7 and
+//! corosync-qdevice 3.0.
 //!
-//! `tests/simulator/conformance/check_edits.rs` compares these tables with real daemons. Any other key is unknown, even if
-//! corosync's source suggests an answer.
+//! `tests/simulator/conformance/check_edits.rs` compares these tables with real daemons. The effect
+//! of any other key counts as unknown, even if corosync's source suggests an answer.
 
-use super::changes::Need;
+use quorate_engine::NodeId;
+
+/// What an administrator must do so that one change of corosync.conf takes effect.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Need {
+    /// A reload of the file applies the change.
+    Reload,
+    /// The file must be reloaded while corosync-qdevice is stopped on all nodes.
+    DeviceRestart,
+    /// corosync must restart, on one node at a time.
+    Restart,
+    /// A node's address on a link changes, so the node or the link must be removed and added again.
+    /// Restarts also work while another link connects the nodes.
+    NewAddress { node: NodeId, link: usize },
+    /// A link's port or protocol changes, so the link must be removed and added again.
+    NewSocket { link: usize },
+    /// corosync must stop on all nodes before it starts again on any node.
+    Stop,
+    /// The need is unknown, because it depends on the address of a host name that does not resolve
+    /// here.
+    Hosts,
+    /// The need is unknown, because the change has not been compared with real daemons.
+    Unknown,
+}
 
 pub(super) const CONFIG_VERSION: &str = "totem.config_version";
 pub(super) const CLUSTER_NAME: &str = "totem.cluster_name";
 
-/// The keys that decide how packets are encrypted. A reload applies them.
+/// The keys that decide how packets are encrypted. A reload applies changes of these keys.
 pub(super) const ENCRYPTION: [&str; 6] = [
     "totem.secauth",
     "totem.crypto_cipher",
@@ -18,7 +42,7 @@ pub(super) const ENCRYPTION: [&str; 6] = [
     "totem.key",
 ];
 
-/// Other keys and sections that a reload applies.
+/// The keys and sections whose changes a reload applies, apart from those for encryption and links.
 const APPLIED: [&str; 22] = [
     "totem.token",
     "totem.token_coefficient",
@@ -44,7 +68,7 @@ const APPLIED: [&str; 22] = [
     "logging",
 ];
 
-/// The keys of `totem.interface` that a reload applies.
+/// The keys in a section `totem.interface` whose changes a reload applies.
 const APPLIED_TO_LINK: [&str; 4] = [
     "knet_link_priority",
     "knet_ping_interval",
@@ -52,7 +76,8 @@ const APPLIED_TO_LINK: [&str; 4] = [
     "knet_pong_count",
 ];
 
-/// Keys that corosync reads only at its start, and in which running nodes may differ.
+/// The keys that corosync reads only at its start. Running nodes may differ in these keys, so the
+/// nodes can restart one at a time.
 pub(super) const READ_AT_START: [&str; 7] = [
     CLUSTER_NAME,
     "totem.link_mode",
@@ -63,6 +88,7 @@ pub(super) const READ_AT_START: [&str; 7] = [
     "quorum.auto_tie_breaker_node",
 ];
 
+/// Returns what it takes to apply a change of a key outside the node list.
 pub(super) fn need_of(key: &str) -> Need {
     let is_listed = |paths: &[&str]| paths.iter().any(|path| is_within(key, path));
     let is_of_link = link_key(key).is_some_and(|(_, name)| APPLIED_TO_LINK.contains(&name));
@@ -77,13 +103,14 @@ pub(super) fn need_of(key: &str) -> Need {
     }
 }
 
-/// Divides `totem.interface.1.mcastport` into the link's number and the name.
+/// Divides a key such as `totem.interface.1.mcastport` into the link's number and the last name.
+/// Returns `None` for a key outside `totem.interface`.
 pub(super) fn link_key(key: &str) -> Option<(usize, &str)> {
     let (link, name) = key.strip_prefix("totem.interface.")?.split_once('.')?;
     Some((link.parse().ok()?, name))
 }
 
-/// Whether a key is `path` itself, or is in the section `path`.
+/// Returns whether `key` equals `path`, or is inside the section `path`.
 pub(super) fn is_within(key: &str, path: &str) -> bool {
     let rest = key.strip_prefix(path);
     rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))

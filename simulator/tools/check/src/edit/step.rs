@@ -1,19 +1,22 @@
-//! The steps of a procedure.
+//! The steps of a procedure, each as an instruction for the user and as operations of the
+//! simulation.
 //!
-//! Each constructor writes a step's sentence and its operations side by side. Nothing else creates either, so the printed
-//! steps, the simulated steps and the scenario cannot differ.
+//! Each constructor writes a step's sentence and its operations side by side. Nothing else creates
+//! either, so the printed steps, the simulated steps and the scenario cannot differ.
 
 use quorate_conf::{ClusterConfig, escape};
 use quorate_engine::NodeId;
 use quorate_scenario::{Device, DeviceAction, Link, Operation, OwnConfig, Reload};
 
-use super::config_file::File;
+use super::config_file::ConfigFile;
 
+/// One step in applying an edit: the instruction for the user, and the operations that simulate it.
 #[derive(Clone, Debug)]
 pub(super) struct EditStep {
-    /// A list of commands has a line for each.
+    /// The instruction for the user. If it lists commands, each command has its own line.
     pub(super) text: String,
-    /// They run together, once the cluster is idle after the previous step.
+    /// The operations that simulate the step. They run together, once the cluster is idle after the
+    /// previous step.
     pub(super) operations: Vec<Operation>,
 }
 
@@ -25,11 +28,13 @@ impl EditStep {
         }
     }
 
-    /// A step that prepares or observes the machines, and changes nothing in a running daemon.
+    /// Returns a step in which the user prepares or observes the machines. It changes nothing in a
+    /// running daemon, and so has no operations.
     pub(super) fn manual(text: impl AsRef<str>) -> Self {
         Self::new(text, [])
     }
 
+    /// Returns the step that shuts corosync down cleanly on `nodes`.
     pub(super) fn stop(config: &ClusterConfig, nodes: &[NodeId]) -> Self {
         let text = format!(
             "stop corosync on {} (with Pacemaker, first stop Pacemaker {})",
@@ -43,13 +48,16 @@ impl EditStep {
         Self::new(text, [Operation::Leave(nodes.to_vec())])
     }
 
+    /// Returns the step that stops corosync for good on a node that leaves the cluster.
     pub(super) fn retire(config: &ClusterConfig, node: NodeId) -> Self {
         let mut step = Self::stop(config, &[node]);
         step.text += ", and make sure that it never starts with the old file again";
         step
     }
 
-    /// systemd stops corosync-qdevice and Pacemaker with corosync, but starts neither with corosync.
+    /// Returns the step that starts corosync on `nodes`, with corosync-qdevice if the cluster has a
+    /// quorum device. The text names each daemon, because systemd stops corosync-qdevice and
+    /// Pacemaker with corosync, but starts neither with corosync.
     pub(super) fn start(config: &ClusterConfig, nodes: &[NodeId]) -> Self {
         let mut operations = vec![Operation::Up(nodes.to_vec())];
         let mut daemons = "corosync";
@@ -70,7 +78,8 @@ impl EditStep {
         Self::new(text, operations)
     }
 
-    pub(super) fn reload(file: &File, on: NodeId) -> Self {
+    /// Returns the step that copies a file to all nodes, and requests a reload on the node `on`.
+    pub(super) fn reload(file: &ConfigFile, on: NodeId) -> Self {
         let text = format!(
             "{}, then run 'corosync-cfgtool -R' on one running node",
             copy(file)
@@ -78,18 +87,22 @@ impl EditStep {
         Self::new(text, [install(file, on)])
     }
 
-    pub(super) fn reload_again(file: &File, on: NodeId) -> Self {
+    /// Returns the step that reloads the installed file once more, to update knet's ping timers.
+    pub(super) fn reload_again(file: &ConfigFile, on: NodeId) -> Self {
         let text = "run 'corosync-cfgtool -R' a second time: up to corosync 3.1.10, a reload computes knet's ping \
                     timers from the previous token timeout";
         Self::new(text, [install(file, on)])
     }
 
-    /// For a cluster in which no node runs. `stopped` is any of its nodes.
-    pub(super) fn copy_while_stopped(file: &File, stopped: NodeId) -> Self {
+    /// Returns the step that copies a file to all nodes while corosync runs on none of them.
+    /// `stopped` is any node of the cluster.
+    pub(super) fn copy_while_stopped(file: &ConfigFile, stopped: NodeId) -> Self {
         Self::new(copy(file), [install(file, stopped)])
     }
 
-    pub(super) fn copy_without_reload(file: &File) -> Self {
+    /// Returns the step that copies a file to all nodes of a running cluster. Each node reads the
+    /// file only at its next start.
+    pub(super) fn copy_without_reload(file: &ConfigFile) -> Self {
         let operations = file.config.nodes().iter().map(|node| {
             Operation::OwnConfig(OwnConfig {
                 node: node.id,
@@ -120,7 +133,8 @@ impl EditStep {
         )
     }
 
-    /// For a link that has failed only because the machines have left its old addresses.
+    /// Returns the step that makes a link work again with its new addresses. The link has failed
+    /// only because the machines have left the old addresses.
     pub(super) fn move_link(config: &ClusterConfig, link: u8) -> Self {
         let nodes = config.nodes().iter().map(|node| node.id);
         Self::new(
@@ -131,7 +145,8 @@ impl EditStep {
         )
     }
 
-    /// For a server that replaces one that is down.
+    /// Returns the step that starts a new server for the quorum device, in place of a server that
+    /// is down.
     pub(super) fn start_server() -> Self {
         Self::new(
             "make sure that the new corosync-qnetd runs",
@@ -140,18 +155,20 @@ impl EditStep {
     }
 }
 
-fn copy(file: &File) -> String {
+fn copy(file: &ConfigFile) -> String {
     format!("copy {} to corosync.conf on all nodes", file.name)
 }
 
-/// Replaces the file on all nodes, and reloads it if corosync runs on the given node.
-fn install(file: &File, on: NodeId) -> Operation {
+/// Returns the operation that replaces the file on all nodes, and reloads the file if corosync runs
+/// on the node `on`.
+fn install(file: &ConfigFile, on: NodeId) -> Operation {
     Operation::Reload(Reload {
         file: file.stored_name.clone(),
         loaded: Some((on, Box::new(file.config.clone()))),
     })
 }
 
+/// Returns the operations that start or stop corosync-qdevice on `nodes`.
 fn set_devices(nodes: &[NodeId], is_enabled: bool) -> impl Iterator<Item = Operation> {
     let action = DeviceAction::Enabled(is_enabled);
     nodes
@@ -159,7 +176,8 @@ fn set_devices(nodes: &[NodeId], is_enabled: bool) -> impl Iterator<Item = Opera
         .map(move |&node| Operation::Qdevice(Device { node, action }))
 }
 
-/// `pve1, pve2`, or `all nodes`.
+/// Lists the names of nodes, such as `pve1, pve2`, or returns `all nodes` for a whole cluster of
+/// several nodes.
 pub(super) fn names(config: &ClusterConfig, nodes: &[NodeId]) -> String {
     if nodes.len() > 1 && nodes.len() == config.nodes().len() {
         return "all nodes".to_owned();

@@ -1,55 +1,70 @@
-//! Chooses the recommendation for an edit, and says what it promises.
+//! Chooses the recommended procedure for an edit, and says what the procedure promises.
+//!
+//! The choice is the first of these that applies:
+//!
+//! * Nothing is to be done if the files have the same settings.
+//! * No procedure is recommended if the edit cannot be simulated reliably.
+//! * A plan that keeps quorum is recommended if `plan` finds one.
+//! * The user should repair the cluster first if only the failures of `--down` prevent such a plan.
+//! * Otherwise the whole cluster must stop.
+//!
+//! The printed steps, the JSON and the scenario all come from the same dry run of the chosen plan.
 
 use quorate_cluster::OperationError;
 use quorate_conf::{Advice, ClusterConfig, escape};
 use quorate_scenario::Operation;
 use serde::Serialize;
 
-use super::changes::{Change, Edit, Need, ReloadEffect};
-use super::config_file::File;
-use super::cluster_managers::{self, ADDRESSES, FENCING, NAMES, NEW_ENCRYPTION, PROXMOX, UNCLEAN};
+use super::changes::{Change, Edit, ReloadEffect};
+use super::cluster_managers;
+use super::config_file::ConfigFile;
 use super::plan::{NoPlan, Plan, keeping_quorum};
-use super::settings::CONFIG_VERSION;
+use super::settings::{CONFIG_VERSION, Need};
 use super::stage::Stage;
 use super::step::{EditStep, names};
 use super::verification::{Verification, verifications};
-use super::{Procedure, Task};
+use super::{EditTask, Procedure};
 use crate::down::{after_edit, has_no_network};
 use crate::failures::SimulatedFailure;
+use crate::question::SourceFile;
 use crate::scenarios::{self, CONFIG, OLD_CONFIG};
 use crate::table::{Sign, Statement};
-use crate::assessment::SourceFile;
 
-/// The result of `--from`, as the key `edit` of `--json`.
+/// The result of `quorate check --from`: what an edit changes, and how to apply it to a running
+/// cluster. `--json` prints this structure as `edit`.
 #[derive(Debug, Serialize)]
 pub struct EditVerdict {
-    /// The name of the old file.
+    /// The path of the old file, as the user has written it.
     pub from: String,
-    /// The differences between the files.
+    /// The differences between the old and the new file.
     pub changes: Vec<Change>,
     config_version: ConfigVersion,
-    /// The kind of the recommendation.
+    /// The recommended way to apply the edit.
     pub procedure: Procedure,
-    /// The simulated steps for people, in order.
+    /// The instructions for the user, in the order in which they have been simulated.
     pub steps: Vec<String>,
+    /// The files that the cluster reloads before the new file, in their order.
     pub(crate) stages: Vec<IntermediateFile>,
-    /// The commands of the last step.
+    /// The commands with which the user checks the result in the last step.
     verify: Vec<Verification>,
-    /// Whether all running nodes keep quorum during the procedure, and have it in the end; `None` if it was not simulated.
+    /// Whether all running nodes keep quorum during the procedure, and have quorum in the end.
+    /// `None` if no procedure was simulated.
     keeps_quorum: Option<bool>,
-    /// What the procedure promises, and what it leaves open.
+    /// Sentences about what the procedure promises, and what it leaves open.
     pub summary: Vec<Statement>,
-    /// The texts in the summary that the user must read before the first step.
+    /// The texts of those sentences in `summary` that the user must read before the first step.
     #[serde(skip)]
     precautions: Vec<String>,
     /// Whether the table of failures is known to describe the cluster after the procedure.
     #[serde(skip)]
     reaches_table: bool,
-    /// The scenario from the end of `[cluster]` on.
+    /// The scenario that rehearses the steps, without the header that `--scenarios` puts before it.
+    /// `None` if there are no steps.
     #[serde(skip)]
     pub(crate) scenario: Option<String>,
 }
 
+/// The values of `totem.config_version` in the old and the new file.
 #[derive(Debug, Serialize)]
 struct ConfigVersion {
     old: Option<u64>,
@@ -57,23 +72,27 @@ struct ConfigVersion {
     has_risen: bool,
 }
 
+/// A corosync.conf that the cluster runs with between the old and the new file.
 #[derive(Debug, Serialize)]
 pub(crate) struct IntermediateFile {
+    /// The file's name, such as `stage-1.conf`.
     pub(crate) file: String,
-    /// The differences from the previous file.
+    /// The differences from the file that the cluster has before this one.
     changes: Vec<Change>,
     #[serde(skip)]
     pub(crate) text: Vec<u8>,
 }
 
 impl EditVerdict {
+    /// Compares the old and the new file, and plans the edit for a cluster that has the failures
+    /// `down`. Each file is passed with its parsed configuration.
     pub(crate) fn new(
         old: (&SourceFile, &ClusterConfig),
         new: (&SourceFile, &ClusterConfig),
         down: &[SimulatedFailure],
     ) -> Self {
-        let old = File::of_user(old.0, old.1, OLD_CONFIG);
-        let new = File::of_user(new.0, new.1, CONFIG);
+        let old = ConfigFile::of_user(old.0, old.1, OLD_CONFIG);
+        let new = ConfigFile::of_user(new.0, new.1, CONFIG);
         let edit = Edit::new(&old.config, &new.config);
         let is_unchanged = edit.changes.is_empty() && old.version() == new.version();
         let mut verdict = Self {
@@ -103,12 +122,13 @@ impl EditVerdict {
             return verdict;
         }
         if let Some(reason) = why_not_simulated(&edit, down) {
-            verdict.leave_open(reason);
+            verdict.say_not_simulated(reason);
         } else if let Err(error) =
-            Task::new(&old, &new, down).and_then(|task| verdict.recommend(&task, &edit))
+            EditTask::new(&old, &new, down).and_then(|task| verdict.recommend(&task, &edit))
         {
-            verdict.leave_open(error);
+            verdict.say_not_simulated(error);
         }
+        // The version that the new file needs depends on the number of stages, so this comes last.
         if let Some(advice) = verdict.advice_for_proxmox() {
             let change = advice.change;
             let text = format!(
@@ -125,13 +145,15 @@ impl EditVerdict {
         verdict
     }
 
-    /// Whether `--strict` accepts the edit.
+    /// Returns whether `--strict` accepts the edit: either nothing changes, or the procedure keeps
+    /// quorum and leaves a cluster that behaves as the table of failures says.
     pub(crate) fn is_safe(&self) -> bool {
         self.procedure == Procedure::Nothing
             || (self.keeps_quorum == Some(true) && self.reaches_table)
     }
 
-    /// Advice on a version that should have risen.
+    /// Returns the advice to raise `config_version`, if the old file has a version and the edit
+    /// does not raise it.
     pub(crate) fn advice(&self) -> Option<Advice> {
         let ConfigVersion {
             old,
@@ -149,7 +171,8 @@ impl EditVerdict {
         }
     }
 
-    /// Advice on a version that has risen, but leaves no room for the intermediate files.
+    /// Returns the advice to raise `config_version` further, if the version has risen but leaves no
+    /// number for each intermediate file.
     pub(crate) fn advice_for_proxmox(&self) -> Option<Advice> {
         let ConfigVersion { new, has_risen, .. } = self.config_version;
         if has_risen && new < self.lowest_version() {
@@ -161,14 +184,15 @@ impl EditVerdict {
         }
     }
 
+    /// Returns the lowest `config_version` for the new file that lets the version rise with each
+    /// stage. Returns `None` if the old file has no version.
     fn lowest_version(&self) -> Option<u64> {
-        Some(
-            self.config_version
-                .old?
-                .saturating_add(self.stages.len() as u64 + 1),
-        )
+        let old = self.config_version.old?;
+        Some(old.saturating_add(self.stages.len() as u64 + 1))
     }
 
+    /// Returns the advice to set `config_version` to [`Self::lowest_version`], with the given
+    /// reason.
     fn raise_version(&self, reason: &str) -> Option<Advice> {
         let version = self.lowest_version()?;
         Some(
@@ -184,23 +208,27 @@ impl EditVerdict {
         statements.partition(|statement| self.precautions.contains(&statement.text))
     }
 
+    /// Adds a sentence to the summary, with control characters escaped.
     fn say(&mut self, sign: Sign, text: impl AsRef<str>) {
         let text = escape(text.as_ref()).to_string();
         self.summary.push(Statement { sign, text });
     }
 
+    /// Adds a sentence to the summary that the report prints above the first step.
     fn say_before_steps(&mut self, sign: Sign, text: impl AsRef<str>) {
         self.precautions.push(escape(text.as_ref()).to_string());
         self.say(sign, text);
     }
 
-    fn leave_open(&mut self, reason: impl std::fmt::Display) {
+    /// Adds the sentence that no procedure is recommended, with the reason why none was simulated.
+    fn say_not_simulated(&mut self, reason: impl std::fmt::Display) {
         self.say(
             Sign::NotSimulated,
             format!("not simulated, so no procedure is recommended: {reason}"),
         );
     }
 
+    /// Adds the sentence that says whether `config_version` has risen.
     fn describe_version(&mut self) {
         let ConfigVersion {
             old,
@@ -224,7 +252,9 @@ impl EditVerdict {
         }
     }
 
-    fn recommend(&mut self, task: &Task<'_>, edit: &Edit<'_>) -> Result<(), OperationError> {
+    /// Searches for a procedure that keeps quorum, and records it. If there is none, recommends to
+    /// repair the failures of `--down` if that would help, and otherwise to stop the whole cluster.
+    fn recommend(&mut self, task: &EditTask<'_>, edit: &Edit<'_>) -> Result<(), OperationError> {
         let still_down = after_edit(task.down, edit.old, edit.new);
         if has_no_network(task.down, edit.old) && !has_no_network(&still_down, edit.new) {
             self.say(Sign::Fact, "no link works now, so the steps assume that the machines have moved to the new addresses");
@@ -232,7 +262,7 @@ impl EditVerdict {
             match keeping_quorum(task) {
                 Ok(plan) => return self.adopt(task, edit, plan),
                 Err(NoPlan::TooManyFiles) => {
-                    self.leave_open(
+                    self.say_not_simulated(
                         "the edit has too many possible stages; divide it into smaller edits",
                     );
                     return Ok(());
@@ -241,7 +271,8 @@ impl EditVerdict {
                     self.say(Sign::Weakness, format!("in the running cluster, {setback}, and Quorate has found no stages that avoid this"));
                 }
             }
-            if !task.down.is_empty() && keeping_quorum(&Task::new(task.old, task.new, &[])?).is_ok()
+            if !task.down.is_empty()
+                && keeping_quorum(&EditTask::new(task.old, task.new, &[])?).is_ok()
             {
                 let down = crate::down::describe(edit.old, task.down);
                 self.say(Sign::Fact, format!("the edit needs no stop once you have repaired {down}; then check it without --down"));
@@ -252,65 +283,68 @@ impl EditVerdict {
         }
         let plan = Plan {
             procedure: Procedure::Stop,
-            trial: Stage::new(task, task.old, task.new).by_stop(&task.start)?,
+            dry_run: Stage::new(task, task.old, task.new).by_stop(&task.start)?,
             stages: Vec::new(),
         };
         self.adopt(task, edit, plan)
     }
 
-    /// Takes the text, the JSON and the scenario from the steps of one trial.
+    /// Makes `plan` the recommendation. Appends the closing steps, takes the printed steps and the
+    /// scenario from the plan's dry run, and adds the warnings that apply.
     fn adopt(
         &mut self,
-        task: &Task<'_>,
+        task: &EditTask<'_>,
         edit: &Edit<'_>,
         mut plan: Plan,
     ) -> Result<(), OperationError> {
-        self.reaches_table = plan.trial.behaves_like(&task.goal)?;
-        cluster_managers::after_edit(&mut plan.trial, edit, task.new);
-        self.verify = verifications(edit, &plan.trial.state());
+        self.reaches_table = plan.dry_run.behaves_like(&task.goal)?;
+        cluster_managers::after_edit(&mut plan.dry_run, edit, task.new);
+        self.verify = verifications(edit, &plan.dry_run.state());
         let commands = Vec::from_iter(self.verify.iter().map(ToString::to_string));
-        plan.trial.instruct(format!(
+        plan.dry_run.add_manual_step(format!(
             "check the result on every running node:\n{}",
             commands.join(";\n")
         ));
         self.procedure = plan.procedure;
-        self.steps = plan.trial.steps().map(|step| step.text.clone()).collect();
+        self.steps = plan.dry_run.steps().map(|step| step.text.clone()).collect();
         self.scenario =
-            Some(scenarios::setup(&task.setup, edit.old.nodes().len()) + &plan.trial.scenario());
+            Some(scenarios::setup(&task.setup, edit.old.nodes().len()) + &plan.dry_run.scenario());
         self.describe_stages(task.old, &plan.stages);
         let may_drop_node = plan.procedure != Procedure::Stop && edit.changes_encryption();
         self.describe_quorum(task, &plan, may_drop_node);
         if plan.procedure != Procedure::Stop && cluster_managers::may_be_proxmox(task.old) {
-            self.say_before_steps(Sign::Fact, PROXMOX);
+            self.say_before_steps(Sign::Fact, cluster_managers::PROXMOX_NOTE);
         }
-        let mut operations = plan.trial.steps().flat_map(|step| &step.operations);
+        let mut operations = plan.dry_run.steps().flat_map(|step| &step.operations);
         if operations.any(|operation| matches!(operation, Operation::Leave(_))) {
-            self.say_before_steps(Sign::Depends, FENCING);
+            self.say_before_steps(Sign::Depends, cluster_managers::FENCING_NOTE);
         }
         if may_drop_node {
-            self.say_before_steps(Sign::Depends, NEW_ENCRYPTION);
+            self.say_before_steps(Sign::Depends, cluster_managers::ENCRYPTION_NOTE);
         }
         if cluster_managers::changes_identity(edit) {
-            self.say_before_steps(Sign::Depends, NAMES);
+            self.say_before_steps(Sign::Depends, cluster_managers::RENAMING_NOTE);
         }
         let has_moved = has_no_network(task.down, edit.old);
         if has_moved || task.down.iter().any(SimulatedFailure::is_node) {
-            self.say_before_steps(Sign::Depends, UNCLEAN);
+            self.say_before_steps(Sign::Depends, cluster_managers::UNCLEAN_NOTE);
         }
         if has_moved {
-            self.say_before_steps(Sign::Depends, ADDRESSES);
+            self.say_before_steps(Sign::Depends, cluster_managers::ADDRESSES_NOTE);
         }
         self.describe_moved_nodes(task, edit, &plan);
         Ok(())
     }
 
-    /// A node may be down only because it has its new address already.
-    fn describe_moved_nodes(&mut self, task: &Task<'_>, edit: &Edit<'_>, plan: &Plan) {
+    /// Explains how to bring back failed nodes whose addresses the edit changes, if the simulation
+    /// shows that they would join. Such a node may be down only because it has its new address
+    /// already.
+    fn describe_moved_nodes(&mut self, task: &EditTask<'_>, edit: &Edit<'_>, plan: &Plan) {
         let mut moved = Vec::from_iter(edit.new_addresses().into_iter().map(|(node, _)| node.id));
         moved.retain(|node| task.is_node_down(*node));
         moved.dedup();
         let start = EditStep::start(edit.new, &moved);
-        if moved.is_empty() || plan.trial.clone().run(start.clone()).is_err() {
+        if moved.is_empty() || plan.dry_run.clone().run(start.clone()).is_err() {
             return;
         }
         self.say(Sign::Fact, format!(
@@ -319,17 +353,10 @@ impl EditVerdict {
         ));
     }
 
-    fn describe_stages(&mut self, old: &File, stages: &[File]) {
-        let is_refused = self
-            .changes
-            .iter()
-            .any(|change| change.reload == ReloadEffect::Refused);
-        if is_refused
-            && self
-                .changes
-                .iter()
-                .any(|change| change.reload == ReloadEffect::Applied)
-        {
+    /// Records the intermediate files, and says how each differs from the file before it.
+    fn describe_stages(&mut self, old: &ConfigFile, stages: &[ConfigFile]) {
+        let has = |effect| self.changes.iter().any(|change| change.reload == effect);
+        if has(ReloadEffect::Refused) && has(ReloadEffect::Applied) {
             self.say(Sign::Fact, "a plain reload would apply none of the changes, because corosync refuses one of them");
         }
         for (previous, file) in std::iter::once(old).chain(stages).zip(stages) {
@@ -347,7 +374,7 @@ impl EditVerdict {
             self.stages.push(IntermediateFile {
                 file: file.name.clone(),
                 changes,
-                text: file.draft.text(),
+                text: file.text.to_bytes(),
             });
         }
         if !stages.is_empty() {
@@ -358,8 +385,11 @@ impl EditVerdict {
         }
     }
 
-    fn describe_quorum(&mut self, task: &Task<'_>, plan: &Plan, may_drop_node: bool) {
-        let state = plan.trial.state();
+    /// Sets `keeps_quorum`, and says whether the nodes have quorum during and after the procedure.
+    /// `may_drop_node` is true if a reload changes the encryption, which can drop a node although
+    /// the simulation does not show that.
+    fn describe_quorum(&mut self, task: &EditTask<'_>, plan: &Plan, may_drop_node: bool) {
+        let state = plan.dry_run.state();
         let mut missing = task.startable_nodes(&task.new.config);
         missing.retain(|node| state.get(node).is_none_or(|status| !status.quorate));
         let had_quorum = task.start.has_quorum();
@@ -404,6 +434,7 @@ impl EditVerdict {
     }
 }
 
+/// Returns the reason why an edit cannot be simulated reliably, or `None` if it can.
 fn why_not_simulated(edit: &Edit<'_>, down: &[SimulatedFailure]) -> Option<&'static str> {
     let Edit { old, new, .. } = edit;
     let has_dead_link = [old, new]

@@ -1,4 +1,8 @@
-//! The commands that show whether a procedure has worked. What they must print comes from the simulated cluster.
+//! Chooses the commands with which the user checks that an edit has worked.
+//!
+//! A reload reports success even if other nodes have refused the file. So the last step of each
+//! procedure lists commands to run on every node, with the output to expect. That output comes from
+//! the simulated cluster and from the new file.
 
 use std::fmt;
 
@@ -7,14 +11,16 @@ use quorate_proto::votequorum as flags;
 use quorate_scenario::message::NodeStatus;
 use serde::Serialize;
 
-use super::changes::{Edit, Need};
-use super::settings::CONFIG_VERSION;
-use super::dry_run::State;
+use super::changes::Edit;
+use super::dry_run::NodeStatuses;
+use super::settings::{CONFIG_VERSION, Need};
 
-/// A node applies all changes of a file or none, so a few of them are proof enough.
-const SAMPLES: usize = 2;
+/// The number of changed keys, and of new addresses, that the user is asked to check. A node
+/// applies all changes of a file or none, so a few changes are proof enough.
+const MAX_SAMPLES: usize = 2;
 
-/// The flags in the words and the order of corosync-quorumtool.
+/// votequorum's flags with the words that corosync-quorumtool prints for them, in that tool's
+/// order.
 const FLAGS: [(u32, &str); 7] = [
     (flags::VOTEQUORUM_INFO_TWONODE, "2Node"),
     (flags::VOTEQUORUM_INFO_QUORATE, "Quorate"),
@@ -25,11 +31,11 @@ const FLAGS: [(u32, &str); 7] = [
     (flags::VOTEQUORUM_INFO_QDEVICE_REGISTERED, "Qdevice"),
 ];
 
-/// A command to run on each running node.
+/// A command that the user runs on each running node after an edit, with the output to expect.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Verification {
     command: String,
-    /// Parts of its output, in which one space stands for any number of blanks.
+    /// Texts that the command's output must contain. One space stands for any number of blanks.
     prints: Vec<String>,
 }
 
@@ -53,7 +59,9 @@ impl fmt::Display for Verification {
     }
 }
 
-pub(super) fn verifications(edit: &Edit<'_>, state: &State) -> Vec<Verification> {
+/// Returns the commands that show whether an edit has worked. `state` is that of the simulated
+/// nodes after the last step.
+pub(super) fn verifications(edit: &Edit<'_>, state: &NodeStatuses) -> Vec<Verification> {
     let status = state.values().next();
     let mut all = Vec::from_iter(status.map(quorum));
     all.extend(changed_keys(edit).into_iter().map(|key| {
@@ -67,6 +75,8 @@ pub(super) fn verifications(edit: &Edit<'_>, state: &State) -> Vec<Verification>
     all
 }
 
+/// Returns the check that a node has the same members, votes, quorum and flags as the simulated
+/// node.
 fn quorum(status: &NodeStatus) -> Verification {
     let flags = FLAGS.iter().filter(|(flag, _)| status.flags & flag != 0);
     let flags: String = flags.map(|(_, word)| format!(" {word}")).collect();
@@ -79,6 +89,8 @@ fn quorum(status: &NodeStatus) -> Verification {
     Verification::new("corosync-quorumtool -s", prints)
 }
 
+/// Returns a few cmap keys whose values prove that a node has applied the edit. The secret
+/// `totem.key` is never among them.
 fn changed_keys(edit: &Edit<'_>) -> Vec<String> {
     let settings = edit.changes.iter().map(|change| change.key.clone());
     let renamed = edit
@@ -93,10 +105,12 @@ fn changed_keys(edit: &Edit<'_>) -> Vec<String> {
     let mut keys = Vec::from_iter(all.filter(|key| key != "totem.key").filter(differs));
     // Even a refused reload removes keys, so a new value proves more.
     keys.sort_by_key(|key| edit.new.keys().get(key).is_none());
-    keys.truncate(SAMPLES);
+    keys.truncate(MAX_SAMPLES);
     keys
 }
 
+/// Returns the check of knet's ping timeout on the first link, if the edit may have changed that
+/// timeout. A single reload computes it from the previous token timeout.
 fn ping_timeout(edit: &Edit<'_>) -> Option<Verification> {
     let link = *edit.new.links().first()?;
     let timeout = edit.new.pings(link)?.timeout.as_millis();
@@ -108,7 +122,9 @@ fn ping_timeout(edit: &Edit<'_>) -> Option<Verification> {
     may_have_changed.then(|| Verification::new(command, [format!("= {timeout}")]))
 }
 
-fn addresses(edit: &Edit<'_>, state: &State) -> Option<Verification> {
+/// Returns the check that knet uses the new addresses of running nodes, if there are any that
+/// `corosync-cfgtool -n` would show.
+fn addresses(edit: &Edit<'_>, state: &NodeStatuses) -> Option<Verification> {
     let mut new = edit.new_addresses();
     new.retain(|(node, address)| {
         state.contains_key(&node.id) && matches!(address, Address::Known(_))
@@ -116,11 +132,13 @@ fn addresses(edit: &Edit<'_>, state: &State) -> Option<Verification> {
     let is_shown = edit.new.transport() == Transport::Knet && state.len() > 1 && !new.is_empty();
     let prints = new
         .iter()
-        .take(SAMPLES)
+        .take(MAX_SAMPLES)
         .map(|(_, address)| address.to_string());
     is_shown.then(|| Verification::new("corosync-cfgtool -n", prints))
 }
 
+/// Returns the check that corosync-qdevice is connected to its server, if the edit has restarted
+/// the device and the device should be voting.
 fn server(edit: &Edit<'_>, status: &NodeStatus) -> Option<Verification> {
     let host = edit.new.keys().str("quorum.device.net.host")?;
     let has_restarted = edit.needs(Need::DeviceRestart) && status.qdevice.as_ref()?.casts_vote;

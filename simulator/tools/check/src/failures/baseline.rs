@@ -1,4 +1,13 @@
-//! A cluster as it would really run, and what a failure does to it.
+//! Starts the simulated cluster to which failures are applied, and simulates each case on a copy.
+//!
+//! A valid corosync.conf can describe a cluster that does not fully work: two nodes may have the
+//! same address, a link may use a loopback address, or corosync-qdevice may refuse its settings.
+//! The *baseline* is the cluster as it would really run, without such parts and without those that
+//! `--down` names. Its *members* are the nodes that run and have a working link.
+//!
+//! Which nodes keep quorum after a failure comes from the simulation. How long the cluster stalls
+//! is calculated from the timeouts instead, for the worst case of a machine or network that falls
+//! silent.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,25 +19,29 @@ use quorate_scenario::{Heuristics, Link, Nodes as _, Operation};
 
 use super::case::{Case, SimulatedFailure};
 
-/// The cluster whose failures are simulated.
+/// A running simulated cluster, in the state from which each case of failures starts.
 #[derive(Clone)]
-pub(crate) struct Subject<'a> {
+pub(crate) struct Baseline<'a> {
     pub(super) config: &'a ClusterConfig,
+    /// The nodes that do not start and the links that do not work, including links that `--down`
+    /// names.
     pub(super) addresses: Addresses,
+    /// The quorum device, or `None` if there is none, or if the device or its server does not run.
     pub(super) device: Option<Device>,
-    /// The nodes that start and reach others, with their votes.
+    /// The votes of each node that runs and has a working link, by node id.
     pub(super) members: BTreeMap<u32, u32>,
-    /// The operations that start it.
+    /// The operations that have brought the cluster into this state, for use in scenarios.
     pub(crate) setup: Vec<Operation>,
-    /// Before the failures of any case.
-    pub(crate) complete: Cluster,
+    /// The simulated cluster, which each case clones before it applies its failures.
+    pub(crate) cluster: Cluster,
 }
 
-/// Runs operations at once, and waits until nothing changes without a further one.
+/// Applies operations at the same instant, and runs the cluster until it is idle.
 fn operate(cluster: &mut Cluster, operations: &[Operation]) -> Result<(), OperationError> {
     for operation in operations {
         match operation {
-            // It would refuse the moments at which a link has failed on only some of the nodes.
+            // `Cluster::operate` would refuse the intermediate states, in which a link has failed
+            // on only some of the nodes.
             Operation::LinkDown(link) => cluster.set_link(link.node, link.link, false)?,
             _ => _ = cluster.operate(operation)?,
         }
@@ -39,63 +52,66 @@ fn operate(cluster: &mut Cluster, operations: &[Operation]) -> Result<(), Operat
     Ok(())
 }
 
-impl<'a> Subject<'a> {
+impl<'a> Baseline<'a> {
     /// Starts the whole cluster, and then causes the failures that `down` names.
     pub(crate) fn start(
         config: &'a ClusterConfig,
         down: &[SimulatedFailure],
     ) -> Result<Self, OperationError> {
-        let mut subject = Self::start_whole(config)?;
+        let mut baseline = Self::start_whole(config)?;
         if down.is_empty() {
-            return Ok(subject);
+            return Ok(baseline);
         }
-        if let Some(obstacle) = subject.obstacle(down) {
+        if let Some(obstacle) = baseline.obstacle(down) {
             return Err(OperationError::NotSimulated(obstacle.to_owned()));
         }
         let mut down = down.to_vec();
-        down.retain(|failure| *failure != SimulatedFailure::Device || subject.device.is_some());
+        down.retain(|failure| *failure != SimulatedFailure::Device || baseline.device.is_some());
         // The nodes fail at once, which gives last_man_standing the least room to lower the quorum.
         let nodes = Vec::from_iter(down.iter().filter_map(SimulatedFailure::node));
         let mut operations =
             Vec::from_iter((!nodes.is_empty()).then_some(Operation::PowerOff(nodes)));
-        let others = (0..down.len()).flat_map(|index| subject.operations(&down, index));
+        let others = (0..down.len()).flat_map(|index| baseline.operations(&down, index));
         operations.extend(others.filter(|operation| !matches!(operation, Operation::PowerOff(_))));
         for operation in operations {
-            operate(&mut subject.complete, std::slice::from_ref(&operation))?;
+            operate(&mut baseline.cluster, std::slice::from_ref(&operation))?;
             if let Operation::LinkDown(Link { node, link }) = operation {
-                subject.addresses.dead_links.push((node, link));
+                baseline.addresses.dead_links.push((node, link));
             }
-            subject.setup.push(operation);
+            baseline.setup.push(operation);
         }
-        if subject.loses_server(&down) {
-            subject.device = None;
+        if baseline.loses_server(&down) {
+            baseline.device = None;
         }
-        subject
+        baseline
             .members
             .retain(|node, _| !down.contains(&SimulatedFailure::Node(*node)));
-        Ok(subject)
+        Ok(baseline)
     }
 
+    /// Starts all nodes and links, and the quorum device, as far as the configuration lets them
+    /// work.
     fn start_whole(config: &'a ClusterConfig) -> Result<Self, OperationError> {
-        let (addresses, device) = (config.addresses(), config.device());
-        let mut complete = Cluster::new(config.clone(), Compat::COROSYNC_3_1, 1);
-        complete.start_qnetd();
+        let addresses = config.addresses();
+        let device = config.device();
+        let mut cluster = Cluster::new(config.clone(), Compat::COROSYNC_3_1, 1);
+        cluster.start_qnetd();
         let mut started = Vec::from_iter(config.nodes());
         started.retain(|node| !addresses.absent.contains(&node.id));
         let cut = |&(node, link)| Operation::LinkDown(Link { node, link });
         let mut setup = Vec::from_iter(addresses.dead_links.iter().map(cut));
         let is_there = |node: NodeId| !addresses.absent.contains(&node);
         let device = device.filter(|device| device.server.is_none_or(is_there));
-        if device.is_none() && complete.has_qnetd() {
+        if device.is_none() && cluster.has_qnetd() {
             setup.push(Operation::QnetdDown);
         }
         if !started.is_empty() {
             setup.push(Operation::Up(started.iter().map(|node| node.id).collect()));
         }
-        operate(&mut complete, &setup)?;
+        operate(&mut cluster, &setup)?;
         let is_dead = |node, link: usize| addresses.dead_links.contains(&(node, link as u8));
         started.retain(|node| node.links().any(|(link, _)| !is_dead(node.id, link)));
-        Ok(Subject {
+        Ok(Baseline {
             members: started
                 .iter()
                 .map(|node| (node.id.0, config.votes(node)))
@@ -104,13 +120,14 @@ impl<'a> Subject<'a> {
             addresses,
             device,
             setup,
-            complete,
+            cluster,
         })
     }
 
-    /// Whether these members get quorum if all members stop, and only these start again.
+    /// Returns whether any of `nodes` gets quorum if corosync is killed on all members, and then
+    /// starts again only on `nodes`.
     pub(super) fn has_quorum_after_start_of(&self, nodes: &[u32]) -> Result<bool, OperationError> {
-        let mut cluster = self.complete.clone();
+        let mut cluster = self.cluster.clone();
         operate(&mut cluster, &[Operation::Kill(ids(&self.rest(&[])))])?;
         if self.server().is_some_and(|server| !nodes.contains(&server)) {
             operate(&mut cluster, &[Operation::QnetdDown])?;
@@ -122,12 +139,13 @@ impl<'a> Subject<'a> {
         Ok(states.any(|status| status.quorate))
     }
 
-    /// The member on which the quorum device's server runs.
+    /// Returns the id of the node that runs the quorum device's server, if a node of the cluster
+    /// does.
     pub(super) fn server(&self) -> Option<u32> {
         self.device?.server.map(|node| node.0)
     }
 
-    /// The other members.
+    /// Returns the ids of the running nodes that are not in `part`.
     pub(super) fn rest(&self, part: &[u32]) -> Vec<u32> {
         self.members
             .keys()
@@ -136,7 +154,8 @@ impl<'a> Subject<'a> {
             .collect()
     }
 
-    /// The links that work on a node after these failures. Links on one interface fail together.
+    /// Returns the numbers of the links that work on the node `id` after `failures`. Links that
+    /// share a network interface fail together.
     pub(super) fn links(&self, id: u32, failures: &[SimulatedFailure]) -> BTreeSet<u8> {
         let node = self.config.node(NodeId(id));
         let all = Vec::from_iter(node.iter().flat_map(|node| node.links()));
@@ -153,7 +172,7 @@ impl<'a> Subject<'a> {
             .collect()
     }
 
-    /// The different sets of links that the members have after these failures.
+    /// Returns the distinct sets of working links that the running nodes have after `failures`.
     fn link_sets(&self, failures: &[SimulatedFailure]) -> BTreeSet<BTreeSet<u8>> {
         self.members
             .keys()
@@ -161,12 +180,14 @@ impl<'a> Subject<'a> {
             .collect()
     }
 
-    /// Whether all members certainly reach each other and the quorum device's server after these failures of links.
+    /// Returns whether all running nodes certainly still reach each other and the quorum device's
+    /// server after these failures of links.
     pub(super) fn stays_whole(&self, failures: &[SimulatedFailure]) -> bool {
         !has_disjoint(self.link_sets(failures).iter()) && !self.loses_server_link(failures)
     }
 
-    /// What keeps the simulation from giving corosync's answer to these failures.
+    /// Describes why the simulation cannot tell how corosync reacts to `failures`, or returns
+    /// `None` if it can.
     pub(super) fn obstacle(&self, failures: &[SimulatedFailure]) -> Option<&'static str> {
         let sets = self.link_sets(failures);
         let is_bridge = |middle: &BTreeSet<u8>| {
@@ -179,11 +200,15 @@ impl<'a> Subject<'a> {
             .then_some("the loss of the link with the address of the quorum device's server")
     }
 
+    /// Returns whether `failures` include the link through which the nodes reach the quorum
+    /// device's server.
     fn loses_server_link(&self, failures: &[SimulatedFailure]) -> bool {
         let link = self.device.and_then(|device| device.server_link);
         link.is_some_and(|link| failures.contains(&SimulatedFailure::Link(link)))
     }
 
+    /// Returns whether `failures` stop the quorum device's server, directly or with the node that
+    /// runs the server.
     fn loses_server(&self, failures: &[SimulatedFailure]) -> bool {
         let server = self.server().map(SimulatedFailure::Node);
         failures
@@ -191,7 +216,8 @@ impl<'a> Subject<'a> {
             .any(|failure| *failure == SimulatedFailure::Device || Some(failure) == server.as_ref())
     }
 
-    /// The operations of one of these failures.
+    /// Returns the operations that cause `failures[index]` in a cluster that has had the earlier
+    /// failures of the list.
     fn operations(&self, failures: &[SimulatedFailure], index: usize) -> Vec<Operation> {
         let (before, with) = (&failures[..index], &failures[..=index]);
         let mut operations = match &failures[index] {
@@ -210,6 +236,7 @@ impl<'a> Subject<'a> {
                 let fails = |node| Operation::Heuristics(Heuristics { node, pass: false });
                 ids(side).into_iter().map(fails).collect()
             }
+            // The server is stopped below, and a cut from the server is part of the partition.
             SimulatedFailure::Device | SimulatedFailure::CutFromServer(_) => Vec::new(),
         };
         if self.loses_server(with) && !self.loses_server(before) {
@@ -221,31 +248,37 @@ impl<'a> Subject<'a> {
         operations
     }
 
+    /// Returns the operation that separates the nodes of `part` from the other running nodes. The
+    /// quorum device's server joins the side whose node runs it, or the side that `failures` do not
+    /// cut off from it. If neither applies, the partition does not name the server.
     fn partition(&self, part: &[u32], failures: &[SimulatedFailure]) -> Operation {
         let group = |side: &[u32]| {
-            let is_cut = |failure: &SimulatedFailure| matches!(failure, SimulatedFailure::CutFromServer(cut) if cut != side);
+            let cuts_other_side = |failure: &SimulatedFailure| match failure {
+                SimulatedFailure::CutFromServer(cut) => cut != side,
+                _ => false,
+            };
             let has_server = self.server().is_some_and(|server| side.contains(&server))
-                || failures.iter().any(is_cut);
-            Vec::from_iter(
-                ids(side)
-                    .into_iter()
-                    .chain(has_server.then_some(NodeId::QDEVICE)),
-            )
+                || failures.iter().any(cuts_other_side);
+            let mut group = ids(side);
+            group.extend(has_server.then_some(NodeId::QDEVICE));
+            group
         };
         let mut groups = vec![group(part), group(&self.rest(part))];
         groups.retain(|group| !group.is_empty());
         Operation::Partition(groups)
     }
 
-    /// The complete cluster after failures at once.
+    /// Applies simultaneous failures to a copy of the baseline. Returns the outcome, and the
+    /// cluster in its new state.
     pub(super) fn at_once(
         &self,
         failures: Vec<SimulatedFailure>,
     ) -> Result<(Case, Cluster), OperationError> {
-        self.simulate(&self.complete, failures, 0)
+        self.simulate(&self.cluster, failures, 0)
     }
 
-    /// The cluster of a case after one more failure.
+    /// Applies one more failure to a copy of the cluster that an earlier case has left. Returns the
+    /// outcome of all failures together, and the cluster in its new state.
     pub(super) fn then(
         &self,
         (case, cluster): &(Case, Cluster),
@@ -255,7 +288,8 @@ impl<'a> Subject<'a> {
         self.simulate(cluster, failures, case.failures.len())
     }
 
-    /// Applies the failures from this index on to a cluster that has had those before it.
+    /// Applies `failures[from..]` at once to a copy of `cluster`, which has already had the earlier
+    /// failures. Returns the outcome, and the copy.
     fn simulate(
         &self,
         cluster: &Cluster,
@@ -267,10 +301,10 @@ impl<'a> Subject<'a> {
         let mut cluster = cluster.clone();
         operate(&mut cluster, &operations[from..].concat())?;
         let parts = |is_quorate| {
-            let has_it =
+            let is_selected =
                 |node: &NodeId| cluster.engine(*node).map(Engine::is_quorate) == Some(is_quorate);
             let part = |group: Vec<NodeId>| {
-                Vec::from_iter(group.into_iter().filter(has_it).map(|node| node.0))
+                Vec::from_iter(group.into_iter().filter(is_selected).map(|node| node.0))
             };
             cluster
                 .groups()
@@ -290,14 +324,16 @@ impl<'a> Subject<'a> {
         Ok((case, cluster))
     }
 
-    /// The longest stall, for a machine or network that falls silent.
+    /// Calculates for how long `failures` keep corosync from delivering messages, in the worst case
+    /// of a machine or network that falls silent without warning.
     fn stall(&self, failures: &[SimulatedFailure]) -> Duration {
-        let has = |is_it: fn(&SimulatedFailure) -> bool| failures.iter().any(is_it);
+        let has = |predicate: fn(&SimulatedFailure) -> bool| failures.iter().any(predicate);
         let loses_node = has(SimulatedFailure::is_node);
         let splits = has(|failure| matches!(failure, SimulatedFailure::Split(_)));
         let loses_link = has(SimulatedFailure::is_link);
         let is_cut =
             loses_link && self.members.len() > 1 && has_disjoint(self.link_sets(failures).iter());
+        // If the membership stays the same, the cluster only waits for knet to switch links.
         if !(loses_node || splits || is_cut) {
             return failures
                 .iter()
@@ -308,13 +344,15 @@ impl<'a> Subject<'a> {
         let timing = self.config.timing();
         let membership = timing.token + timing.consensus;
         let device = quorum_config(self.config.keys()).device;
-        let Some(device) = device.filter(|_| self.device.is_some()) else {
+        let (Some(device), Some(_)) = (device, self.device) else {
             return membership;
         };
         let heartbeat = self.config.heartbeat();
         let misses_server = self.loses_server(failures)
             || has(|failure| matches!(failure, SimulatedFailure::CutFromServer(_)))
             || self.server().is_some() && (splits || is_cut);
+        // The new membership also waits for the device's vote, but at most for `sync_timeout`. The
+        // vote is delayed until the device has given up a lost server, or the server a lost node.
         let decided = match (misses_server, loses_node) {
             (true, _) => heartbeat.device_timeout(),
             (false, true) => heartbeat.server_timeout(),
@@ -326,7 +364,9 @@ impl<'a> Subject<'a> {
         )
     }
 
-    /// Unless knet sends on all links, it uses one until its pings time out.
+    /// Returns for how long the failure of a link stalls the cluster, or zero for other failures.
+    /// In passive mode, knet keeps using a failed link until its pings time out. In the other modes
+    /// the stall counts as zero.
     fn link_stall(&self, failure: &SimulatedFailure) -> Duration {
         match failure {
             SimulatedFailure::Link(link) if self.config.is_passive() => {
@@ -342,7 +382,8 @@ fn ids(nodes: &[u32]) -> Vec<NodeId> {
     nodes.iter().copied().map(NodeId).collect()
 }
 
-/// Whether there are nodes without a common link, given the links of each.
+/// Returns whether any two of these sets of links have no link in common. An empty set counts as
+/// disjoint from itself.
 fn has_disjoint<'a>(sets: impl Iterator<Item = &'a BTreeSet<u8>> + Clone) -> bool {
     let mut ones = sets.clone();
     ones.any(|one| sets.clone().any(|other| one.is_disjoint(other)))

@@ -1,30 +1,36 @@
 //! Finds the nodes that must boot before a cluster has quorum, after all nodes were down.
+//!
+//! A cold start can need more nodes than a running cluster does, for example because of
+//! `wait_for_all`. So it is simulated separately, by stopping all nodes and starting only some of
+//! them.
 
 use quorate_cluster::OperationError;
 
+use super::baseline::Baseline;
 use super::sampling::heaviest_first;
-use super::baseline::Subject;
 
-/// The nodes that a cold start needs.
+/// The nodes that must boot before a cluster has quorum, after all nodes were down.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ColdStart {
-    /// This number of nodes is enough, whichever they are.
+    /// The number of booted nodes that always gives quorum, whichever nodes they are.
     pub any: usize,
-    /// A smallest set of nodes that is enough.
+    /// The ids of a smallest set of nodes that gets quorum after booting.
     pub fewest: Vec<u32>,
-    /// The nodes without which all others together get no quorum.
+    /// The nodes that must boot in any case: without any one of them, all other nodes together get
+    /// no quorum.
     pub essential: Vec<u32>,
 }
 
-/// Boots the nodes with the most votes first, and then those with the fewest. The node with the
-/// quorum device's server may weigh more than its votes, so it is also tried as the heaviest.
+/// Simulates cold starts. Booting the nodes with the most votes first gives the best case, and the
+/// reverse order gives the worst case. The node that runs the quorum device's server may count for
+/// more than its votes, so an order that begins with that node is tried too.
 pub(super) fn simulate(
-    subject: &Subject<'_>,
+    baseline: &Baseline<'_>,
     classes: &[Vec<u32>],
 ) -> Result<ColdStart, OperationError> {
-    let nodes = heaviest_first(subject);
+    let nodes = heaviest_first(baseline);
     let mut orders = vec![nodes.clone(); 2];
-    orders[1].sort_by_key(|node| Some(*node) != subject.server());
+    orders[1].sort_by_key(|node| Some(*node) != baseline.server());
     orders.dedup();
     let mut start = ColdStart {
         any: 0,
@@ -32,16 +38,17 @@ pub(super) fn simulate(
         essential: Vec::new(),
     };
     for mut order in orders {
-        let count = nodes_until_quorum(subject, &order)?;
+        let count = nodes_until_quorum(baseline, &order)?;
         if count < start.fewest.len() {
             start.fewest = order[..count].to_vec();
         }
         order.reverse();
-        start.any = start.any.max(nodes_until_quorum(subject, &order)?);
+        start.any = start.any.max(nodes_until_quorum(baseline, &order)?);
     }
-    if start.any == subject.members.len() {
+    // A node can be essential only if the worst case needs all nodes.
+    if start.any == baseline.members.len() {
         for class in classes {
-            if !subject.has_quorum_after_start_of(&subject.rest(&class[..1]))? {
+            if !baseline.has_quorum_after_start_of(&baseline.rest(&class[..1]))? {
                 start.essential.extend(class);
             }
         }
@@ -51,13 +58,14 @@ pub(super) fn simulate(
     Ok(start)
 }
 
-/// Finds by bisection how many of these nodes must boot, counted from the first.
-fn nodes_until_quorum(subject: &Subject<'_>, order: &[u32]) -> Result<usize, OperationError> {
+/// Returns how many nodes must boot, in the given order, until they have quorum. The search is a
+/// bisection, and assumes that all nodes together have quorum.
+fn nodes_until_quorum(baseline: &Baseline<'_>, order: &[u32]) -> Result<usize, OperationError> {
     let mut too_few = 0;
     let mut enough = order.len();
     while too_few + 1 < enough {
         let count = (too_few + enough) / 2;
-        if subject.has_quorum_after_start_of(&order[..count])? {
+        if baseline.has_quorum_after_start_of(&order[..count])? {
             enough = count;
         } else {
             too_few = count;

@@ -1,18 +1,22 @@
-//! Which failures a cluster survives, found by simulating them.
+//! Finds out which failures a cluster survives, by simulating them.
 //!
-//! A [`Case`] starts from the cluster as it would really run: without the nodes, links and quorum device that its file keeps
-//! from working. Nodes that differ only in their id form a class in large clusters, and each class is represented by its
-//! first nodes.
+//! The simulation first starts the [`Baseline`]: the cluster as it would really run, without the
+//! nodes, links and quorum device that its file keeps from working. Each [`Case`] then applies one
+//! or more failures to a copy of the baseline, and records which nodes are still quorate.
+//!
+//! A large cluster has too many combinations of failures. Its nodes are therefore divided into
+//! *classes* of nodes that differ only in their id, and the first nodes of a class stand for the
+//! whole class. The result lists whatever else was left out.
 
+mod baseline;
 mod case;
 mod cold_start;
 mod sampling;
-mod baseline;
 mod tolerance;
 
+pub(crate) use baseline::Baseline;
 pub(crate) use case::{Case, SimulatedFailure};
 pub(crate) use cold_start::ColdStart;
-pub(crate) use baseline::Subject;
 pub(crate) use tolerance::{Limit, Survives};
 
 use std::collections::BTreeSet;
@@ -23,97 +27,108 @@ use quorate_engine::NodeId;
 use quorate_scenario::Operation;
 use serde::Serialize;
 
-/// A node of the node list.
+/// A node in the `nodelist` of corosync.conf.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct ListedNode {
-    /// `nodeid`.
+    /// The node's `nodeid`.
     pub id: u32,
-    /// Its name or address.
+    /// The node's name, or its address if it has no name.
     pub name: String,
-    /// `quorum_votes`.
+    /// The node's `quorum_votes`.
     pub votes: u32,
-    /// Whether it starts and reaches other nodes.
+    /// Whether corosync starts on the node and reaches other nodes. A node that `--down` names
+    /// counts as joining.
     pub joins: bool,
 }
 
-/// The result of [`simulate_failures`].
+/// The results of simulating a cluster's failures: the outcome of each case, and how many nodes and
+/// links may fail. `--json` prints this structure as `failures`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Failures {
-    /// The votes of the complete cluster, with those of the quorum device.
+    /// The total votes before any simulated failure, including those of the quorum device.
     pub votes: u32,
     /// The votes that are required for quorum.
     pub quorum: u32,
-    /// The votes of the quorum device; 0 if there is none, or if it can't run.
+    /// The votes of the quorum device, or 0 if there is no device or the device cannot run.
     pub device_votes: u32,
-    /// In the order of the file.
+    /// All nodes of the node list, in the order of the file.
     pub nodes: Vec<ListedNode>,
-    /// What has failed before each case. All figures are for the rest of the cluster.
+    /// The failures that `--down` names, which precede each case. All figures describe the rest of
+    /// the cluster.
     pub down: Vec<SimulatedFailure>,
-    /// The nodes that join, by classes of equal ones.
+    /// The ids of the running nodes, divided into classes of interchangeable nodes. In a small
+    /// cluster, each node is a class of its own.
     pub classes: Vec<Vec<u32>>,
     /// The numbers of the links that work.
     pub links: BTreeSet<u8>,
-    /// The number of nodes that may fail; `None` if it was not simulated.
+    /// How many nodes may fail without stopping the cluster, or `None` if that was not simulated.
     pub survives: Option<Survives>,
-    /// The number that may fail at once while the quorum device's server is down; `None` without a device.
+    /// How many nodes may fail at once while the quorum device's server is down, or `None` without
+    /// a device.
     pub survives_without_device: Option<usize>,
-    /// The number of links that may fail, whichever they are, without a node losing another.
+    /// How many links may fail, whichever they are, while all nodes still reach each other.
     pub survives_links: usize,
-    /// What `cases` and `survives` leave out.
+    /// Descriptions, for the user, of the failures that `cases` and `survives` leave out.
     pub not_simulated: BTreeSet<String>,
-    /// Whether `cases` has the nodes of every class.
+    /// Whether `cases` includes the loss of a node from every class of interchangeable nodes.
     pub has_all_nodes: bool,
-    /// Whether it has every failure of links.
+    /// Whether `cases` includes every failure of one or two links.
     pub has_all_links: bool,
-    /// Whether it has every split.
+    /// Whether `cases` includes every split of the network into two sides.
     pub has_all_splits: bool,
-    /// The complete cluster first, which has no failure. Empty if not even that was simulated.
+    /// The outcome of each simulated combination of failures. The first case has no failure. The
+    /// list is empty if not even that case could be simulated.
     pub cases: Vec<Case>,
-    /// The operations that start the cluster.
+    /// The operations that start the cluster and cause the failures of `down`.
     #[serde(skip)]
     pub setup: Vec<Operation>,
-    /// Whether what is down would keep the running nodes from getting quorum after their restart.
+    /// Whether the failures of `down` would keep the running nodes from regaining quorum if they
+    /// all restarted.
     #[serde(skip)]
     pub is_restart_fatal: bool,
-    /// The nodes that a cold start needs; `None` if something is down, or it was not simulated.
+    /// The nodes that must boot before the cluster has quorum. `None` if something is down, or if a
+    /// cold start was not simulated.
     #[serde(skip)]
     pub cold_start: Option<ColdStart>,
 }
 
 /// Simulates the failure of every node, link and quorum device, of every two of them at once and
-/// one after another, and every split into two. Finds the number of nodes that may fail.
+/// one after another, and every split into two. Also finds the number of nodes that may fail. The
+/// failures in `down` have happened before.
 ///
 /// # Errors
 ///
-/// If corosync does not start with the configuration.
+/// If corosync does not start with the configuration, or if `down` cannot be simulated.
 pub(crate) fn simulate_failures(
     config: &ClusterConfig,
     down: &[SimulatedFailure],
 ) -> Result<Failures, OperationError> {
-    let subject = Subject::start(config, down)?;
-    let first = subject.members.keys().map(|id| NodeId(*id));
-    let mut ids = first.chain(subject.complete.nodes());
-    let info = ids.find_map(|node| subject.complete.engine(node)?.node_info(node));
+    let baseline = Baseline::start(config, down)?;
+    // Read the votes from a member of the cluster, or else from any node that runs.
+    let first = baseline.members.keys().map(|id| NodeId(*id));
+    let mut ids = first.chain(baseline.cluster.nodes());
+    let info = ids.find_map(|node| baseline.cluster.engine(node)?.node_info(node));
     let listed = config.nodes().iter().map(|node| ListedNode {
         id: node.id.0,
         name: node.name.clone(),
         votes: config.votes(node),
-        joins: subject.members.contains_key(&node.id.0)
+        joins: baseline.members.contains_key(&node.id.0)
             || down.contains(&SimulatedFailure::Node(node.id.0)),
     });
     let mut failures = Failures {
         votes: info.as_ref().map_or(0, |info| info.total_votes),
         quorum: info.as_ref().map_or(0, |info| info.quorum),
-        device_votes: info
-            .filter(|_| subject.device.is_some())
-            .map_or(0, |info| info.qdevice_votes),
+        device_votes: match (baseline.device, info) {
+            (Some(_), Some(info)) => info.qdevice_votes,
+            _ => 0,
+        },
         nodes: listed.collect(),
         down: down.to_vec(),
-        classes: sampling::classes(&subject),
-        links: subject
+        classes: sampling::classes(&baseline),
+        links: baseline
             .members
             .keys()
-            .flat_map(|id| subject.links(*id, &[]))
+            .flat_map(|id| baseline.links(*id, &[]))
             .collect(),
         survives: None,
         survives_without_device: None,
@@ -123,36 +138,14 @@ pub(crate) fn simulate_failures(
         has_all_links: true,
         has_all_splits: false,
         cases: Vec::new(),
-        setup: subject.setup.clone(),
+        setup: baseline.setup.clone(),
         is_restart_fatal: false,
         cold_start: None,
     };
-    if failures.can_simulate(&subject, &[]) {
-        failures.cases.push(subject.at_once(Vec::new())?.0);
-        if !down.is_empty() {
-            failures.is_restart_fatal = !subject.has_quorum_after_start_of(&subject.rest(&[]))?;
-        } else if subject.members.len() > 1 && failures.cases[0].quorate.len() == 1 {
-            failures.cold_start = Some(cold_start::simulate(&subject, &failures.classes)?);
-        }
-        failures.add_ones_and_twos(&subject)?;
-        failures.add_splits(&subject)?;
-        let survives = tolerance::survives(&subject)?;
-        if survives.one_after_another.is_none() {
-            failures.leave_out("more than 2 nodes one after another");
-        }
-        failures.survives = Some(survives);
-        failures.survives_links = tolerance::links(&subject, &failures.links);
-        if subject.device.is_some() {
-            let (_, complete) = subject.at_once(vec![SimulatedFailure::Device])?;
-            let without = Subject {
-                complete,
-                device: None,
-                ..subject.clone()
-            };
-            failures.survives_without_device = Some(tolerance::at_once(&without)?.nodes);
-        }
+    if failures.admit(&baseline, &[]) {
+        failures.add_cases(&baseline)?;
     }
-    if subject.device.is_some()
+    if baseline.device.is_some()
         && config.keys().str("quorum.device.net.algorithm") == Some("2nodelms")
     {
         failures.leave_out("the algorithm 2nodelms; lms stands for it");
@@ -161,61 +154,96 @@ pub(crate) fn simulate_failures(
 }
 
 impl Failures {
+    /// Records, for the user, a kind of failure that is not simulated.
     fn leave_out(&mut self, what: impl Into<String>) {
         self.not_simulated.insert(what.into());
     }
 
-    fn can_simulate(&mut self, subject: &Subject<'_>, failures: &[SimulatedFailure]) -> bool {
-        let obstacle = subject.obstacle(failures);
+    /// Returns whether the simulation can reproduce these failures. If it cannot, records that they
+    /// are left out.
+    fn admit(&mut self, baseline: &Baseline<'_>, failures: &[SimulatedFailure]) -> bool {
+        let obstacle = baseline.obstacle(failures);
         self.not_simulated.extend(obstacle.map(str::to_owned));
         self.has_all_links &= obstacle.is_none();
         obstacle.is_none()
     }
 
-    fn add_ones_and_twos(&mut self, subject: &Subject<'_>) -> Result<(), OperationError> {
-        let classes = sampling::simulated_classes(subject, &self.classes);
+    /// Runs all simulations, beginning with the case that has no failure.
+    fn add_cases(&mut self, baseline: &Baseline<'_>) -> Result<(), OperationError> {
+        self.cases.push(baseline.at_once(Vec::new())?.0);
+        if !self.down.is_empty() {
+            self.is_restart_fatal = !baseline.has_quorum_after_start_of(&baseline.rest(&[]))?;
+        } else if baseline.members.len() > 1 && self.cases[0].quorate.len() == 1 {
+            self.cold_start = Some(cold_start::simulate(baseline, &self.classes)?);
+        }
+        self.add_singles_and_pairs(baseline)?;
+        self.add_splits(baseline)?;
+        let survives = tolerance::survives(baseline)?;
+        if survives.one_after_another.is_none() {
+            self.leave_out("more than 2 nodes one after another");
+        }
+        self.survives = Some(survives);
+        self.survives_links = tolerance::links(baseline, &self.links);
+        if baseline.device.is_some() {
+            let (_, cluster) = baseline.at_once(vec![SimulatedFailure::Device])?;
+            let without = Baseline {
+                cluster,
+                device: None,
+                ..baseline.clone()
+            };
+            self.survives_without_device = Some(tolerance::at_once(&without)?.nodes);
+        }
+        Ok(())
+    }
+
+    /// Simulates the failure of each node, link and quorum device, and of each pair of them. A pair
+    /// fails at once, and one after another in both orders.
+    fn add_singles_and_pairs(&mut self, baseline: &Baseline<'_>) -> Result<(), OperationError> {
+        let classes = sampling::simulated_classes(baseline, &self.classes);
         self.has_all_nodes = classes.len() == self.classes.len();
         if !self.has_all_nodes {
             self.leave_out("in the rows for 1 or 2 failures, the nodes between those with the most and the fewest votes");
         }
         let links = self.links.iter().copied().map(SimulatedFailure::Link);
         let nodes = classes.iter().map(|class| SimulatedFailure::Node(class[0]));
-        let singles = Vec::from_iter(
-            nodes
-                .chain(links)
-                .chain(subject.device.map(|_| SimulatedFailure::Device)),
-        );
+        let device = baseline.device.map(|_| SimulatedFailure::Device);
+        let singles = Vec::from_iter(nodes.chain(links).chain(device));
         for (index, first) in singles.iter().enumerate() {
             let one = vec![first.clone()];
-            let failed = self
-                .can_simulate(subject, &one)
-                .then(|| subject.at_once(one))
-                .transpose()?;
-            self.cases
-                .extend(failed.iter().map(|(case, _)| case.clone()));
+            let mut failed = None;
+            if self.admit(baseline, &one) {
+                let (case, cluster) = baseline.at_once(one)?;
+                self.cases.push(case.clone());
+                failed = Some((case, cluster));
+            }
             for (other, second) in singles.iter().enumerate() {
+                // A node that is paired with itself stands for two nodes of its class.
                 let second = match (other == index, classes.get(index)) {
                     (false, _) => second.clone(),
                     (true, Some(class)) if class.len() > 1 => SimulatedFailure::Node(class[1]),
                     (true, _) => continue,
                 };
                 let both = vec![first.clone(), second.clone()];
-                if !self.can_simulate(subject, &both) {
+                if !self.admit(baseline, &both) {
                     continue;
                 }
                 if let Some(failed) = &failed {
-                    self.cases.push(subject.then(failed, second)?.0);
+                    self.cases.push(baseline.then(failed, second)?.0);
                 }
+                // Failures at once have no order, so each pair is needed only once.
                 if other >= index {
-                    self.cases.push(subject.at_once(both)?.0);
+                    self.cases.push(baseline.at_once(both)?.0);
                 }
             }
         }
         Ok(())
     }
 
-    /// Where the file cannot say where the server stands or what heuristics find, each side has its turn.
-    fn add_splits(&mut self, subject: &Subject<'_>) -> Result<(), OperationError> {
+    /// Simulates the splits of the network into two sides. The file does not say where a quorum
+    /// device's external server is located, or what its heuristics return. So each split is also
+    /// simulated with either side cut off from the server, and with failing heuristics on either
+    /// side.
+    fn add_splits(&mut self, baseline: &Baseline<'_>) -> Result<(), OperationError> {
         let all = sampling::all_splits(&self.classes);
         self.has_all_splits = all.is_some();
         if !self.has_all_splits {
@@ -223,22 +251,25 @@ impl Failures {
                 "splits other than the closest ones and those that leave one node alone",
             );
         }
-        for part in all.unwrap_or_else(|| sampling::some_splits(subject)) {
+        for part in all.unwrap_or_else(|| sampling::some_splits(baseline)) {
             let split = SimulatedFailure::Split(part.clone());
             let mut cases = vec![vec![split.clone()]];
-            for side in [subject.rest(&part), part] {
-                if subject.device.is_some_and(|device| device.server.is_none()) {
+            for side in [baseline.rest(&part), part] {
+                if baseline
+                    .device
+                    .is_some_and(|device| device.server.is_none())
+                {
                     cases.push(vec![
                         split.clone(),
                         SimulatedFailure::CutFromServer(side.clone()),
                     ]);
                 }
-                if subject.device.is_some_and(|device| device.has_heuristics) {
+                if baseline.device.is_some_and(|device| device.has_heuristics) {
                     cases.push(vec![SimulatedFailure::Heuristics(side), split.clone()]);
                 }
             }
             for failures in cases {
-                self.cases.push(subject.at_once(failures)?.0);
+                self.cases.push(baseline.at_once(failures)?.0);
             }
         }
         Ok(())

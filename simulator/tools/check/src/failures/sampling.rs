@@ -1,29 +1,48 @@
-//! The nodes and splits that stand for all in a large cluster.
+//! Chooses the nodes and splits that are simulated, where a cluster is too large to try them all.
+//!
+//! A cluster of 32 nodes has two billion splits, but most of them differ only in the ids of their
+//! nodes. So the nodes are divided into *classes* of interchangeable nodes, which have the same
+//! votes and links and no special role. A split is then defined by how many nodes it takes from
+//! each class:
+//!
+//! ```text
+//! 10 equal nodes   one class   the splits 5|5, 6|4, 7|3, 8|2 and 9|1, instead of 511 splits
+//! ```
+//!
+//! If there are still too many classes or splits, only the extreme cases are simulated, and the
+//! result says so.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use quorate_conf::{closest_to_half, quorum_config};
 
-use super::baseline::Subject;
+use super::baseline::Baseline;
 
-/// The largest cluster of which every node is a class of its own.
-pub(super) const EXHAUSTIVE: usize = 8;
-/// A larger cluster with more classes is represented by the nodes with the most and the fewest votes.
-const CLASSES_MAX: usize = 6;
-/// A larger cluster with more than half of this number of different splits is represented by a few.
-const SPLITS_MAX: usize = 130;
+/// The size of the largest cluster in which all combinations of nodes are simulated, so that no
+/// node stands for another.
+pub(super) const MAX_EXHAUSTIVE: usize = 8;
+/// If a large cluster has more classes of interchangeable nodes than this, only the loss of the
+/// nodes with the most and the fewest votes, and of the node that decides a tie, is simulated.
+const MAX_CLASSES: usize = 6;
+/// If a large cluster has more different splits than this, only a few splits are simulated. The
+/// number counts each split twice, once from either side.
+const MAX_SPLITS: usize = 130;
 
-/// The members in the order in which they decide a tie, and how many of them the configuration names.
-fn ranked(subject: &Subject<'_>) -> (Vec<u32>, usize) {
+/// Returns the running nodes in the order of their precedence in a tie, and the number of node ids
+/// that the tie-breaker options name explicitly.
+fn tie_break_order(baseline: &Baseline<'_>) -> (Vec<u32>, usize) {
     let keys = [
         "quorum.auto_tie_breaker_node",
         "quorum.device.net.tie_breaker",
     ];
-    let texts = Vec::from_iter(keys.iter().filter_map(|key| subject.config.keys().str(key)));
+    let texts = Vec::from_iter(
+        keys.iter()
+            .filter_map(|key| baseline.config.keys().str(key)),
+    );
     let words = texts.iter().flat_map(|text| text.split([' ', '\t', ',']));
     let named = Vec::from_iter(words.filter_map(|word| word.parse::<u32>().ok()));
-    let mut nodes = Vec::from_iter(subject.members.keys().copied());
+    let mut nodes = Vec::from_iter(baseline.members.keys().copied());
     if texts.contains(&"highest") {
         nodes.reverse();
     }
@@ -31,28 +50,31 @@ fn ranked(subject: &Subject<'_>) -> (Vec<u32>, usize) {
     (nodes, named.len())
 }
 
-/// The members by falling votes; of equal ones, those that decide a tie come first.
-pub(super) fn heaviest_first(subject: &Subject<'_>) -> Vec<u32> {
-    let (mut nodes, _) = ranked(subject);
-    nodes.sort_by_key(|node| Reverse(subject.members[node]));
+/// Returns the running nodes by descending votes. Among nodes with equal votes, those that decide a
+/// tie come first.
+pub(super) fn heaviest_first(baseline: &Baseline<'_>) -> Vec<u32> {
+    let (mut nodes, _) = tie_break_order(baseline);
+    nodes.sort_by_key(|node| Reverse(baseline.members[node]));
     nodes
 }
 
-/// The members by classes of those that differ only in their id.
-pub(super) fn classes(subject: &Subject<'_>) -> Vec<Vec<u32>> {
-    let quorum = quorum_config(subject.config.keys());
-    let (nodes, named) = ranked(subject);
-    // The second node takes over the role of the first one.
-    let has_tie_breaker = quorum.auto_tie_breaker || subject.device.is_some();
+/// Divides the running nodes into classes of interchangeable nodes, which have the same votes and
+/// links. A node is a class of its own if it decides ties, if it runs the quorum device's server,
+/// or if the cluster is small.
+pub(super) fn classes(baseline: &Baseline<'_>) -> Vec<Vec<u32>> {
+    let quorum = quorum_config(baseline.config.keys());
+    let (nodes, named) = tie_break_order(baseline);
+    // At least two nodes are special, because the second decides ties once the first has failed.
+    let has_tie_breaker = quorum.auto_tie_breaker || baseline.device.is_some();
     let deciding = if has_tie_breaker { named.max(2) } else { 0 };
     let mut classes: BTreeMap<_, Vec<u32>> = BTreeMap::new();
     for (rank, &id) in nodes.iter().enumerate() {
         let is_unique =
-            nodes.len() <= EXHAUSTIVE || rank < deciding || subject.server() == Some(id);
+            nodes.len() <= MAX_EXHAUSTIVE || rank < deciding || baseline.server() == Some(id);
         let key = (
             is_unique.then_some(id),
-            subject.members[&id],
-            subject.links(id, &[]),
+            baseline.members[&id],
+            baseline.links(id, &[]),
         );
         classes.entry(key).or_default().push(id);
     }
@@ -61,25 +83,29 @@ pub(super) fn classes(subject: &Subject<'_>) -> Vec<Vec<u32>> {
     classes
 }
 
-/// The classes whose failures are simulated.
-pub(super) fn simulated_classes(subject: &Subject<'_>, classes: &[Vec<u32>]) -> Vec<Vec<u32>> {
-    if subject.members.len() <= EXHAUSTIVE || classes.len() <= CLASSES_MAX {
+/// Returns the classes of nodes whose loss is simulated. If there are too many, these are only the
+/// classes of the two nodes with the most votes, of the node with the fewest, and of the node that
+/// runs the quorum device's server or else decides a tie.
+pub(super) fn simulated_classes(baseline: &Baseline<'_>, classes: &[Vec<u32>]) -> Vec<Vec<u32>> {
+    if baseline.members.len() <= MAX_EXHAUSTIVE || classes.len() <= MAX_CLASSES {
         return classes.to_vec();
     }
-    let nodes = heaviest_first(subject);
-    let deciding = subject.server().unwrap_or(ranked(subject).0[0]);
+    let nodes = heaviest_first(baseline);
+    let deciding = baseline.server().unwrap_or(tie_break_order(baseline).0[0]);
     let chosen = [nodes[0], nodes[1], nodes[nodes.len() - 1], deciding];
     let is_chosen = |class: &&Vec<u32>| chosen.iter().any(|node| class.contains(node));
     classes.iter().filter(is_chosen).cloned().collect()
 }
 
-/// A part of the cluster for every split into two; `None` if there are too many.
+/// Returns one side of every different split of the cluster into two, or `None` if there are too
+/// many splits. Splits that take equally many nodes from each class count as the same.
 pub(super) fn all_splits(classes: &[Vec<u32>]) -> Option<Vec<Vec<u32>>> {
     let mut sizes = classes.iter().map(|class| class.len() + 1);
     let count = sizes.try_fold(1, usize::checked_mul)?;
-    if count > SPLITS_MAX && classes.concat().len() > EXHAUSTIVE {
+    if count > MAX_SPLITS && classes.concat().len() > MAX_EXHAUSTIVE {
         return None;
     }
+    // Enumerate all ways to take a number of nodes from each class.
     let mut counts = vec![vec![]];
     for class in classes {
         let longer = |count: &Vec<usize>| {
@@ -92,7 +118,7 @@ pub(super) fn all_splits(classes: &[Vec<u32>]) -> Option<Vec<Vec<u32>>> {
         let counts = counts.iter().zip(classes);
         Vec::from_iter(counts.map(|(count, class)| class.len() - count))
     };
-    // A split is the same from its other side.
+    // Keep each split from one of its sides only, and drop the split with an empty side.
     counts.retain(|count| *count >= rest(count) && rest(count).iter().any(|count| *count > 0));
     let part = |counts: &Vec<usize>| {
         let counts = counts.iter().zip(classes);
@@ -103,10 +129,11 @@ pub(super) fn all_splits(classes: &[Vec<u32>]) -> Option<Vec<Vec<u32>>> {
     Some(counts.iter().map(part).collect())
 }
 
-/// The closest splits by votes, and those that leave one node alone.
-pub(super) fn some_splits(subject: &Subject<'_>) -> Vec<Vec<u32>> {
-    let nodes = heaviest_first(subject);
-    let votes = Vec::from_iter(nodes.iter().map(|node| subject.members[node]));
+/// Returns one side of each of a few extreme splits: the most even split by votes, that split with
+/// one node moved over, and the splits that isolate the node with the most or the fewest votes.
+pub(super) fn some_splits(baseline: &Baseline<'_>) -> Vec<Vec<u32>> {
+    let nodes = heaviest_first(baseline);
+    let votes = Vec::from_iter(nodes.iter().map(|node| baseline.members[node]));
     let half = Vec::from_iter(
         closest_to_half(&votes)
             .into_iter()

@@ -1,7 +1,11 @@
-//! The highest number of nodes whose loss a cluster survives, whichever they are.
+//! Finds the fault tolerance of a cluster: how many nodes or links may fail, whichever they are.
 //!
-//! A small cluster loses every set of nodes, in every order. A large one loses those with the most votes, and of equal ones
-//! those that decide a tie: no other nodes leave fewer votes.
+//! Nodes can fail at once or one after another. The limits differ with `last_man_standing`, which
+//! lowers the quorum between two losses.
+//!
+//! A small cluster is simulated with the loss of every set of nodes, in every order. A large
+//! cluster loses only the nodes with the most votes, and among equal nodes those that decide a tie.
+//! That is the worst case, because no other choice leaves fewer votes.
 
 use std::collections::BTreeSet;
 
@@ -9,34 +13,38 @@ use quorate_cluster::{Cluster, OperationError};
 use quorate_engine::NodeId;
 use serde::Serialize;
 
+use super::baseline::Baseline;
 use super::case::{Case, SimulatedFailure};
-use super::sampling::{EXHAUSTIVE, heaviest_first};
-use super::baseline::Subject;
+use super::sampling::{MAX_EXHAUSTIVE, heaviest_first};
 
-/// How many nodes may fail.
+/// How many nodes a cluster may lose, with an example on either side of that limit.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Limit {
-    /// After the loss of any nodes up to this number, the others are quorate.
+    /// After the loss of any nodes up to this number, the cluster still has a quorate part.
     pub nodes: usize,
-    /// The loss of that many nodes, unless it is 0.
+    /// A case in which the cluster survives the loss of `nodes` nodes. `None` if `nodes` is 0.
     pub survived: Option<Case>,
-    /// A loss of one more that stops the cluster, unless no node would be left.
+    /// A case in which the loss of one more node stops the cluster. `None` if that loss would leave
+    /// no node.
     pub fatal: Option<Case>,
 }
 
-/// The limits for both kinds of loss.
+/// How many nodes a cluster may lose at once, and how many one after another.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Survives {
-    /// Before the cluster has detected the first loss.
+    /// The limit if all nodes fail before the cluster has detected the first loss.
     pub at_once: Limit,
-    /// Each after the cluster has become idle; `None` if it was not simulated.
+    /// The limit if each node fails after the cluster has adapted to the previous loss. `None` if
+    /// that was not simulated.
     pub one_after_another: Option<Limit>,
 }
 
 impl Limit {
-    /// Takes a case into account, and returns whether the cluster has survived it.
+    /// Updates the limit with the outcome of a case, and returns whether the cluster has survived
+    /// the case.
     fn add(&mut self, case: &Case) -> bool {
-        let (lost, survives) = (case.failures.len(), !case.quorate.is_empty());
+        let lost = case.failures.len();
+        let survives = !case.quorate.is_empty();
         if !survives {
             self.fatal = Some(case.clone());
         } else if lost > self.nodes {
@@ -45,7 +53,9 @@ impl Limit {
         survives
     }
 
-    /// The limit of cases that all have one failure more than this one permits.
+    /// Raises the limit by one node if the cluster survives all `cases`, each of which loses one
+    /// node more than the limit permits. Otherwise keeps the limit, and records the first fatal
+    /// case.
     fn raised(self, cases: impl Iterator<Item = Case>) -> Self {
         let mut higher = self.clone();
         for case in cases {
@@ -58,57 +68,50 @@ impl Limit {
     }
 }
 
-pub(super) fn at_once(subject: &Subject<'_>) -> Result<Limit, OperationError> {
-    let mut nodes = heaviest_first(subject);
-    if nodes.len() <= EXHAUSTIVE {
-        return every_set(subject, &nodes);
+/// Returns how many nodes may fail at the same moment, whichever they are.
+pub(super) fn at_once(baseline: &Baseline<'_>) -> Result<Limit, OperationError> {
+    let mut nodes = heaviest_first(baseline);
+    if nodes.len() <= MAX_EXHAUSTIVE {
+        return limit_by_all_sets(baseline, &nodes);
     }
-    let limit = worst_set(subject, &nodes)?;
-    let Some(server) = subject.server() else {
+    let limit = limit_by_bisection(baseline, &nodes)?;
+    let Some(server) = baseline.server() else {
         return Ok(limit);
     };
+    // The node with the quorum device's server takes the device's votes with it, so losing that
+    // node first may be worse.
     nodes.sort_by_key(|node| *node != server);
     Ok(std::cmp::min_by_key(
         limit,
-        worst_set(subject, &nodes)?,
+        limit_by_bisection(baseline, &nodes)?,
         |limit| limit.nodes,
     ))
 }
 
-/// The highest number of these links that may fail.
-pub(super) fn links(subject: &Subject<'_>, links: &BTreeSet<u8>) -> usize {
-    let sets = (1..1_u32 << links.len()).map(|set| {
-        let lost = links
-            .iter()
-            .enumerate()
-            .filter(|(bit, _)| set >> bit & 1 == 1);
-        Vec::from_iter(lost.map(|(_, link)| SimulatedFailure::Link(*link)))
-    });
-    let fatal = sets.filter(|lost| !subject.stays_whole(lost));
+/// Returns how many of `links` may fail, whichever they are, while all nodes still reach each other
+/// and the quorum device's server.
+pub(super) fn links(baseline: &Baseline<'_>, links: &BTreeSet<u8>) -> usize {
+    let links = Vec::from_iter(links.iter().copied().map(SimulatedFailure::Link));
+    let sets = (1..1_u32 << links.len()).map(|set| subset(&links, set));
+    let fatal = sets.filter(|lost| !baseline.stays_whole(lost));
     fatal.map(|lost| lost.len() - 1).min().unwrap_or(0)
 }
 
-pub(super) fn survives(subject: &Subject<'_>) -> Result<Survives, OperationError> {
-    let (nodes, at_once) = (heaviest_first(subject), at_once(subject)?);
-    if nodes.len() <= EXHAUSTIVE {
-        let one_after_another = Some(in_turn(subject, &nodes, usize::MAX)?);
-        return Ok(Survives {
-            at_once,
-            one_after_another,
-        });
-    }
-    let keys = subject.config.keys();
-    let lowers_quorum = keys
-        .u8("quorum.last_man_standing")
-        .is_some_and(|on| on != 0);
-    let one_after_another = match (
-        lowers_quorum,
-        subject.members.values().all(|votes| *votes == 1),
-    ) {
-        (false, _) => Some(at_once.clone()),
-        (true, true) => Some(in_turn(subject, &nodes, 1)?),
-        // The worst order then is not that of the votes.
-        (true, false) => None,
+/// Returns how many nodes may fail at once, and how many one after another.
+pub(super) fn survives(baseline: &Baseline<'_>) -> Result<Survives, OperationError> {
+    let nodes = heaviest_first(baseline);
+    let at_once = at_once(baseline)?;
+    let last_man_standing = baseline.config.keys().u8("quorum.last_man_standing");
+    let one_after_another = if nodes.len() <= MAX_EXHAUSTIVE {
+        Some(limit_in_turn(baseline, &nodes, usize::MAX)?)
+    } else if last_man_standing.is_none_or(|on| on == 0) {
+        // The quorum stays the same, so the timing of the losses does not matter.
+        Some(at_once.clone())
+    } else if baseline.members.values().all(|votes| *votes == 1) {
+        Some(limit_in_turn(baseline, &nodes, 1)?)
+    } else {
+        // With last_man_standing and unequal votes, the worst order is not that of the votes.
+        None
     };
     Ok(Survives {
         at_once,
@@ -116,59 +119,69 @@ pub(super) fn survives(subject: &Subject<'_>) -> Result<Survives, OperationError
     })
 }
 
-fn lose(subject: &Subject<'_>, nodes: &[u32]) -> Result<Case, OperationError> {
-    let (case, _) = subject.at_once(nodes.iter().copied().map(SimulatedFailure::Node).collect())?;
+/// Returns the items whose indexes are the bits that are set in `set`.
+fn subset<T: Clone>(items: &[T], set: u32) -> Vec<T> {
+    let indexes = (0..items.len()).filter(|index| set >> index & 1 == 1);
+    indexes.map(|index| items[index].clone()).collect()
+}
+
+/// Simulates the simultaneous loss of `nodes`.
+fn lose(baseline: &Baseline<'_>, nodes: &[u32]) -> Result<Case, OperationError> {
+    let (case, _) =
+        baseline.at_once(nodes.iter().copied().map(SimulatedFailure::Node).collect())?;
     Ok(case)
 }
 
-fn every_set(subject: &Subject<'_>, nodes: &[u32]) -> Result<Limit, OperationError> {
+/// Finds how many nodes may fail at once, by simulating the loss of every single node, then of
+/// every two nodes, and so on until a loss stops the cluster.
+fn limit_by_all_sets(baseline: &Baseline<'_>, nodes: &[u32]) -> Result<Limit, OperationError> {
     let mut limit = Limit::default();
     while limit.fatal.is_none() && limit.nodes + 1 < nodes.len() {
         let sets =
             (0..1_u32 << nodes.len()).filter(|set| set.count_ones() as usize == limit.nodes + 1);
-        let case = |set: u32| {
-            let lost = nodes
-                .iter()
-                .enumerate()
-                .filter(|(bit, _)| set >> bit & 1 == 1);
-            lose(subject, &Vec::from_iter(lost.map(|(_, node)| *node)))
-        };
+        let case = |set| lose(baseline, &subset(nodes, set));
         let cases: Vec<Case> = sets.map(case).collect::<Result<_, _>>()?;
         limit = limit.raised(cases.into_iter());
     }
     Ok(limit)
 }
 
-/// Loses the first of these nodes at once.
-fn worst_set(subject: &Subject<'_>, nodes: &[u32]) -> Result<Limit, OperationError> {
+/// Finds by bisection how many nodes from the beginning of `nodes` may fail at once.
+fn limit_by_bisection(baseline: &Baseline<'_>, nodes: &[u32]) -> Result<Limit, OperationError> {
     let mut limit = Limit::default();
     let mut fatal = nodes.len();
     while limit.nodes + 1 < fatal {
-        // With two_node the last two nodes are quorate although three are not, so they come last.
+        // With two_node, the last two nodes are quorate although the last three are not. That would
+        // mislead the bisection, so fewer than three nodes are left only at its end.
         let lost = ((limit.nodes + fatal) / 2)
             .min(nodes.len() - 3)
             .max(limit.nodes + 1);
-        if !limit.add(&lose(subject, &nodes[..lost])?) {
+        if !limit.add(&lose(baseline, &nodes[..lost])?) {
             fatal = lost;
         }
     }
     Ok(limit)
 }
 
-/// Loses one node after another: each time, any of the first `choices` that still run.
-fn in_turn(subject: &Subject<'_>, nodes: &[u32], choices: usize) -> Result<Limit, OperationError> {
+/// Finds how many nodes may fail one after another, by a breadth-first search over the orders of
+/// loss. Each next loss is any of the first `choices` elements of `nodes` that still run.
+fn limit_in_turn(
+    baseline: &Baseline<'_>,
+    nodes: &[u32],
+    choices: usize,
+) -> Result<Limit, OperationError> {
     let mut limit = Limit::default();
-    let mut states = vec![subject.at_once(Vec::new())?];
+    let mut states = vec![baseline.at_once(Vec::new())?];
     while limit.fatal.is_none() && limit.nodes + 1 < nodes.len() {
-        let (mut next, mut seen) = (Vec::new(), BTreeSet::new());
+        let mut next = Vec::new();
+        let mut seen = BTreeSet::new();
         for state in &states {
-            let running = nodes.iter().map(|node| SimulatedFailure::Node(*node));
-            for failure in running
-                .filter(|node| !state.0.failures.contains(node))
-                .take(choices)
-            {
-                let (case, cluster) = subject.then(state, failure)?;
-                if seen.insert(memory(&cluster, nodes)) {
+            let (before, _) = state;
+            let losses = nodes.iter().map(|node| SimulatedFailure::Node(*node));
+            let possible = losses.filter(|loss| !before.failures.contains(loss));
+            for failure in possible.take(choices) {
+                let (case, cluster) = baseline.then(state, failure)?;
+                if seen.insert(quorum_fingerprint(&cluster, nodes)) {
                     next.push((case, cluster));
                 }
             }
@@ -179,8 +192,9 @@ fn in_turn(subject: &Subject<'_>, nodes: &[u32], choices: usize) -> Result<Limit
     Ok(limit)
 }
 
-/// What decides about later failures; orders that lead to the same are followed once.
-fn memory(cluster: &Cluster, nodes: &[u32]) -> Vec<String> {
+/// Returns, for each of `nodes`, the state of votequorum that decides the outcome of later
+/// failures. Orders of loss that lead to the same fingerprint need to be followed only once.
+fn quorum_fingerprint(cluster: &Cluster, nodes: &[u32]) -> Vec<String> {
     let of = |&node: &u32| {
         let engine = cluster.engine(NodeId(node))?;
         let info = engine.node_info(NodeId(node))?;

@@ -1,74 +1,109 @@
-//! Divides cases of one kind by rules that a person can read, until those of each rule have one outcome.
+//! Divides cases of one kind by rules that a person can read, until each group has one outcome.
+//!
+//! Failures of one kind can have different outcomes, so that "any 2 nodes" cannot be a single row.
+//! Listing each case would make the table too long. Instead, this module builds a decision tree: it
+//! divides the cases by the property that leaves the fewest cases in groups with mixed outcomes,
+//! and repeats that within each group.
+//!
+//! For example, take four nodes with `auto_tie_breaker`, which favors node a. The six cases in
+//! which two nodes fail at once are divided by whether they include a:
+//!
+//! ```text
+//! lost nodes    rule          quorate
+//! ab, ac, ad    including a   -
+//! bc, bd, cd    other than a  2 nodes
+//! ```
 
 use std::collections::BTreeMap;
 
 use quorate_timeline::text::plural;
 
-use super::outcome::{Kind, lost, name, names, outcome, split, votes};
+use super::outcome::{FailureKind, lost, name, nameable_nodes, names, outcome, split, votes};
 use crate::failures::{Case, Failures, SimulatedFailure};
 
-/// A property of the nodes that fail. For a split these are the smaller side, or the half that is not favored.
+/// The number of links that knet supports.
+const MAX_LINKS: u8 = 8;
+
+/// A property by which cases of failures can be divided. The *failed nodes* of a case are those
+/// that lose power. In a split they are the smaller side, or the half that the quorum device does
+/// not favor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Property {
+    /// Whether the node with this id is among the failed nodes.
     Has(u32),
+    /// The sum of the failed nodes' votes.
     Votes,
+    /// The number of failed nodes.
     Nodes,
+    /// Whether the link with this number fails.
     HasLink(u8),
+    /// Whether the first failure is the loss of the node with this id.
     BeginsWith(u32),
-    /// The nodes themselves, if nothing else tells the cases apart.
+    /// The exact set of failed nodes, which is used if no other property tells the cases apart.
     Identity,
 }
 
-/// A range of a property's values; 1 and 0 are yes and no.
+/// A condition that selects cases of failures: the value of a property must be within a range.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Rule {
     pub(super) property: Property,
+    /// The lowest and the highest value. For a property that is true or false, 1 means true.
     pub(super) range: (u64, u64),
 }
 
-/// Cases, and the rules that select them.
+/// A leaf of the decision tree: the rules that lead to the leaf, and the cases that meet all these
+/// rules. The cases have the same outcome.
 pub(super) type Group<'a> = (Vec<Rule>, Vec<&'a Case>);
 
-fn nodes(failures: &Failures, case: &Case) -> Vec<u32> {
+/// Returns the nodes that lose power in a case, or for a split the nodes of the smaller or
+/// disadvantaged side.
+fn failed_nodes(failures: &Failures, case: &Case) -> Vec<u32> {
     split(failures, case).map_or_else(|| lost(case), |split| split.sides[1].clone())
 }
 
+/// Returns whether the table would show the same outcome for all `cases`, which must not be empty.
 fn has_one_outcome(failures: &Failures, cases: &[&Case]) -> bool {
     let first = outcome(failures, cases[0]);
     cases.iter().all(|case| outcome(failures, case) == first)
 }
 
+/// Divides cases into groups that each have one outcome, and returns each group with the rules that
+/// select it. If all cases have the same outcome, the only group has no rules.
 pub(super) fn divide<'a>(failures: &Failures, cases: Vec<&'a Case>) -> Vec<Group<'a>> {
     if has_one_outcome(failures, &cases) {
         return vec![(Vec::new(), cases)];
     }
-    // A name is a rule only for a node that stands for no other.
-    let unique = failures.classes.iter().filter(|class| class.len() == 1);
-    let unique = unique.filter(|_| failures.has_all_nodes && failures.has_all_splits);
-    let unique = unique.map(|class| class[0]);
+    // A rule may name a node only if the loss of each class of nodes was simulated.
+    let mut unique = Vec::new();
+    if failures.has_all_nodes {
+        unique = nameable_nodes(failures);
+    }
+    let unique = unique.into_iter();
     let properties = unique
         .clone()
         .map(Property::Has)
         .chain([Property::Votes, Property::Nodes]);
     let properties = properties
-        .chain((0..8).map(Property::HasLink))
+        .chain((0..MAX_LINKS).map(Property::HasLink))
         .chain(unique.map(Property::BeginsWith));
-    let divisions = properties.map(|property| by(failures, property, &cases));
+    let divisions = properties.map(|property| group_by(failures, property, &cases));
     let undecided = |groups: &[(Rule, Vec<&Case>)]| {
         let mixed = groups
             .iter()
             .filter(|(_, cases)| !has_one_outcome(failures, cases));
         mixed.map(|(_, cases)| cases.len()).sum::<usize>()
     };
+    // Prefer the division that decides the most cases, and then the one with the fewest groups.
     let best = divisions
         .filter(|groups| groups.len() > 1)
         .min_by_key(|groups| (undecided(groups), groups.len()));
     let Some(best) = best else {
-        let (property, range) = (Property::Identity, (0, 0));
-        return cases
-            .into_iter()
-            .map(|case| (vec![Rule { property, range }], vec![case]))
-            .collect();
+        let rule = Rule {
+            property: Property::Identity,
+            range: (0, 0),
+        };
+        let alone = |case| (vec![rule], vec![case]);
+        return cases.into_iter().map(alone).collect();
     };
     let inner = |(rule, cases)| {
         let groups = divide(failures, cases).into_iter();
@@ -77,15 +112,16 @@ pub(super) fn divide<'a>(failures: &Failures, cases: Vec<&'a Case>) -> Vec<Group
     best.into_iter().flat_map(inner).collect()
 }
 
-/// Groups by the values of a property; neighbors with the same outcome are one group.
-fn by<'a>(
+/// Groups cases by the value of a property. Adjacent values are merged into one range if all their
+/// cases have the same outcome.
+fn group_by<'a>(
     failures: &Failures,
     property: Property,
     cases: &[&'a Case],
 ) -> Vec<(Rule, Vec<&'a Case>)> {
     let mut values: BTreeMap<u64, Vec<&Case>> = BTreeMap::new();
     for case in cases {
-        let nodes = nodes(failures, case);
+        let nodes = failed_nodes(failures, case);
         let value = match property {
             Property::Has(node) => nodes.contains(&node).into(),
             Property::Votes => votes(failures, &nodes),
@@ -112,9 +148,11 @@ fn by<'a>(
     groups
 }
 
-/// A label such as `2 nodes` with the rules of a group.
+/// Adds the rules of a group to the `label` of its kind of failure. For example, `2 nodes` becomes
+/// `2 nodes including pve1`.
 pub(super) fn describe(failures: &Failures, label: &str, (rules, cases): &Group<'_>) -> String {
-    let (mut label, mut phrases) = (label.to_owned(), Vec::new());
+    let mut label = label.to_owned();
+    let mut phrases = Vec::new();
     let named = |value| {
         let node = |rule: &Rule| match rule.property {
             Property::Has(node) if rule.range.0 == value => Some(node),
@@ -124,12 +162,13 @@ pub(super) fn describe(failures: &Failures, label: &str, (rules, cases): &Group<
     };
     let (with, without) = (named(1), named(0));
     let side = split(failures, cases[0]).map(|split| match split.kind {
-        Kind::Uneven(_) => "the smaller side",
+        FailureKind::Uneven(_) => "the smaller side",
         _ => "the other side",
     });
     let list = |nodes: &[u32], conjunction| names(failures, nodes, conjunction);
     let first = lost(cases[0]);
     let is_unique = |node: &u32| failures.classes.contains(&vec![*node]);
+    // If the rules leave only one set of lost nodes, the label names these nodes directly.
     let is_one_set = side.is_none()
         && !(with.is_empty() && without.is_empty())
         && first.iter().all(is_unique)
@@ -147,11 +186,8 @@ pub(super) fn describe(failures: &Failures, label: &str, (rules, cases): &Group<
         phrases.extend((!with.is_empty()).then(|| format!("{has} {}", list(&with, "and"))));
         phrases.extend((!without.is_empty()).then(|| format!("{lacks} {}", list(&without, "or"))));
     }
-    for Rule {
-        property,
-        range: (low, high),
-    } in rules
-    {
+    for Rule { property, range } in rules {
+        let (low, high) = range;
         let amount = |of| {
             if low == high {
                 plural(low, of)
@@ -166,7 +202,9 @@ pub(super) fn describe(failures: &Failures, label: &str, (rules, cases): &Group<
             Property::Nodes => format!("of {}", amount("node")),
             Property::HasLink(link) => format!("{not}link {link}"),
             Property::BeginsWith(node) => format!("{not}{} first", name(failures, *node)),
-            Property::Identity => format!("namely {}", list(&nodes(failures, cases[0]), "and")),
+            Property::Identity => {
+                format!("namely {}", list(&failed_nodes(failures, cases[0]), "and"))
+            }
         });
     }
     match (side, phrases.join(", ")) {
@@ -174,9 +212,10 @@ pub(super) fn describe(failures: &Failures, label: &str, (rules, cases): &Group<
         (Some(side), phrases) => format!("{label}, {side} {phrases}"),
         (None, phrases) => {
             let nodes = plural(first.len(), "node");
-            match label.contains(&nodes) && !phrases.contains("link ") {
-                true => label.replace(&nodes, &format!("{nodes} {phrases}")),
-                false => format!("{label} ({phrases})"),
+            if label.contains(&nodes) && !phrases.contains("link ") {
+                label.replace(&nodes, &format!("{nodes} {phrases}"))
+            } else {
+                format!("{label} ({phrases})")
             }
         }
     }

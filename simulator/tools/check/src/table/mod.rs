@@ -1,8 +1,11 @@
-//! Puts simulated failures into words: the rows of the table, and the statements above it.
+//! Puts simulated failures into words: the rows of the table, and the summary above the table.
+//!
+//! `outcome` classifies a single simulated case. `rows` groups the cases into rows, and uses
+//! `decision_tree` where cases of one kind have different outcomes. `summary` writes the sentences.
 
+mod decision_tree;
 mod outcome;
 mod rows;
-mod decision_tree;
 mod summary;
 
 pub(crate) use outcome::name;

@@ -1,21 +1,26 @@
-//! The kind of a simulated case, and its outcome in words.
+//! Classifies a simulated case by the kind of its failures and by its effect, and words its
+//! outcome.
+//!
+//! The table and the summary share these functions. They speak of "the larger side" or "3 nodes"
+//! and not of node ids, so that cases which differ only in their nodes get the same words, and can
+//! share a row.
 
 use quorate_timeline::text::plural;
 use serde::Serialize;
 
 use crate::failures::{Case, Failures, SimulatedFailure};
 
-/// The effect on the nodes that still run.
+/// The effect of a failure on the nodes that still run, from the mildest to the most severe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Effect {
-    /// All of them are quorate.
+    /// All running nodes are quorate.
     None,
-    /// One part is quorate.
+    /// One part of the cluster is quorate, and other nodes run without quorum.
     Part,
     /// No node is quorate.
     Stop,
-    /// Several parts are quorate.
+    /// Several parts of the cluster are quorate, and do not reach each other.
     SplitBrain,
 }
 
@@ -30,34 +35,39 @@ impl Effect {
     }
 }
 
-/// The kind of a failure, in the order of the table. Halves have equal votes.
+/// The kind of a simulated failure. The table lists the kinds in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Kind {
+pub(super) enum FailureKind {
     Node,
+    /// A split of the network into two sides with different numbers of votes.
     Uneven(Favored),
+    /// A split of the network into two sides with equal votes.
     Halves(Favored),
     Link,
     Device,
 }
 
-/// The side of a split that the quorum device favors.
+/// The side of a split that has an advantage with the quorum device. The numbers are indexes into
+/// [`Split::sides`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Favored {
     Neither,
-    /// The server stands at the first [side](Split::sides), or at the second.
+    /// Only the side with this index reaches the quorum device's server.
     Server(usize),
-    /// Heuristics pass only there.
+    /// The quorum device's heuristics pass only on the side with this index.
     Heuristics(usize),
 }
 
-/// The sides of a split.
+/// The two sides of a network split, in the order in which the table speaks of them.
 pub(super) struct Split {
-    /// The larger one first; of halves, the favored one.
+    /// The node ids of each side. The side with more votes comes first. If the votes are equal, the
+    /// side that the quorum device favors comes first.
     pub(super) sides: [Vec<u32>; 2],
-    pub(super) kind: Kind,
+    pub(super) kind: FailureKind,
 }
 
-/// `0 s`, `2.2 s` or `50 s`.
+/// Formats milliseconds as seconds, such as `0 s`, `2.2 s` or `50 s`. Only times below 10 s get a
+/// decimal.
 #[must_use]
 pub fn seconds(milliseconds: u64) -> String {
     match milliseconds {
@@ -66,6 +76,7 @@ pub fn seconds(milliseconds: u64) -> String {
     }
 }
 
+/// Returns the name of the node `id`, with control characters escaped.
 pub(crate) fn name(failures: &Failures, id: u32) -> String {
     let node = failures.nodes.iter().find(|node| node.id == id);
     node.map_or(id.to_string(), |node| {
@@ -73,7 +84,8 @@ pub(crate) fn name(failures: &Failures, id: u32) -> String {
     })
 }
 
-/// `a, b or c`; a long list ends with the number of the others.
+/// Lists the names of nodes, such as `a, b or c`. A long list ends with a count, as in `and 3
+/// others`.
 pub(super) fn names(failures: &Failures, ids: &[u32], conjunction: &str) -> String {
     const NAMED: usize = 5;
     let mut names = Vec::from_iter(ids.iter().take(NAMED).map(|id| name(failures, *id)));
@@ -88,17 +100,19 @@ pub(super) fn names(failures: &Failures, ids: &[u32], conjunction: &str) -> Stri
     }
 }
 
+/// Returns the sum of the votes of the nodes `ids`.
 pub(super) fn votes(failures: &Failures, ids: &[u32]) -> u64 {
     let nodes = failures.nodes.iter().filter(|node| ids.contains(&node.id));
     nodes.map(|node| u64::from(node.votes)).sum()
 }
 
-/// The nodes that lose power.
+/// Returns the ids of the nodes that lose power in a case.
 pub(super) fn lost(case: &Case) -> Vec<u32> {
     let nodes = case.failures.iter().filter_map(SimulatedFailure::node);
     nodes.map(|node| node.0).collect()
 }
 
+/// Returns the two sides of the network split in a case, or `None` if the case has no split.
 pub(super) fn split(failures: &Failures, case: &Case) -> Option<Split> {
     let part = case.failures.iter().find_map(|failure| match failure {
         SimulatedFailure::Split(part) => Some(part.clone()),
@@ -107,6 +121,7 @@ pub(super) fn split(failures: &Failures, case: &Case) -> Option<Split> {
     let mut rest = failures.classes.concat();
     rest.retain(|node| !part.contains(node));
     let favored = |sides: &[Vec<u32>; 2]| {
+        // A failure names the side with the disadvantage, so the other side is the favored one.
         let other = |side: &Vec<u32>| usize::from(sides[0].contains(&side[0]));
         let favored = case.failures.iter().find_map(|failure| match failure {
             SimulatedFailure::CutFromServer(side) => Some(Favored::Server(other(side))),
@@ -123,20 +138,21 @@ pub(super) fn split(failures: &Failures, case: &Case) -> Option<Split> {
         sides.reverse();
     }
     let kind = if order.is_eq() {
-        Kind::Halves
+        FailureKind::Halves
     } else {
-        Kind::Uneven
+        FailureKind::Uneven
     };
     let kind = kind(favored(&sides));
     Some(Split { sides, kind })
 }
 
-/// The kind of each failure.
-pub(super) fn kinds(failures: &Failures, case: &Case) -> Vec<Kind> {
+/// Returns the kind of each failure in a case. A split and the related failure of the quorum device
+/// count as a single failure.
+pub(super) fn kinds(failures: &Failures, case: &Case) -> Vec<FailureKind> {
     let kind = |failure: &SimulatedFailure| match failure {
-        SimulatedFailure::Node(_) => Kind::Node,
-        SimulatedFailure::Link(_) => Kind::Link,
-        _ => Kind::Device,
+        SimulatedFailure::Node(_) => FailureKind::Node,
+        SimulatedFailure::Link(_) => FailureKind::Link,
+        _ => FailureKind::Device,
     };
     split(failures, case).map_or_else(
         || case.failures.iter().map(kind).collect(),
@@ -144,19 +160,22 @@ pub(super) fn kinds(failures: &Failures, case: &Case) -> Vec<Kind> {
     )
 }
 
-/// Whether the first [side](Split::sides) of a split is quorate, and the second is not.
+/// Returns whether a case is a split in which only the [first side](Split::sides), the larger or
+/// favored one, is quorate.
 pub(super) fn keeps_first_side(failures: &Failures, case: &Case) -> bool {
     split(failures, case).is_some_and(|split| quorate_sides(&split.sides, case) == [true, false])
 }
 
-/// Whether the case is a split into halves that favors neither, and leaves one of them quorate.
+/// Returns whether a case is a split into halves in which the quorum device favors neither half,
+/// and yet exactly one half is quorate.
 pub(super) fn is_decided_tie(failures: &Failures, case: &Case) -> bool {
     split(failures, case).is_some_and(|Split { sides, kind }| {
         let [first, second] = quorate_sides(&sides, case);
-        kind == Kind::Halves(Favored::Neither) && first != second
+        kind == FailureKind::Halves(Favored::Neither) && first != second
     })
 }
 
+/// Returns for each side of a split whether any of its nodes is quorate in `case`.
 fn quorate_sides(sides: &[Vec<u32>; 2], case: &Case) -> [bool; 2] {
     let quorate = case.quorate.concat();
     sides
@@ -164,26 +183,29 @@ fn quorate_sides(sides: &[Vec<u32>; 2], case: &Case) -> [bool; 2] {
         .map(|side| side.iter().any(|node| quorate.contains(node)))
 }
 
-/// The words for the nodes that are quorate, and for those that run without quorum.
+/// Returns the texts for the table's columns "Quorate" and "Without quorum", such as `the larger
+/// side` and `the smaller side`.
 pub(super) fn outcome(failures: &Failures, case: &Case) -> [String; 2] {
     let Some(Split { sides, kind }) = split(failures, case) else {
         return [&case.quorate, &case.inquorate].map(|parts| sizes(parts));
     };
     let [first, second] = match kind {
-        Kind::Halves(Favored::Server(_)) => ["the server's side", "the other side"],
-        Kind::Halves(Favored::Heuristics(_)) => ["the other side", "that side"],
-        Kind::Halves(_) => ["one side", "the other side"],
+        FailureKind::Halves(Favored::Server(_)) => ["the server's side", "the other side"],
+        FailureKind::Halves(Favored::Heuristics(_)) => ["the other side", "that side"],
+        FailureKind::Halves(_) => ["one side", "the other side"],
         _ => ["the larger side", "the smaller side"],
     };
     let words = match quorate_sides(&sides, case) {
         [true, true] => ["both sides", "-"],
         [false, false] => ["-", "both sides"],
-        [false, true] if kind != Kind::Halves(Favored::Neither) => [second, first],
+        [false, true] if kind != FailureKind::Halves(Favored::Neither) => [second, first],
         _ => [first, second],
     };
     words.map(str::to_owned)
 }
 
+/// Describes parts of a cluster by their sizes, such as `3 nodes`, `1 + 2 nodes` or `4 single
+/// nodes`. Returns `-` if there are no parts.
 fn sizes(parts: &[Vec<u32>]) -> String {
     match parts {
         [] => "-".to_owned(),
@@ -200,14 +222,23 @@ fn sizes(parts: &[Vec<u32>]) -> String {
     }
 }
 
-/// A node that is quorate in all cases, and that no other node stands for.
-pub(super) fn always_quorate(failures: &Failures, cases: &[&Case]) -> Option<u32> {
+/// Returns the nodes that a statement about the cases may name, because they do not stand for other
+/// nodes of their class. Returns no nodes if only some splits were simulated.
+pub(super) fn nameable_nodes(failures: &Failures) -> Vec<u32> {
+    if !failures.has_all_splits {
+        return Vec::new();
+    }
     let unique = failures.classes.iter().filter(|class| class.len() == 1);
+    unique.map(|class| class[0]).collect()
+}
+
+/// Returns a node that is quorate in all `cases`, such as the winner of a tie. Only the [nameable
+/// nodes](nameable_nodes) are considered.
+pub(super) fn always_quorate(failures: &Failures, cases: &[&Case]) -> Option<u32> {
     let is_quorate = |node: &u32| {
         cases
             .iter()
             .all(|case| case.quorate.concat().contains(node))
     };
-    let mut nodes = unique.map(|class| class[0]);
-    nodes.find(is_quorate).filter(|_| failures.has_all_splits)
+    nameable_nodes(failures).into_iter().find(is_quorate)
 }

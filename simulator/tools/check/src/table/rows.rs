@@ -1,4 +1,9 @@
-//! Groups simulated failures with the same effect into rows of a table.
+//! Groups simulated failures into the rows of the table that `quorate check` prints.
+//!
+//! A cluster has hundreds of cases, and the table should have a row only for each difference that
+//! matters. The cases are first grouped by the kinds of their failures, such as "1 node and 1
+//! link". A group is divided by the order of the failures if that order changes an outcome, and
+//! then by a [decision tree](super::decision_tree) until all cases of a row have the same outcome.
 
 use std::collections::BTreeMap;
 
@@ -6,31 +11,39 @@ use quorate_conf::Device;
 use quorate_timeline::text::plural;
 use serde::Serialize;
 
-use super::outcome::{Effect, Favored, Kind, always_quorate, is_decided_tie, kinds, name, outcome};
 use super::decision_tree::{describe, divide};
+use super::outcome::{
+    Effect, FailureKind, Favored, always_quorate, is_decided_tie, kinds, name, outcome,
+};
 use crate::failures::{Case, Failures, Limit, SimulatedFailure};
 
-/// Failures of one kind with the same effect.
+/// A row of the table of failures. It stands for simulated cases of one kind that have the same
+/// outcome.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Row {
+    /// The description of the failure, such as `any 1 node`.
     pub failure: String,
-    /// The nodes that are quorate, and those that run without quorum.
+    /// The description of the nodes that are quorate after the failure, such as `the larger side`.
     pub quorate: String,
+    /// The description of the nodes that run without quorum after the failure.
     pub inquorate: String,
     pub effect: Effect,
-    /// The longest of its cases.
+    /// The longest time in which corosync delivers no message, among all cases of the row.
     pub stall_ms: Option<u64>,
-    /// One of its cases.
+    /// One of the row's cases, as an example from which `--scenarios` writes a scenario.
     pub case: Case,
 }
 
+/// Collects the rows for the simulated failures of one cluster.
 struct Table<'a> {
     failures: &'a Failures,
-    /// Whether the file leaves open where the quorum device's server stands.
+    /// Whether the quorum device's server runs outside the cluster, so that the file does not say
+    /// on which side of a split the server is.
     has_remote_server: bool,
     rows: Vec<Row>,
 }
 
+/// Returns the rows of the table of failures. A cluster with a single node has no table.
 pub(crate) fn rows(failures: &Failures, device: Option<Device>) -> Vec<Row> {
     let mut table = Table {
         failures,
@@ -41,7 +54,8 @@ pub(crate) fn rows(failures: &Failures, device: Option<Device>) -> Vec<Row> {
     if failures.nodes.len() < 2 {
         return table.rows;
     }
-    // By the kinds without their order.
+    // Group the cases by the kinds of their failures, regardless of order. Single failures come
+    // first. The first case has no failure, and a case in which no node runs needs no row.
     let mut groups: BTreeMap<_, Vec<&Case>> = BTreeMap::new();
     let runs = |case: &&Case| !case.quorate.is_empty() || !case.inquorate.is_empty();
     for case in failures.cases.iter().skip(1).filter(runs) {
@@ -63,20 +77,21 @@ pub(crate) fn rows(failures: &Failures, device: Option<Device>) -> Vec<Row> {
 }
 
 impl Table<'_> {
-    fn label(&self, kind: Kind) -> String {
+    /// Returns the words for one kind of failure, such as `1 node` or `uneven split`.
+    fn label(&self, kind: FailureKind) -> String {
         let (split, favored) = match kind {
-            Kind::Node => return "1 node".to_owned(),
-            Kind::Link if self.failures.links.len() > 1 => return "1 link".to_owned(),
-            Kind::Link => return "the only link".to_owned(),
-            Kind::Device => return "the quorum device".to_owned(),
-            Kind::Uneven(favored) => ("uneven split", favored),
-            Kind::Halves(Favored::Server(_)) => {
+            FailureKind::Node => return "1 node".to_owned(),
+            FailureKind::Link if self.failures.links.len() > 1 => return "1 link".to_owned(),
+            FailureKind::Link => return "the only link".to_owned(),
+            FailureKind::Device => return "the quorum device".to_owned(),
+            FailureKind::Uneven(favored) => ("uneven split", favored),
+            FailureKind::Halves(Favored::Server(_)) => {
                 return "split into halves, server at either side".to_owned();
             }
-            Kind::Halves(Favored::Heuristics(_)) => {
+            FailureKind::Halves(Favored::Heuristics(_)) => {
                 return "split into halves, heuristics fail on one side".to_owned();
             }
-            Kind::Halves(favored) => ("split into halves", favored),
+            FailureKind::Halves(favored) => ("split into halves", favored),
         };
         let sides = ["larger", "smaller"];
         match favored {
@@ -91,20 +106,23 @@ impl Table<'_> {
         }
     }
 
-    fn add_kind(&mut self, kinds: &[Kind], mut cases: Vec<&Case>) {
-        let labels = |table: &Self, kinds: &[Kind]| {
+    /// Adds the rows for `cases`, which all have failures of these `kinds`. Failures at once and in
+    /// each order get separate rows only if the order changes an outcome.
+    fn add_kind(&mut self, kinds: &[FailureKind], mut cases: Vec<&Case>) {
+        let labels = |table: &Self, kinds: &[FailureKind]| {
             Vec::from_iter(kinds.iter().map(|kind| table.label(*kind)))
         };
         let label = match kinds {
-            [Kind::Node, Kind::Node] => "2 nodes".to_owned(),
-            [Kind::Link, Kind::Link] => "2 links".to_owned(),
+            [FailureKind::Node, FailureKind::Node] => "2 nodes".to_owned(),
+            [FailureKind::Link, FailureKind::Link] => "2 links".to_owned(),
             _ => labels(self, kinds).join(" and "),
         };
         if !self.order_matters(&cases) {
             cases.sort_by_key(|case| !case.at_once);
             return self.add_rows(&label, cases);
         }
-        let mut orders: BTreeMap<Option<Vec<Kind>>, Vec<&Case>> = BTreeMap::new();
+        // The key is the order of the kinds, or `None` for failures at once.
+        let mut orders: BTreeMap<Option<Vec<FailureKind>>, Vec<&Case>> = BTreeMap::new();
         for case in cases {
             let order = (!case.at_once).then(|| super::outcome::kinds(self.failures, case));
             orders.entry(order).or_default().push(case);
@@ -119,21 +137,27 @@ impl Table<'_> {
         }
     }
 
+    /// Returns whether any two cases have the same failures, in another order or timing, and yet
+    /// different outcomes.
     fn order_matters(&self, cases: &[&Case]) -> bool {
         let mut outcomes = BTreeMap::new();
         cases.iter().any(|case| {
-            let (mut set, own) = (case.failures.clone(), outcome(self.failures, case));
+            let own = outcome(self.failures, case);
+            let mut set = case.failures.clone();
             set.sort();
             *outcomes.entry(set).or_insert(own.clone()) != own
         })
     }
 
+    /// Adds a row for each outcome among `cases`. A row's label begins with "any" only if all cases
+    /// have one outcome, and no case of that kind was left out of the simulation.
     fn add_rows(&mut self, label: &str, cases: Vec<&Case>) {
         let loses_node = |case: &&Case| case.failures.iter().any(SimulatedFailure::is_node);
         let loses_link = |case: &&Case| case.failures.iter().any(SimulatedFailure::is_link);
         let lacks_links = !self.failures.has_all_links;
         let is_complete = !(lacks_links && cases.iter().any(loses_link))
             && (self.failures.has_all_nodes || !cases.iter().any(loses_node));
+        // If the same link fails in all cases, the label names that link.
         let mut links = self.failures.links.iter();
         let in_all = links.find(|link| {
             cases
@@ -144,33 +168,38 @@ impl Table<'_> {
             label.replace("1 link", &format!("link {link}"))
         });
         for group in divide(self.failures, cases) {
-            let is_any = is_complete && group.0.is_empty() && label.starts_with(['1', '2']);
+            let (rules, cases) = &group;
+            let is_any = is_complete && rules.is_empty() && label.starts_with(['1', '2']);
             let any = if is_any { "any " } else { "" };
-            self.add(
+            self.add_row(
                 format!("{any}{}", describe(self.failures, label, &group)),
-                &group.1,
+                cases,
             );
         }
     }
 
-    /// The rows for more than two nodes.
+    /// Adds rows for the highest number of lost nodes that the cluster survives, and for one node
+    /// more. Losses of one or two nodes have rows already. `how` is `at once` or `one after
+    /// another`.
     fn add_limit(&mut self, limit: &Limit, how: &str) {
         let is_new = |case: &&Case| case.failures.len() > 2;
         if let Some(case) = limit.survived.as_ref().filter(is_new) {
-            self.add(
+            self.add_row(
                 format!("any {} {how}", plural(limit.nodes, "node")),
                 &[case],
             );
         }
         if let Some(case) = limit.fatal.as_ref().filter(is_new) {
-            self.add(
+            self.add_row(
                 format!("the worst {} nodes {how}", limit.nodes + 1),
                 &[case],
             );
         }
     }
 
-    fn add(&mut self, failure: String, cases: &[&Case]) {
+    /// Adds one row for `cases`, which have the same outcome. If the same node wins each tie, the
+    /// row names that node.
+    fn add_row(&mut self, failure: String, cases: &[&Case]) {
         let [mut quorate, inquorate] = outcome(self.failures, cases[0]);
         match always_quorate(self.failures, cases) {
             Some(node) if is_decided_tie(self.failures, cases[0]) => {

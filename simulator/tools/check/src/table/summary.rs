@@ -1,4 +1,15 @@
 //! Says in a few sentences which failures a cluster survives.
+//!
+//! `quorate check` prints these sentences above the table, each with a mark for its [`Sign`]:
+//!
+//! ```text
+//!   4 nodes, 4 votes; quorum is 3
+//! + survives any 1 node
+//! ! a split 2 | 2 stops the whole cluster
+//! ```
+//!
+//! One bad case proves a weakness, but a promise such as "any split keeps the larger side" needs
+//! all cases. So the promises about splits are left out if only some splits were simulated.
 
 use std::collections::BTreeMap;
 
@@ -6,40 +17,43 @@ use quorate_conf::{ClusterConfig, quorum_config};
 use quorate_timeline::text::plural;
 use serde::Serialize;
 
-use super::outcome::{Effect, Favored, Kind, keeps_first_side};
+use super::outcome::{Effect, FailureKind, Favored, keeps_first_side};
 use super::outcome::{always_quorate, kinds, lost, name, names, outcome, seconds, split, votes};
 use crate::failures::{Case, ColdStart, Failures, SimulatedFailure};
 
-/// What a statement means for the cluster.
+/// Whether a sentence of the report is good, bad or uncertain for the cluster. The report marks the
+/// sentence accordingly with `+`, `!` or `?`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Sign {
-    /// Neither good nor bad.
+    /// The sentence is neither good nor bad for the cluster, and gets no mark.
     Fact,
-    /// One part of the cluster continues.
+    /// The cluster, or one side of it, keeps working.
     Survives,
-    /// The cluster stops or has two quorate sides, or a part of it does not work.
+    /// The cluster stops or has two quorate sides, or a part of the cluster does not work.
     Weakness,
-    /// The file cannot say it.
+    /// The outcome depends on something that corosync.conf does not say.
     Depends,
-    /// Quorate has not examined it.
+    /// Quorate has not simulated the case that the sentence describes.
     NotSimulated,
 }
 
-/// A sentence about a cluster or an edit.
+/// A sentence of the report about a cluster or an edit.
 #[derive(Clone, Debug, Serialize)]
 pub struct Statement {
-    /// What the sentence means for the cluster.
+    /// Whether the sentence is good, bad or uncertain for the cluster.
     pub sign: Sign,
-    /// The sentence.
     pub text: String,
 }
 
+/// Collects the sentences about the simulated failures of one cluster.
 struct Summary<'a> {
     failures: &'a Failures,
     statements: Vec<Statement>,
 }
 
+/// Returns the sentences that summarize which failures a cluster survives. `token` is the sentence
+/// that explains the token timeout, and is included as it is.
 pub(crate) fn summary(
     config: &ClusterConfig,
     failures: &Failures,
@@ -50,15 +64,17 @@ pub(crate) fn summary(
         failures,
         statements,
     };
-    summary.add_premises(config);
+    summary.add_overview(config);
+    // The first case has no failure. Further failures matter only if the cluster works in that
+    // case.
     match failures.cases.first().map(Effect::of) {
         None => {}
         Some(Effect::Stop) if !failures.down.is_empty() => {
-            summary.say(Sign::Weakness, "the cluster has no quorum now")
+            summary.add(Sign::Weakness, "the cluster has no quorum now")
         }
-        Some(Effect::Stop) => summary.say(Sign::Weakness, "the cluster never becomes quorate"),
+        Some(Effect::Stop) => summary.add(Sign::Weakness, "the cluster never becomes quorate"),
         Some(Effect::SplitBrain) => {
-            summary.say(Sign::Weakness, "SEVERAL parts are quorate from the start")
+            summary.add(Sign::Weakness, "SEVERAL parts are quorate from the start")
         }
         Some(_) if failures.classes.concat().len() < 2 => {
             let which = if failures.down.is_empty() {
@@ -66,7 +82,7 @@ pub(crate) fn summary(
             } else {
                 "last running"
             };
-            summary.say(
+            summary.add(
                 Sign::Weakness,
                 format!("the loss of the {which} node stops the cluster"),
             );
@@ -91,36 +107,40 @@ pub(crate) fn summary(
     if let Some(start) = &failures.cold_start {
         summary.add_cold_start(config, start);
     }
-    summary.say(Sign::Fact, token);
+    summary.add(Sign::Fact, token);
     for what in &failures.not_simulated {
-        summary.say(Sign::NotSimulated, format!("not simulated: {what}"));
+        summary.add(Sign::NotSimulated, format!("not simulated: {what}"));
     }
     summary.statements
 }
 
+/// Returns the most severe effect among the cases, or `None` if there are no cases.
 fn worst(cases: &[&Case]) -> Option<Effect> {
     cases.iter().map(|case| Effect::of(case)).max()
 }
 
 impl<'a> Summary<'a> {
-    fn say(&mut self, sign: Sign, text: impl Into<String>) {
+    fn add(&mut self, sign: Sign, text: impl Into<String>) {
         let text = text.into();
         self.statements.push(Statement { sign, text });
     }
 
-    fn select(&self, wanted: &[Kind]) -> Vec<&'a Case> {
+    /// Returns the cases whose failures are of exactly the `wanted` kinds, in that order.
+    fn select(&self, wanted: &[FailureKind]) -> Vec<&'a Case> {
         let cases = self.failures.cases.iter();
         cases
             .filter(|case| kinds(self.failures, case) == wanted)
             .collect()
     }
 
-    fn add_premises(&mut self, config: &ClusterConfig) {
+    /// Describes the cluster before any simulated failure: what is down, the votes and the quorum,
+    /// and the nodes or device that do not work.
+    fn add_overview(&mut self, config: &ClusterConfig) {
         let Failures { nodes, quorum, .. } = self.failures;
         let down = &self.failures.down;
         if !down.is_empty() {
             let down = crate::down::describe(config, down);
-            self.say(
+            self.add(
                 Sign::Fact,
                 format!("already down: {down}; every failure below comes on top of that"),
             );
@@ -131,15 +151,34 @@ impl<'a> Summary<'a> {
             votes => format!(", {votes} of them from the quorum device"),
         };
         let total = plural(self.failures.votes, "vote");
-        self.say(
+        self.add(
             Sign::Fact,
             format!(
                 "{}, {total}{device}; quorum is {quorum}",
                 plural(running, "node")
             ),
         );
+        self.add_unequal_votes();
+        for node in nodes.iter().filter(|node| !node.joins) {
+            let name = name(self.failures, node.id);
+            let text = format!(
+                "node {} ({name}) does not join; the figures are for the other nodes",
+                node.id
+            );
+            self.add(Sign::Weakness, text);
+        }
+        if self.failures.device_votes == 0 && config.has_device() {
+            self.add(
+                Sign::Weakness,
+                "the quorum device does not work; the figures are without its votes",
+            );
+        }
+    }
+
+    /// Says how the votes are distributed, unless all nodes have the same number of votes.
+    fn add_unequal_votes(&mut self) {
         let mut by_votes: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
-        for node in nodes {
+        for node in &self.failures.nodes {
             by_votes.entry(node.votes).or_default().push(node.id);
         }
         let have = |(votes, ids): (&u32, &Vec<u32>)| {
@@ -155,58 +194,41 @@ impl<'a> Summary<'a> {
             _ => Some(Vec::from_iter(by_votes.iter().rev().map(have)).join("; ")),
         };
         if let Some(shares) = shares {
-            self.say(
+            self.add(
                 Sign::Fact,
                 format!("{shares}; the larger side of a split is the one with more votes"),
             );
         }
-        for node in nodes.iter().filter(|node| !node.joins) {
-            let name = name(self.failures, node.id);
-            let text = format!(
-                "node {} ({name}) does not join; the figures are for the other nodes",
-                node.id
-            );
-            self.say(Sign::Weakness, text);
-        }
-        if self.failures.device_votes == 0 && config.has_device() {
-            self.say(
-                Sign::Weakness,
-                "the quorum device does not work; the figures are without its votes",
-            );
-        }
     }
 
-    /// The nodes whose loss stops the cluster in these cases, in words; `None` if there is none.
+    /// Returns a sentence that names the nodes whose loss stops the cluster in `cases`, or `None`
+    /// if no case stops the cluster.
     fn fatal(&self, cases: &[&Case]) -> Option<String> {
         let stops = Vec::from_iter(cases.iter().filter(|case| Effect::of(case) == Effect::Stop));
         let nodes = Vec::from_iter(stops.iter().flat_map(|case| lost(case)));
-        let classes = self
-            .failures
-            .classes
-            .iter()
-            .filter(|class| nodes.contains(&class[0]));
+        let mut classes = self.failures.classes.clone();
+        classes.retain(|class| nodes.contains(&class[0]));
         let which = match stops.len() {
             0 => return None,
             stops if stops == cases.len() => "any node".to_owned(),
-            _ => names(
-                self.failures,
-                &Vec::from_iter(classes.flatten().copied()),
-                "or",
-            ),
+            _ => names(self.failures, &classes.concat(), "or"),
         };
         Some(format!("the loss of {which} stops the cluster"))
     }
 
-    /// `two_node` implies `wait_for_all`, and a restart also undoes `last_man_standing`.
+    /// Warns that the running nodes would not regain quorum after a restart, while the parts that
+    /// `--down` names are missing. That happens because `two_node` implies `wait_for_all`, and
+    /// because a restart undoes what `last_man_standing` has done.
     fn add_restart(&mut self, config: &ClusterConfig) {
         let who = match self.failures.classes.concat()[..] {
             [node] => name(self.failures, node).to_string(),
             _ => "all running nodes".to_owned(),
         };
         let down = crate::down::describe(config, &self.failures.down);
-        self.say(Sign::Weakness, format!("after a reboot of {who}, or a restart of corosync there, the cluster has no quorum without {down}"));
+        self.add(Sign::Weakness, format!("after a reboot of {who}, or a restart of corosync there, the cluster has no quorum without {down}"));
     }
 
+    /// Says which nodes must boot before the cluster has quorum, after all nodes were down.
     fn add_cold_start(&mut self, config: &ClusterConfig, start: &ColdStart) {
         let count = self.failures.classes.concat().len();
         let fewest = names(self.failures, &start.fewest, "and");
@@ -233,31 +255,32 @@ impl<'a> Summary<'a> {
         if start.essential.is_empty() && start.fewest.len() < start.any {
             text += &format!("; fewer can be enough, such as {fewest}");
         }
-        self.say(Sign::Fact, text);
+        self.add(Sign::Fact, text);
     }
 
+    /// Says how many nodes may fail, and for how long the loss of a node stalls the cluster.
     fn add_nodes(&mut self) {
         let Some(survives) = &self.failures.survives else {
             return;
         };
-        let ones = self.select(&[Kind::Node]);
+        let ones = self.select(&[FailureKind::Node]);
         let at_once = survives.at_once.nodes;
         let any = format!("survives any {}", plural(at_once, "node"));
         let in_turn = survives.one_after_another.as_ref().map(|limit| limit.nodes);
         match (self.fatal(&ones), in_turn) {
-            (Some(fatal), _) => self.say(Sign::Weakness, fatal),
-            (_, Some(1)) if at_once == 1 => self.say(Sign::Survives, any),
+            (Some(fatal), _) => self.add(Sign::Weakness, fatal),
+            (_, Some(1)) if at_once == 1 => self.add(Sign::Survives, any),
             (_, Some(in_turn)) if in_turn == at_once => {
-                self.say(Sign::Survives, any + ", at once or one after another")
+                self.add(Sign::Survives, any + ", at once or one after another")
             }
-            (_, Some(in_turn)) => self.say(
+            (_, Some(in_turn)) => self.add(
                 Sign::Survives,
                 format!("{any} at once, and any {in_turn} one after another"),
             ),
-            (_, None) => self.say(Sign::Survives, any + " at once"),
+            (_, None) => self.add(Sign::Survives, any + " at once"),
         }
         if let Some(stall) = ones.iter().filter_map(|case| case.stall_ms).max() {
-            self.say(
+            self.add(
                 Sign::Fact,
                 format!(
                     "the loss of a node stalls the cluster for about {}",
@@ -267,6 +290,8 @@ impl<'a> Summary<'a> {
         }
     }
 
+    /// Says which side keeps quorum if the network splits, and how that depends on the quorum
+    /// device's server and heuristics.
     fn add_splits(&mut self, config: &ClusterConfig) {
         let failures = self.failures;
         let device = if failures.device_votes > 0 {
@@ -278,43 +303,15 @@ impl<'a> Summary<'a> {
             Some(device) if device.server.is_none() => ", if both sides reach the server",
             _ => "",
         };
-        let halves = self.select(&[Kind::Halves(Favored::Neither)]);
-        if let Some(sides) = halves.first().and_then(|case| split(failures, case)) {
-            let half = votes(failures, &sides.sides[0]);
-            let unit = if failures.nodes.iter().all(|node| node.votes == 1) {
-                ""
-            } else {
-                " votes"
-            };
-            let all_agree = halves
-                .iter()
-                .all(|case| Some(Effect::of(case)) == worst(&halves));
-            let (sign, text) = match (worst(&halves), always_quorate(failures, &halves)) {
-                (Some(Effect::SplitBrain), _) => {
-                    (Sign::Weakness, "can leave TWO quorate sides".to_owned())
-                }
-                (Some(Effect::Stop), _) if all_agree => {
-                    (Sign::Weakness, "stops the whole cluster".to_owned())
-                }
-                (Some(Effect::Stop), _) => {
-                    (Sign::Weakness, "can stop the whole cluster".to_owned())
-                }
-                (_, Some(node)) => (
-                    Sign::Survives,
-                    format!("keeps the side with {}{premise}", name(failures, node)),
-                ),
-                (_, None) => (Sign::Survives, format!("keeps one side{premise}")),
-            };
-            if sign == Sign::Weakness || failures.has_all_splits {
-                self.say(sign, format!("a split {half} | {half}{unit} {text}"));
-            }
-        }
-        let uneven = self.select(&[Kind::Uneven(Favored::Neither)]);
+        let halves = self.select(&[FailureKind::Halves(Favored::Neither)]);
+        self.add_halves(&halves, premise);
+        let uneven = self.select(&[FailureKind::Uneven(Favored::Neither)]);
         let at_sites = [0, 1]
-            .map(|side| self.select(&[Kind::Uneven(Favored::Server(side))]))
+            .map(|side| self.select(&[FailureKind::Uneven(Favored::Server(side))]))
             .concat();
         let keeps_larger =
             |cases: &[&Case]| cases.iter().all(|case| keeps_first_side(failures, case));
+        // The server's location is worth a mention only if it can change which side wins.
         let premise = if keeps_larger(&at_sites) { "" } else { premise };
         let any = if halves.is_empty() {
             "any split"
@@ -322,12 +319,12 @@ impl<'a> Summary<'a> {
             "any other split"
         };
         match worst(&uneven) {
-            Some(Effect::SplitBrain) => self.say(
+            Some(Effect::SplitBrain) => self.add(
                 Sign::Weakness,
                 "an uneven split can leave TWO quorate sides",
             ),
             Some(Effect::Stop) => {
-                self.say(Sign::Weakness, "an uneven split can stop the whole cluster")
+                self.add(Sign::Weakness, "an uneven split can stop the whole cluster")
             }
             Some(_) if failures.has_all_splits => {
                 let side = if keeps_larger(&uneven) {
@@ -335,29 +332,61 @@ impl<'a> Summary<'a> {
                 } else {
                     "one side"
                 };
-                self.say(Sign::Survives, format!("{any} keeps {side}{premise}"));
+                self.add(Sign::Survives, format!("{any} keeps {side}{premise}"));
             }
             _ => {}
         }
-        let halves = self.select(&[Kind::Halves(Favored::Server(0))]);
+        let halves = self.select(&[FailureKind::Halves(Favored::Server(0))]);
         let needs_server = |case: &&Case| keeps_first_side(failures, case);
         if halves.iter().any(needs_server) || !keeps_larger(&at_sites) && keeps_larger(&uneven) {
             let text = "if the server stands at one of two sites, the loss of that site can stop the cluster";
-            self.say(Sign::Depends, text);
+            self.add(Sign::Depends, text);
         }
         if device.is_some_and(|device| device.has_heuristics) {
             let text = "these statements hold while the heuristics pass on all nodes; the table has the other cases";
-            self.say(Sign::Depends, text);
+            self.add(Sign::Depends, text);
         }
     }
 
+    /// Says what happens if the network splits into `halves` with equal votes. `premise` is a
+    /// condition that is appended to a promise that one side survives.
+    fn add_halves(&mut self, halves: &[&Case], premise: &str) {
+        let failures = self.failures;
+        let Some(first) = halves.first().and_then(|case| split(failures, case)) else {
+            return;
+        };
+        let half = votes(failures, &first.sides[0]);
+        let has_one_vote_each = failures.nodes.iter().all(|node| node.votes == 1);
+        let unit = if has_one_vote_each { "" } else { " votes" };
+        let worst = worst(halves);
+        let all_agree = halves.iter().all(|case| Some(Effect::of(case)) == worst);
+        let (sign, text) = match (worst, always_quorate(failures, halves)) {
+            (Some(Effect::SplitBrain), _) => {
+                (Sign::Weakness, "can leave TWO quorate sides".to_owned())
+            }
+            (Some(Effect::Stop), _) if all_agree => {
+                (Sign::Weakness, "stops the whole cluster".to_owned())
+            }
+            (Some(Effect::Stop), _) => (Sign::Weakness, "can stop the whole cluster".to_owned()),
+            (_, Some(node)) => (
+                Sign::Survives,
+                format!("keeps the side with {}{premise}", name(failures, node)),
+            ),
+            (_, None) => (Sign::Survives, format!("keeps one side{premise}")),
+        };
+        if sign == Sign::Weakness || failures.has_all_splits {
+            self.add(sign, format!("a split {half} | {half}{unit} {text}"));
+        }
+    }
+
+    /// Says how many links may fail, or which link the cluster cannot do without.
     fn add_links(&mut self) {
-        let links = self.select(&[Kind::Link]);
+        let links = self.select(&[FailureKind::Link]);
         let has_several = self.failures.links.len() > 1;
         let is_whole = |case: &&Case| case.quorate == self.failures.cases[0].quorate;
         if has_several && links.len() == self.failures.links.len() && links.iter().all(is_whole) {
             let links = plural(self.failures.survives_links.max(1), "link");
-            self.say(Sign::Survives, format!("survives any {links}"));
+            self.add(Sign::Survives, format!("survives any {links}"));
         }
         for case in links.into_iter().filter(|case| !is_whole(case)) {
             let link = match case.failures[..] {
@@ -369,15 +398,18 @@ impl<'a> Summary<'a> {
                 Effect::Stop => "stops the cluster".to_owned(),
                 _ => format!("leaves at most {} quorate", outcome(self.failures, case)[0]),
             };
-            self.say(Sign::Weakness, format!("the loss of {link} {effect}"));
+            self.add(Sign::Weakness, format!("the loss of {link} {effect}"));
         }
     }
 
+    /// Says what the cluster survives while the quorum device is lost, and what the simulation
+    /// assumes about the device.
     fn add_device(&mut self, config: &ClusterConfig) {
-        let Some(effect) = worst(&self.select(&[Kind::Device])) else {
+        let Some(effect) = worst(&self.select(&[FailureKind::Device])) else {
             return;
         };
-        let (sign, then) = match self.fatal(&self.select(&[Kind::Device, Kind::Node])) {
+        let (sign, then) = match self.fatal(&self.select(&[FailureKind::Device, FailureKind::Node]))
+        {
             _ if effect == Effect::Stop => (Sign::Weakness, "the cluster stops".to_owned()),
             Some(fatal) => (Sign::Weakness, fatal),
             None => {
@@ -388,16 +420,16 @@ impl<'a> Summary<'a> {
                 )
             }
         };
-        self.say(sign, format!("without the quorum device, {then}"));
+        self.add(sign, format!("without the quorum device, {then}"));
         if config
             .device()
             .is_some_and(|device| device.server.is_none())
         {
             let text = "unless a row says otherwise, the server accepts the nodes, and they reach it outside of the cluster's links";
-            self.say(Sign::Depends, text);
+            self.add(Sign::Depends, text);
         }
         let text = "both sides of a split can be quorate for some seconds if the winner's corosync-qdevice dies, \
             or if the server has just returned; only fencing covers that";
-        self.say(Sign::Depends, text);
+        self.add(Sign::Depends, text);
     }
 }
