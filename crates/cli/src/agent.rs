@@ -12,7 +12,7 @@ use quorate_scenario::Operation;
 use quorate_scenario::message::{NodeStatus, Qdevice, RingId};
 
 use crate::exit::{CommandError, Exit};
-use crate::observer::{Queried, query};
+use crate::corosync_client::{Queried, query};
 use crate::output;
 
 /// The interval of connection attempts, and that of queries for changes without an event.

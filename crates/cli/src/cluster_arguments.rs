@@ -16,7 +16,7 @@ use quorate_scenario::{
 use quorate_schedule::Pace;
 use quorate_search::find_text;
 
-use crate::values;
+use crate::value_parsers;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ClusterArguments {
@@ -46,7 +46,7 @@ pub(crate) struct ClusterArguments {
     )]
     other_machine: bool,
     /// Run a scenario, see quorate-scenario(5), or the directory of a find
-    #[arg(long, value_name = "FILE", value_parser = values::file_of_find(find_files::SCENARIO), help_heading = "Cluster")]
+    #[arg(long, value_name = "FILE", value_parser = value_parsers::file_of_find(find_files::SCENARIO), help_heading = "Cluster")]
     scenario: Option<PathBuf>,
     /// The random seed
     #[arg(long, value_name = "SEED", help_heading = "Cluster")]

@@ -12,7 +12,7 @@ use quorate_scenario::message::Request;
 
 use crate::exit::{CommandError, Exit};
 use crate::output;
-use crate::served::ClusterSelection;
+use crate::control::ClusterSelection;
 
 /// Power simulated nodes off and on, as a fence agent.
 ///

@@ -9,7 +9,7 @@ use quorate_ncs::observer::{Observation, observe};
 use quorate_ncs::{Address, process_id};
 use serde::Serialize;
 
-use crate::observer::connection_error;
+use crate::corosync_client::connection_error;
 
 /// The group of the programs that use libncssdk.
 #[derive(Debug, Serialize)]

@@ -8,29 +8,30 @@ mod check;
 mod cluster_arguments;
 mod completions;
 mod confinement;
+mod control;
+mod corosync_client;
 mod exit;
 mod export;
 mod fence;
 mod files;
+mod find_overrides;
 mod help;
 mod json;
 mod locks;
-mod observer;
 mod output;
+mod page;
 mod preloaded;
 mod program_arguments;
 mod property_arguments;
-mod real;
+mod real_daemons;
 mod record;
-mod remarks;
-mod report;
 mod run;
 mod search;
 mod serve;
-mod served;
 mod status;
+mod tap_junit;
 mod timeline;
-mod values;
+mod value_parsers;
 mod watch;
 
 use clap::error::ErrorKind;
@@ -68,9 +69,9 @@ enum Command {
     Export(export::Arguments),
     Record(record::Arguments),
     Serve(serve::Arguments),
-    Exec(served::Exec),
-    Env(served::Env),
-    Ctl(served::Ctl),
+    Exec(control::Exec),
+    Env(control::Env),
+    Ctl(control::Ctl),
     Fence(fence::Arguments),
     Status(status::Arguments),
     Watch(watch::Arguments),
@@ -163,9 +164,9 @@ fn run_command() -> Result<Exit, CommandError> {
         Command::Check(arguments) => check::run(&arguments),
         Command::Record(arguments) => record::run(&arguments).map_err(Into::into),
         Command::Serve(arguments) => serve::run(&arguments),
-        Command::Exec(arguments) => served::exec(&arguments),
-        Command::Env(arguments) => served::env(&arguments),
-        Command::Ctl(arguments) => served::ctl(&arguments),
+        Command::Exec(arguments) => control::exec(&arguments),
+        Command::Env(arguments) => control::env(&arguments),
+        Command::Ctl(arguments) => control::ctl(&arguments),
         Command::Fence(arguments) => fence::run(&arguments),
         Command::Watch(arguments) => watch::run(&arguments).map_err(Into::into),
         Command::Status(arguments) => status::run(&arguments).map_err(Into::into),

@@ -7,21 +7,21 @@ use anyhow::bail;
 use quorate_scenario::{Properties, Property, PropertyNodes, Scenario};
 use quorate_search::stored;
 
-use crate::values;
+use crate::value_parsers;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct PropertyArguments {
     /// A shell command that must succeed after every step and at random moments
-    #[arg(long, value_name = "COMMAND", value_parser = values::command, help_heading = "Properties")]
+    #[arg(long, value_name = "COMMAND", value_parser = value_parsers::command, help_heading = "Properties")]
     invariant: Vec<String>,
     /// A shell command that must succeed on each quorate node after the last step, before any repair
-    #[arg(long, value_name = "COMMAND", value_parser = values::command, help_heading = "Properties")]
+    #[arg(long, value_name = "COMMAND", value_parser = value_parsers::command, help_heading = "Properties")]
     progress: Vec<String>,
     /// A shell command that must succeed once all nodes are up and the network has healed
-    #[arg(long, value_name = "COMMAND", value_parser = values::command, help_heading = "Properties")]
+    #[arg(long, value_name = "COMMAND", value_parser = value_parsers::command, help_heading = "Properties")]
     eventually: Vec<String>,
     /// For how much virtual time --progress and --eventually are each retried [default: 60s]
-    #[arg(long, value_name = "TIME", value_parser = values::timeout, help_heading = "Properties", hide_short_help = true)]
+    #[arg(long, value_name = "TIME", value_parser = value_parsers::timeout, help_heading = "Properties", hide_short_help = true)]
     pub(crate) within: Option<Duration>,
     /// Run --invariant and --eventually on every node that has power
     #[arg(long, help_heading = "Properties", hide_short_help = true)]
@@ -62,7 +62,7 @@ impl PropertyArguments {
         if scenario.found_by.is_some() {
             let (properties, remarks) = stored::merged_properties(scenario, &given, directory);
             scenario.properties = properties;
-            crate::remarks::show(&remarks);
+            crate::find_overrides::show(&remarks);
         } else {
             scenario.properties.invariants.extend(given.invariants);
             scenario.properties.progress.extend(given.progress);

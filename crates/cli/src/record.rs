@@ -13,7 +13,7 @@ use quorate_engine::NodeId;
 use quorate_scenario::log::{LogEvent, Record, View};
 
 use crate::exit::Exit;
-use crate::observer::{Connections, options};
+use crate::corosync_client::{Connections, options};
 use crate::output::report;
 use quorate_programs::signals;
 
@@ -29,7 +29,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "FILE")]
     log: PathBuf,
     /// The time between queries of the votes, for changes without an event; a number is milliseconds
-    #[arg(long, value_name = "TIME", default_value = "1s", value_parser = crate::values::interval)]
+    #[arg(long, value_name = "TIME", default_value = "1s", value_parser = crate::value_parsers::interval)]
     interval: Duration,
 }
 

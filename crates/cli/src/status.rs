@@ -11,9 +11,9 @@ use serde::Serialize;
 
 use crate::exit::Exit;
 use crate::locks::Group;
-use crate::observer::{self, Queried, connection_error, query};
-use crate::watch::page::{ABSENT, BAD, GOOD, PLAIN, Page, Row, WARNING};
-use crate::{json, served};
+use crate::corosync_client::{self, Queried, connection_error, query};
+use crate::page::{ABSENT, BAD, GOOD, PLAIN, Page, Row, WARNING};
+use crate::{control, json};
 
 /// Show a consistent snapshot of the cluster, as the local node sees it.
 ///
@@ -34,8 +34,8 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
-    let mut options = observer::options()?;
-    options.timeout = served::timeout();
+    let mut options = corosync_client::options()?;
+    options.timeout = control::timeout();
     // Ask for the locks first, because their answer may wait for a new membership.
     let group = arguments
         .locks

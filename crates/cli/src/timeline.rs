@@ -11,7 +11,7 @@ use quorate_timeline::{Builder, Timeline, html, svg};
 
 use crate::exit::{CommandError, Exit};
 use crate::output::{Color, print_text};
-use crate::{files, values};
+use crate::{files, value_parsers};
 
 /// Draw the history of a cluster.
 ///
@@ -22,7 +22,7 @@ use crate::{files, values};
 #[command(after_help = HELP)]
 pub(crate) struct Arguments {
     /// The event log, or the directory of a find
-    #[arg(value_name = "LOG", value_parser = values::file_of_find(LOG))]
+    #[arg(value_name = "LOG", value_parser = value_parsers::file_of_find(LOG))]
     log: PathBuf,
     /// Write an SVG file instead of text
     #[arg(long, value_name = "FILE")]
@@ -31,10 +31,10 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "FILE", conflicts_with_all = ["svg", "width", "ascii", "color"])]
     html: Option<PathBuf>,
     /// Show only what happened from this time on, as in 90s or 1m30s
-    #[arg(long, value_name = "TIME", value_parser = values::moment)]
+    #[arg(long, value_name = "TIME", value_parser = value_parsers::moment)]
     since: Option<Duration>,
     /// Show only what happened up to this time
-    #[arg(long, value_name = "TIME", value_parser = values::moment)]
+    #[arg(long, value_name = "TIME", value_parser = value_parsers::moment)]
     until: Option<Duration>,
     /// The width in columns [default: the terminal's, or 80]
     #[arg(long, value_name = "N", conflicts_with = "svg",

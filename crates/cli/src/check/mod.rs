@@ -37,7 +37,7 @@ pub(crate) struct Arguments {
     #[arg(long)]
     other_machine: bool,
     /// The timeout of the nodes' watchdog, which a stall must not come near [default: 60s, as in Proxmox]
-    #[arg(long, value_name = "TIME", value_parser = crate::values::timeout)]
+    #[arg(long, value_name = "TIME", value_parser = crate::value_parsers::timeout)]
     watchdog: Option<Duration>,
     /// Write each row of the table, and the edit of --from, into this new directory as scenarios for quorate run,
     /// along with the intermediate files of the edit

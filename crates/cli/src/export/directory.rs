@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, anyhow};
 use quorate_spawn::embedded::EXPORT_LIST;
 
-use super::list::List;
+use super::manifest::List;
 
 /// What a file is to contain.
 pub(super) enum Content {

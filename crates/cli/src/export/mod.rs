@@ -1,7 +1,7 @@
 //! `quorate export`: writes the libraries that the command carries into a directory, with all that a C program needs.
 
 mod directory;
-mod list;
+mod manifest;
 mod prefix;
 
 use std::io::IsTerminal as _;

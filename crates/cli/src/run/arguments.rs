@@ -17,8 +17,8 @@ use crate::confinement::Confinement;
 use crate::files::{named_by, validate_outputs};
 use crate::program_arguments::{Command, Placement, ProgramArguments};
 use crate::property_arguments::PropertyArguments;
-use crate::real::RealArguments;
-use crate::values;
+use crate::real_daemons::RealArguments;
+use crate::value_parsers;
 
 /// Run programs in a simulated cluster.
 ///
@@ -55,7 +55,7 @@ pub(crate) struct Arguments {
     #[arg(long, help_heading = "Programs")]
     stop_at_end: bool,
     /// Fail the run if it takes more than this much real time; a plain number means seconds
-    #[arg(long, value_name = "TIME", value_parser = values::timeout, help_heading = "Programs")]
+    #[arg(long, value_name = "TIME", value_parser = value_parsers::timeout, help_heading = "Programs")]
     timeout: Option<Duration>,
     /// Write all events to a file, as JSON lines
     #[arg(long, value_name = "FILE", help_heading = "Results")]

@@ -6,7 +6,7 @@ use quorate_programs::{Debugging, Spec};
 use quorate_scenario::NodeNames;
 use quorate_schedule::process;
 
-use crate::{output, values};
+use crate::{output, value_parsers};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct DebugArguments {
@@ -53,7 +53,7 @@ impl DebugArguments {
                     .map_err(|error| anyhow!("--debug {error}"))?,
             ),
             name,
-            at: values::moment(time).with_context(|| format!("--debug {text}"))?,
+            at: value_parsers::moment(time).with_context(|| format!("--debug {text}"))?,
             command: shlex::split(command)
                 .with_context(|| format!("--debugger {command}: a quote is not closed"))?,
         };

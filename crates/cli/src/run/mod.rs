@@ -4,7 +4,7 @@ mod arguments;
 mod debug;
 mod determinism;
 mod event_log;
-mod reports;
+mod verdict;
 
 use std::cell::RefCell;
 use std::path::Path;
@@ -24,8 +24,8 @@ use quorate_scenario::{Check, Scenario, Verdict};
 use quorate_schedule::process::adopt_orphans;
 use quorate_search::find_text::RELEASE;
 use quorate_timeline::FailureExcerpt;
-use reports::Reports;
-pub(crate) use reports::print_verdict;
+use verdict::Reports;
+pub(crate) use verdict::print_verdict;
 
 use crate::exit::{CommandError, Exit};
 use crate::{files, output};
@@ -58,7 +58,7 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
     }
     let search = arguments
         .in_search
-        .then(reports::take_standard_output)
+        .then(verdict::take_standard_output)
         .transpose()?;
     // Adopts the programs of a launch process that was killed.
     adopt_orphans().context(
@@ -86,7 +86,7 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
     verdict.checks.extend(deviations);
     verdict.checks.sort_by_key(|check| check.is_of_exit);
     match search {
-        Some(channel) => reports::send_to_search(&verdict, channel)?,
+        Some(channel) => verdict::send_to_search(&verdict, channel)?,
         None => print_verdict(&verdict),
     }
     let daemon_logs = std::mem::take(&mut trace.daemon_logs);
@@ -110,7 +110,7 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
     }
     let exit = Exit::of_run(&verdict);
     if !exit.is_success() {
-        crate::real::keep_logs(&daemon_logs);
+        crate::real_daemons::keep_logs(&daemon_logs);
     } else if !arguments.in_search {
         warn_of_old_find(&plan.scenario);
     }

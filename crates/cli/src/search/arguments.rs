@@ -13,8 +13,8 @@ use crate::confinement::Confinement;
 use crate::files::examine_output;
 use crate::program_arguments::ProgramArguments;
 use crate::property_arguments::PropertyArguments;
-use crate::real::RealArguments;
-use crate::values;
+use crate::real_daemons::RealArguments;
+use crate::value_parsers;
 
 /// Search for a sequence of cluster failures that breaks your program.
 ///
@@ -40,7 +40,7 @@ pub(crate) struct Arguments {
     #[arg(long, requires = "scenario", conflicts_with_all = ["finds", "duration", "shard", "steps", "operations", "faults", "check"], help_heading = "Histories")]
     pub(super) retry: bool,
     /// Search for this much real time, as in 8h
-    #[arg(long, value_name = "TIME", value_parser = values::timeout, help_heading = "Histories")]
+    #[arg(long, value_name = "TIME", value_parser = value_parsers::timeout, help_heading = "Histories")]
     pub(super) duration: Option<Duration>,
     /// Retry the finds in this directory, and store each new failure there
     #[arg(long, value_name = "DIRECTORY", conflicts_with_all = ["output", "keep"], help_heading = "Results")]
@@ -80,7 +80,7 @@ pub(crate) struct Arguments {
     )]
     faults: bool,
     /// A shell command that must exit with 0 at the end of every history, within 10 s of virtual time
-    #[arg(long, value_name = "COMMAND", value_parser = values::command, help_heading = "Properties", hide_short_help = true)]
+    #[arg(long, value_name = "COMMAND", value_parser = value_parsers::command, help_heading = "Properties", hide_short_help = true)]
     pub(super) check: Option<String>,
     /// Run --check after every step, while corosync runs on the program's node
     #[arg(
@@ -94,7 +94,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024), help_heading = "Histories", hide_short_help = true)]
     jobs: Option<u16>,
     /// A run hangs if it stands still for this real time; a number is seconds [default: 30; with --real, 600]
-    #[arg(long, value_name = "TIME", value_parser = values::timeout, help_heading = "Programs")]
+    #[arg(long, value_name = "TIME", value_parser = value_parsers::timeout, help_heading = "Programs")]
     pub(super) timeout: Option<Duration>,
     /// Write the scenario to a file instead of standard output
     #[arg(long, short, value_name = "FILE", help_heading = "Results")]

@@ -3,7 +3,7 @@
 use quorate_search::{Find, FindStatus, Passes};
 use quorate_timeline::text::plural;
 
-use crate::remarks;
+use crate::find_overrides;
 
 pub(super) const NOT_SHRUNK: &str = "not shrunk yet, which the next search will do";
 
@@ -22,7 +22,7 @@ pub(super) fn text(find: &Find) -> String {
         FindStatus::New(_) => "new".to_owned(),
     };
     find.remarks.iter().fold(verdict, |text, it| {
-        format!("{text}; it ran {}", remarks::text(it))
+        format!("{text}; it ran {}", find_overrides::text(it))
     })
 }
 

@@ -1,13 +1,13 @@
 //! `quorate search`: reads the arguments, and prints what the search of `quorate-search` finds.
 
 mod arguments;
-mod conclusion;
+mod coverage;
 mod find_status;
-mod page;
+mod html_overview;
 mod plan;
 mod printer;
 mod progress;
-mod summary;
+mod results;
 
 use std::sync::Arc;
 
@@ -73,7 +73,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     let result = match plan.work {
         Work::Explore(generator) => search.run(generator),
         Work::Retry(adopted) => {
-            crate::remarks::show(&adopted.remarks);
+            crate::find_overrides::show(&adopted.remarks);
             let result = search.retry(&adopted.history, arguments.runs.map(|runs| runs as usize));
             if search.passed.is_some() {
                 printer::show_steps(&synopsis_of(adopted.history.base_scenario()));
@@ -96,7 +96,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
         .filter(is_shown)
         .map(find_status::line)
         .for_each(report);
-    let written = conclusion::write_results(
+    let written = results::write_results(
         arguments,
         options,
         &search,

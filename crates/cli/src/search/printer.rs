@@ -7,7 +7,7 @@ use quorate_timeline::text::{plural, wrap};
 
 use super::arguments::Arguments;
 use super::progress::{Bar, above_bars, failure, report};
-use super::{conclusion, find_status, page, summary};
+use super::{coverage, find_status, html_overview, results};
 use crate::output;
 
 const NOT_DETERMINISTIC: &str = "the failure is not deterministic: `quorate run --check-determinism` names the first wake-up that differs";
@@ -36,7 +36,7 @@ impl Observer for Printer<'_> {
             }
             Event::Exploring => self.report_extent(),
             Event::Slow { origin, history } => {
-                conclusion::keep_slow(self.arguments, self.options, origin, history)
+                results::keep_slow(self.arguments, self.options, origin, history)
             }
             Event::Explored(explored) => {
                 let runs = plural(explored.runs, "run");
@@ -44,12 +44,12 @@ impl Observer for Printer<'_> {
                     "covered by {runs}, {:.1} a second:",
                     explored.rate
                 ));
-                output::eprint(summary::text(explored, output::width()));
+                output::eprint(coverage::text(explored, output::width()));
             }
             Event::Completed(explored, generator) => {
                 let runs = plural(explored.runs, "run");
                 match explored.failures {
-                    0 if explored.has_tested_nothing() => failure(conclusion::NOTHING_TESTED),
+                    0 if explored.has_tested_nothing() => failure(results::NOTHING_TESTED),
                     0 if explored.runs == 1 => report("the only run passed"),
                     0 => report(format_args!("none of {runs} failed")),
                     failures => failure(format_args!("{failures} of {runs} failed")),
@@ -57,7 +57,7 @@ impl Observer for Printer<'_> {
                 self.report_untried(explored, generator);
             }
             Event::Failed(found) | Event::RetryFailed(found) => {
-                conclusion::save_early(self.arguments, self.options, found);
+                results::save_early(self.arguments, self.options, found);
                 failure(format_args!("{} failed: {}", found.origin, &found.failure));
                 if let Event::RetryFailed(_) = event {
                     show_synopsis(&found.synopsis());
@@ -69,7 +69,7 @@ impl Observer for Printer<'_> {
             }
             // The end of the search writes the page again, and reports an error.
             Event::Changed(finds) => {
-                _ = page::write(self.arguments, self.options, finds, &page::Stage::Running)
+                _ = html_overview::write(self.arguments, self.options, finds, &html_overview::Stage::Running)
             }
             Event::Shrunk { from, to, runs } => {
                 report(format_args!(

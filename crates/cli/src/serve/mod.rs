@@ -25,7 +25,7 @@ use crate::cluster_arguments::{ClusterArguments, Loaded};
 use crate::exit::{CommandError, Exit};
 use crate::files::{named_by, validate_outputs};
 use crate::output;
-use crate::real::{self, RealArguments};
+use crate::real_daemons::{self, RealArguments};
 use crate::run::{EventLog, print_verdict};
 
 /// Serve a simulated cluster to programs in other terminals.
@@ -203,7 +203,7 @@ fn serve(
         bail!("{shortage}");
     }
     if !verdict.is_success() {
-        real::keep_logs(&events.testbed.backend.daemon_logs());
+        real_daemons::keep_logs(&events.testbed.backend.daemon_logs());
         return Ok(Exit::Expectation);
     }
     Ok(Exit::of_run(&verdict))

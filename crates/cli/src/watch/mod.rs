@@ -1,7 +1,5 @@
 //! `quorate watch`: shows the state of a cluster while it changes.
 
-pub(crate) mod page;
-pub(crate) mod served;
 mod terminal;
 
 use std::io::IsTerminal as _;
@@ -15,10 +13,10 @@ use quorate_control_protocol::Client;
 use quorate_scenario::log::LogEvent;
 
 use crate::exit::Exit;
-use crate::observer::{self, Connections, connection_error};
-use crate::served::ClusterSelection;
+use crate::corosync_client::{self, Connections, connection_error};
+use crate::control::{ClusterSelection, status_page};
 use crate::status::Snapshot;
-use page::Page;
+use crate::page::{self, Page};
 use quorate_programs::signals;
 
 /// Show a served cluster or the local corosync, continuously.
@@ -67,7 +65,7 @@ impl Source {
                 Err(_) => {}
             }
         }
-        Ok(Source::Corosync(observer::options()?, None))
+        Ok(Source::Corosync(corosync_client::options()?, None))
     }
 
     /// Updates the page, or marks it as outdated and returns the error.
@@ -83,7 +81,7 @@ impl Source {
                 };
                 let status = status.inspect_err(|_| *client = None);
                 status
-                    .map(|status| *page = served::page(&status))
+                    .map(|status| *page = status_page::page(&status))
                     .map_err(anyhow::Error::from)
             }
             Source::Corosync(options, connections) => {

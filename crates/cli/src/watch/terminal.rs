@@ -14,7 +14,7 @@ use ratatui::DefaultTerminal;
 use ratatui::crossterm::event::{self, Event, KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 use ratatui::layout::Rect;
 
-use super::page::Page;
+use crate::page::Page;
 
 /// The polling interval for keys, pages and signals.
 const TICK: Duration = Duration::from_millis(50);

@@ -10,9 +10,10 @@ mod accounts;
 mod agent;
 mod child;
 mod cluster;
+mod config_files;
 mod disk;
 mod error;
-mod files;
+mod executables;
 #[allow(unsafe_code, reason = "fork and exec")]
 mod gated_spawn;
 mod machine;
@@ -21,7 +22,6 @@ mod namespaces;
 mod network;
 mod node;
 mod nsenter;
-mod programs;
 #[allow(unsafe_code, reason = "system calls")]
 pub mod signals;
 mod stability;
@@ -42,4 +42,4 @@ pub use mounts::Mount;
 pub use namespaces::{Namespaces, Setup};
 pub use network::{Network, Rules};
 pub use nsenter::{Kind, OpenNamespaces};
-pub use programs::Corosync;
+pub use executables::Corosync;

@@ -8,7 +8,7 @@ use quorate_conf::ClusterConfig;
 
 use crate::child::Child;
 use crate::disk::Disk;
-use crate::files;
+use crate::config_files;
 use crate::mounts::Mount;
 use crate::namespaces::{Namespaces, Setup};
 
@@ -40,8 +40,8 @@ impl Machine {
     /// Gives the node this corosync.conf, and a hosts file with its names. The first call precedes the first boot.
     pub fn install(&mut self, config: &ClusterConfig) -> io::Result<()> {
         let texts = [
-            (files::CONFIG, files::config(config.keys())),
-            (files::HOSTS, files::hosts(config)),
+            (config_files::CONFIG, config_files::config(config.keys())),
+            (config_files::HOSTS, config_files::hosts(config)),
         ];
         for (path, text) in texts {
             self.disk.add_file(path.as_ref(), text.as_bytes(), 0o644)?;

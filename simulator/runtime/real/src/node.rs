@@ -18,9 +18,9 @@ use quorate_scenario::DaemonState;
 
 use crate::agent::{Observation, Observations};
 use crate::child::Child;
-use crate::files;
+use crate::config_files;
 use crate::machine::Machine;
-use crate::programs::{Corosync, find_program};
+use crate::executables::{Corosync, find_program};
 use crate::sys;
 
 /// The lines of a daemon's log that explain its exit.
@@ -83,8 +83,8 @@ impl Node {
     pub(crate) fn install(&mut self, config: &ClusterConfig) -> io::Result<()> {
         self.config = config.clone();
         let machine = &mut *self.machine.borrow_mut();
-        let key = files::key(&self.key, config.keys());
-        machine.disk.write(files::KEY.as_ref(), &key, 0o600)?;
+        let key = config_files::key(&self.key, config.keys());
+        machine.disk.write(config_files::KEY.as_ref(), &key, 0o600)?;
         machine.install(config)
     }
 
@@ -92,10 +92,10 @@ impl Node {
         let mut daemon = self.daemon(&corosync.file, "corosync")?;
         daemon
             .arg("-f")
-            .env("COROSYNC_MAIN_CONFIG_FILE", files::CONFIG)
-            .env("COROSYNC_TOTEM_AUTHKEY_FILE", files::KEY);
+            .env("COROSYNC_MAIN_CONFIG_FILE", config_files::CONFIG)
+            .env("COROSYNC_TOTEM_AUTHKEY_FILE", config_files::KEY);
         if corosync.has_option_c {
-            daemon.args(["-c", files::CONFIG]);
+            daemon.args(["-c", config_files::CONFIG]);
         }
         self.corosync = Some(self.machine.borrow_mut().spawn(daemon)?);
         (self.state, self.lacks_qdevice) = (DaemonState::Up, false);

@@ -20,11 +20,11 @@ use quorate_scenario::{
 };
 
 use crate::agent::Observation;
-use crate::files;
+use crate::config_files;
 use crate::machine::Machine;
 use crate::network::{Network, Rules, SERVER};
 use crate::node::Node;
-use crate::programs::{Corosync, find_program};
+use crate::executables::{Corosync, find_program};
 use crate::stability::{Shape, Stability};
 
 /// Private corosync daemons, each on a [`Machine`] of its own.
@@ -68,7 +68,7 @@ impl RealCluster {
         machines: &BTreeMap<NodeId, Rc<RefCell<Machine>>>,
     ) -> io::Result<Self> {
         let config = scenario.config.clone();
-        if files::server(&config).is_some() {
+        if config_files::server(&config).is_some() {
             find_program("corosync-qdevice", "corosync-qdevice")?;
             find_program("corosync-qnetd", "corosync-qnetd")?;
         }
@@ -334,7 +334,7 @@ impl RealCluster {
     /// Whether the nodes have quorum devices of model net.
     #[must_use]
     pub fn has_devices(&self) -> bool {
-        files::server(&self.config).is_some()
+        config_files::server(&self.config).is_some()
     }
 
     /// Starts the quorum devices of all nodes, or keeps them from running.

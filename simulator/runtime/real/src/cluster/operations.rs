@@ -12,10 +12,10 @@ use quorate_scenario::{
 };
 
 use super::RealCluster;
-use crate::files;
+use crate::config_files;
 use crate::network::SERVER;
 use crate::node::{Node, end};
-use crate::programs::find_program;
+use crate::executables::find_program;
 
 /// Whether the effect of an operation may show only after a timeout.
 pub(super) fn has_timeouts(operation: &Operation) -> bool {
@@ -129,7 +129,7 @@ impl RealCluster {
     /// Makes a node's heuristics pass or fail. Their command fails while a certain file exists.
     fn set_heuristics(&mut self, result: &Heuristics) -> io::Result<()> {
         let machine = self.node(result.node)?.machine.borrow();
-        let file = machine.disk.stored(files::HEURISTICS_FAIL.as_ref());
+        let file = machine.disk.stored(config_files::HEURISTICS_FAIL.as_ref());
         std::fs::write(&file, "")?;
         if result.pass {
             std::fs::remove_file(&file)?;
@@ -145,7 +145,7 @@ impl RealCluster {
         for listed in config.nodes() {
             self.node(listed.id)?;
         }
-        let has_moved = files::server_socket(config) != files::server_socket(&self.config);
+        let has_moved = config_files::server_socket(config) != config_files::server_socket(&self.config);
         let obsolete_server = if has_moved { self.server_host() } else { None };
         self.config = (**config).clone();
         for id in Vec::from_iter(self.nodes.keys().copied()) {
@@ -208,8 +208,8 @@ impl RealCluster {
     }
 
     fn attach(&mut self, id: NodeId) -> io::Result<()> {
-        let server = files::server(&self.config).map(|server| (0, server.address));
-        let prefix = files::prefix(&self.config);
+        let server = config_files::server(&self.config).map(|server| (0, server.address));
+        let prefix = config_files::prefix(&self.config);
         let node = self.node(id)?;
         let own = node
             .config
@@ -217,8 +217,8 @@ impl RealCluster {
             .into_iter()
             .flat_map(|node| node.links());
         let addresses = own.chain(server.filter(|_| id == SERVER)).collect();
-        let own_server = files::server(&node.config).map(|server| server.address);
-        let peers = files::addresses(&node.config).chain(own_server).collect();
+        let own_server = config_files::server(&node.config).map(|server| server.address);
+        let peers = config_files::addresses(&node.config).chain(own_server).collect();
         let machine = std::rc::Rc::clone(&node.machine);
         self.network
             .attach(id, machine.borrow_mut().booted()?, addresses, prefix, peers)
@@ -245,7 +245,7 @@ impl RealCluster {
         }
         let is_foreign =
             |address: &_| own.is_none_or(|own| !own.addresses.contains(&Some(*address)));
-        let foreign = files::addresses(&node.config).filter(is_foreign).collect();
+        let foreign = config_files::addresses(&node.config).filter(is_foreign).collect();
         let machine = std::rc::Rc::clone(&node.machine);
         match machine.borrow().namespaces() {
             Some(namespaces) => self.network.withdraw(id, namespaces, &foreign),
@@ -254,7 +254,7 @@ impl RealCluster {
     }
 
     fn server_host(&self) -> Option<NodeId> {
-        files::server(&self.config).map(|server| server.node.unwrap_or(SERVER))
+        config_files::server(&self.config).map(|server| server.node.unwrap_or(SERVER))
     }
 
     /// Starts corosync-qnetd, if it should run and its machine can have power.
@@ -265,7 +265,7 @@ impl RealCluster {
         if host == SERVER {
             self.boot(host)?;
         }
-        let port = files::server_socket(&self.config).and_then(|(_, port)| port);
+        let port = config_files::server_socket(&self.config).and_then(|(_, port)| port);
         let node = self.node(host)?;
         if node.is_on && node.qnetd.is_none() {
             let mut daemon = node.daemon(

@@ -31,7 +31,7 @@ use switch::{HEADERS, HardwareAddress, Port, Switch};
 
 use crate::namespaces::Namespaces;
 use crate::nsenter::Kind;
-use crate::programs::find_program;
+use crate::executables::find_program;
 
 /// The interface number of `wire`.
 const WIRE: i32 = 99;

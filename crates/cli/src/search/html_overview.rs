@@ -12,7 +12,7 @@ use quorate_timeline::text::plural;
 
 use super::arguments::Arguments;
 use super::find_status::{self, NOT_SHRUNK};
-use super::summary;
+use super::coverage;
 
 const WIDTH: usize = 120;
 
@@ -70,7 +70,7 @@ fn describe(stage: &Stage<'_>) -> (String, String) {
             "<section>\n<h2>What the search has covered</h2>\n<p>{} of {} failed.</p>\n{}</section>\n",
             explored.failures,
             plural(explored.runs, "run"),
-            block(&summary::text(explored, WIDTH))
+            block(&coverage::text(explored, WIDTH))
         )
     });
     (block(&notes.join("\n")), coverage.unwrap_or_default())

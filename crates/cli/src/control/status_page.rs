@@ -7,7 +7,7 @@ use quorate_scenario::message::{Connection, NodeStatus, Status};
 use quorate_timeline::text::{groups, ranges};
 use ratatui::style::Style;
 
-use super::page::{ABSENT, BAD, GOOD, PLAIN, Page, Row, WARNING};
+use crate::page::{ABSENT, BAD, GOOD, PLAIN, Page, Row, WARNING};
 
 /// The number of failed expectations shown.
 const MAX_FAILURES: usize = 3;

@@ -11,7 +11,7 @@ use quorate_scenario::{
 };
 
 use super::ClusterSelection;
-use super::commands::{self, Command, Device, Switch};
+use super::ctl_commands::{self, Command, Device, Switch};
 use crate::exit::{CommandError, Exit};
 use crate::output;
 
@@ -106,7 +106,7 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
             let status = client.status(0)?;
             let printed = match json {
                 true => crate::json::print(&quorate_control_protocol::with_old_keys(&status)),
-                false => crate::output::print_text(&crate::watch::served::page(&status).text()),
+                false => crate::output::print_text(&super::status_page::page(&status).text()),
             };
             return printed.map_err(Into::into);
         }
@@ -255,11 +255,11 @@ impl Nodes<'_> {
         self.read(|names| words.iter().map(|word| list(names, word)).collect())
     }
 
-    fn all(&mut self, list: &commands::Nodes) -> Result<Vec<NodeId>, CommandError> {
+    fn all(&mut self, list: &ctl_commands::Nodes) -> Result<Vec<NodeId>, CommandError> {
         Ok(self.lists(&list.nodes)?.concat())
     }
 
-    fn link(&mut self, link: &commands::Link) -> Result<scenario::Link, CommandError> {
+    fn link(&mut self, link: &ctl_commands::Link) -> Result<scenario::Link, CommandError> {
         let (node, link) = (self.one(&link.node)?, link.link);
         Ok(scenario::Link { node, link })
     }

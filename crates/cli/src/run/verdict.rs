@@ -74,7 +74,7 @@ impl<'a> Reports<'a> {
                 _ => files::write(file, &text),
             })?
         };
-        write(&self.arguments.tap, crate::report::tap(verdict))?;
-        write(&self.arguments.junit, crate::report::junit(verdict))
+        write(&self.arguments.tap, crate::tap_junit::tap(verdict))?;
+        write(&self.arguments.junit, crate::tap_junit::junit(verdict))
     }
 }

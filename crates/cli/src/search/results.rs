@@ -15,7 +15,7 @@ use quorate_timeline::text::plural;
 
 use super::arguments::Arguments;
 use super::find_status::passed;
-use super::{page, summary};
+use super::{coverage, html_overview};
 use crate::files::{create, write};
 use crate::output;
 
@@ -123,7 +123,7 @@ pub(super) fn write_results(
             "{}\n{}{}",
             scenario.unwrap_or_default(),
             output.unwrap_or_default(),
-            explored.map_or(String::new(), |explored| summary::text(
+            explored.map_or(String::new(), |explored| coverage::text(
                 explored,
                 output::width()
             ))
@@ -138,11 +138,11 @@ pub(super) fn write_results(
         .into_iter()
         .chain(warnings)
         .collect();
-    let page = page::write(
+    let page = html_overview::write(
         arguments,
         options,
         search.finds(),
-        &page::Stage::Ended { explored, notes },
+        &html_overview::Stage::Ended { explored, notes },
     );
     if let Ok(Some(file)) = &page {
         output::report(format_args!("open {} for an overview", file.display()));
@@ -150,7 +150,7 @@ pub(super) fn write_results(
     let junit = arguments.junit.as_ref();
     written
         .and(page)
-        .and(junit.map_or(Ok(()), |file| write(file, &crate::report::junit(&report))))
+        .and(junit.map_or(Ok(()), |file| write(file, &crate::tap_junit::junit(&report))))
 }
 
 fn short_timeout(runs: LongRuns) -> Option<String> {

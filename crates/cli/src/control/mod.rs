@@ -1,8 +1,9 @@
 //! `quorate ctl`, `quorate env`, `quorate exec`: use and control of served clusters.
 
-mod commands;
 mod ctl;
+mod ctl_commands;
 mod exec;
+pub(crate) mod status_page;
 
 pub(crate) use ctl::{Ctl, ctl};
 pub(crate) use exec::{Env, Exec, env, exec};
