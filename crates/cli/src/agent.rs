@@ -12,7 +12,7 @@ use quorate_scenario::Operation;
 use quorate_scenario::message::{NodeStatus, Qdevice, RingId};
 
 use crate::exit::{CommandError, Exit};
-use crate::corosync_client::{Queried, query};
+use crate::corosync_client::{QuorumState, query};
 use crate::output;
 
 /// The interval of connection attempts, and that of queries for changes without an event.
@@ -85,7 +85,7 @@ fn observe(options: &Options, last: &mut Option<Observation>) -> Result<(), Erro
     // libquorum reports quorum when the synchronization of a ring is over.
     let mut synchronized = None;
     loop {
-        let Queried { local, ring, view } = query(&votequorum)?;
+        let QuorumState { local, ring, view } = query(&votequorum)?;
         for event in quorum.queued_events() {
             if let quorum::Event::Quorum { ring, .. } = event? {
                 synchronized = Some(ring.seq);

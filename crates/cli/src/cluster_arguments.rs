@@ -70,7 +70,7 @@ pub(crate) struct ClusterArguments {
 }
 
 /// The scenario of the arguments.
-pub(crate) struct Loaded {
+pub(crate) struct LoadedScenario {
     pub(crate) scenario: Scenario,
     pub(crate) text: String,
     /// The files that were read for it.
@@ -91,7 +91,7 @@ impl ClusterArguments {
         scenario: &'a Scenario,
         programs: &'a [Spec],
     ) -> anyhow::Result<Setup<'a>> {
-        allow_open_files(scenario.config.nodes().len())?;
+        raise_open_file_limit(scenario.config.nodes().len())?;
         Ok(Setup {
             scenario,
             programs,
@@ -108,8 +108,9 @@ impl ClusterArguments {
     }
 
     /// Reads the files. Without `--scenario`, returns one without steps.
-    pub(crate) fn scenario(&self) -> anyhow::Result<Loaded> {
-        let mut loaded = self.read()?;
+    pub(crate) fn scenario(&self) -> anyhow::Result<LoadedScenario> {
+        self.refuse_second_cluster()?;
+        let mut loaded = self.read_from(self.scenario.as_deref())?;
         if let Some(seed) = self.seed {
             loaded.scenario.seed = seed;
         }
@@ -162,12 +163,6 @@ impl ClusterArguments {
         &self.compat
     }
 
-    /// Reads the scenario, without applying `--seed` and `--compat`.
-    pub(crate) fn read(&self) -> anyhow::Result<Loaded> {
-        self.refuse_second_cluster()?;
-        self.read_from(self.scenario.as_deref())
-    }
-
     /// The file of `--scenario`.
     pub(crate) fn scenario_file(&self) -> Option<&Path> {
         self.scenario.as_deref()
@@ -200,7 +195,7 @@ impl ClusterArguments {
     }
 
     /// Reads this scenario, or without one the cluster of the options.
-    pub(crate) fn read_from(&self, source: Option<&Path>) -> anyhow::Result<Loaded> {
+    pub(crate) fn read_from(&self, source: Option<&Path>) -> anyhow::Result<LoadedScenario> {
         if self.allow_users && !nix::unistd::geteuid().is_root() {
             bail!("--allow-users: requires root");
         }
@@ -230,10 +225,8 @@ impl ClusterArguments {
             let mut files = files.borrow_mut();
             // A pipe can be read only once.
             if !files.contains_key(name) {
-                files.insert(
-                    name.to_owned(),
-                    input::bytes(&path(name)).map_err(|error| error.to_string())?,
-                );
+                let bytes = input::bytes(&path(name)).map_err(|error| error.to_string())?;
+                files.insert(name.to_owned(), bytes);
             }
             Ok(files[name].clone())
         });
@@ -248,7 +241,7 @@ impl ClusterArguments {
         let files = files.into_inner();
         let mut inputs = Vec::from_iter(source.map(Path::to_owned));
         inputs.extend(files.keys().map(|name| path(name)));
-        Ok(Loaded {
+        Ok(LoadedScenario {
             scenario,
             text,
             inputs,
@@ -274,7 +267,7 @@ impl ClusterArguments {
 }
 
 /// Raises the limit of open files if it is too low for this number of nodes.
-fn allow_open_files(nodes: usize) -> anyhow::Result<()> {
+fn raise_open_file_limit(nodes: usize) -> anyhow::Result<()> {
     const PER_NODE: u64 = 10;
     const FOR_PROGRAMS: u64 = 1024;
     let needed = PER_NODE * (nodes as u64 + 1);

@@ -75,10 +75,10 @@ impl Connections {
         let mut keys = BTreeMap::new();
         for section in SECTIONS {
             for key in self.cmap.keys(section)? {
-                let value = match is_recorded(&key) {
-                    true => self.cmap.get(&key)?.as_ref().and_then(value_text),
-                    false => None,
-                };
+                if !is_recorded(&key) {
+                    continue;
+                }
+                let value = self.cmap.get(&key)?.as_ref().and_then(value_text);
                 keys.extend(value.map(|value| (key, value)));
             }
         }
@@ -97,7 +97,7 @@ impl Connections {
     }
 
     /// The next event, if there is one.
-    pub(crate) fn next(&mut self) -> Result<Option<LogEvent>, Error> {
+    pub(crate) fn next_event(&mut self) -> Result<Option<LogEvent>, Error> {
         loop {
             if let Some(change) = self.cmap.queued_events().next().transpose()? {
                 let key = change.key;
@@ -134,7 +134,7 @@ impl Connections {
 }
 
 /// A consistent state of the cluster.
-pub(crate) struct Queried {
+pub(crate) struct QuorumState {
     /// The local node.
     pub(crate) local: Info,
     pub(crate) ring: RingId,
@@ -142,7 +142,7 @@ pub(crate) struct Queried {
 }
 
 /// Queries all nodes; repeats that until the membership is the same before and after.
-pub(crate) fn query(votequorum: &VoteQuorum) -> Result<Queried, Error> {
+pub(crate) fn query(votequorum: &VoteQuorum) -> Result<QuorumState, Error> {
     let mut before = Membership::query(votequorum)?;
     for _ in 0..MAX_ATTEMPTS {
         let local = votequorum.info(0)?;
@@ -174,7 +174,7 @@ pub(crate) fn query(votequorum: &VoteQuorum) -> Result<Queried, Error> {
                 nodes,
             };
             let ring = after.ring;
-            return Ok(Queried { local, ring, view });
+            return Ok(QuorumState { local, ring, view });
         }
         before = after;
     }
@@ -197,25 +197,26 @@ impl Membership {
     fn query(votequorum: &VoteQuorum) -> Result<Self, Error> {
         votequorum.track(TrackFlags::CURRENT)?;
         let mut membership = Self::default();
-        let mut received = [false; 2];
+        let mut has_node_list = false;
+        let mut has_quorum = false;
         loop {
             for event in votequorum.queued_events() {
                 match event? {
                     Event::NodeList { ring, members } => {
                         membership.ring = ring;
                         membership.members = sorted(members.iter().map(|node| node.0));
-                        received[0] = true;
+                        has_node_list = true;
                     }
                     Event::Quorum { quorate, nodes } => {
                         let code = |(node, state): &(NodeId, NodeState)| (node.0, state.code());
                         membership.quorate = quorate;
                         membership.nodes = sorted(nodes.iter().map(code));
-                        received[1] = true;
+                        has_quorum = true;
                     }
                     _ => {}
                 }
             }
-            if received == [true; 2] {
+            if has_node_list && has_quorum {
                 return Ok(membership);
             }
             while votequorum.wait(None)? == Wait::Nothing {}

@@ -12,7 +12,7 @@ use quorate_scenario::message::Request;
 
 use crate::exit::{CommandError, Exit};
 use crate::output;
-use crate::control::ClusterSelection;
+use crate::control::{ClusterSelection, NO_EVENTS};
 
 /// Power simulated nodes off and on, as a fence agent.
 ///
@@ -127,7 +127,7 @@ fn act(arguments: &Arguments) -> Result<Exit, CommandError> {
         _ => {}
     }
     let mut client = arguments.cluster.connect()?;
-    let nodes = client.status(u64::MAX)?.nodes;
+    let nodes = client.status(NO_EVENTS)?.nodes;
     let node = || {
         let plug = arguments.plug.clone().or(input.plug);
         let plug =
@@ -150,9 +150,10 @@ fn act(arguments: &Arguments) -> Result<Exit, CommandError> {
         },
         Action::Reboot => _ = client.ask(&Request::Reboot { node: node()?.id })?,
         Action::Status => {
-            let (text, exit) = match node()?.powered_off {
-                true => ("Status: OFF\n", Exit::PoweredOff),
-                false => ("Status: ON\n", Exit::Success),
+            let (text, exit) = if node()?.powered_off {
+                ("Status: OFF\n", Exit::PoweredOff)
+            } else {
+                ("Status: ON\n", Exit::Success)
             };
             output::print(text)?;
             return Ok(exit);

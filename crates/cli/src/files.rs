@@ -60,10 +60,10 @@ pub(crate) fn create(path: &Path, replace: bool) -> io::Result<File> {
     if input::is_standard(path) {
         return Ok(io::stdout().as_fd().try_clone_to_owned()?.into());
     }
-    match replace || path.metadata().is_ok_and(|meta| !meta.is_file()) {
-        true => File::create(path),
-        false => OpenOptions::new().write(true).create_new(true).open(path),
+    if replace || path.metadata().is_ok_and(|meta| !meta.is_file()) {
+        return File::create(path);
     }
+    OpenOptions::new().write(true).create_new(true).open(path)
 }
 
 /// Writes a whole file.
@@ -77,13 +77,13 @@ pub(crate) type Output<'a> = (&'static str, &'a Option<PathBuf>);
 
 /// What two names of one regular file have in common.
 #[derive(PartialEq, Eq)]
-enum Identity {
+enum FileIdentity {
     Inode(u64, u64),
     /// The file does not exist yet.
     Path(PathBuf),
 }
 
-impl Identity {
+impl FileIdentity {
     fn of(path: &Path) -> Option<Self> {
         match path.metadata() {
             Ok(meta) => meta.is_file().then(|| Self::Inode(meta.dev(), meta.ino())),
@@ -111,12 +111,12 @@ pub(crate) fn named_by<'a>(
         });
     words
         .map(PathBuf::from)
-        .filter(|path| has_foreign_content(path))
+        .filter(|path| has_user_content(path))
         .collect()
 }
 
 /// Whether a regular file has content that is not a log, a report or a find.
-fn has_foreign_content(path: &Path) -> bool {
+fn has_user_content(path: &Path) -> bool {
     const MARKS: [&str; 4] = [
         "{\"time_us\":",
         "TAP version",
@@ -143,14 +143,14 @@ pub(crate) fn validate_outputs(outputs: &[Output<'_>], inputs: &[PathBuf]) -> an
         } else {
             path
         };
-        Some((Identity::of(file)?, format!("the input {}", path.display())))
+        Some((FileIdentity::of(file)?, format!("the input {}", path.display())))
     };
     let mut taken: Vec<_> = inputs.iter().filter_map(input).collect();
     for (option, path) in outputs {
         let Some(path) = path.as_ref().filter(|path| !input::is_standard(path)) else {
             continue;
         };
-        let Some(own) = Identity::of(path) else {
+        let Some(own) = FileIdentity::of(path) else {
             continue;
         };
         let name = format!("{option} {}", path.display());
@@ -163,7 +163,7 @@ pub(crate) fn validate_outputs(outputs: &[Output<'_>], inputs: &[PathBuf]) -> an
 }
 
 /// Fails if [`write`] cannot create the file. Leaves it as it is.
-pub(crate) fn examine_output(path: &Path) -> io::Result<()> {
+pub(crate) fn ensure_writable(path: &Path) -> io::Result<()> {
     match path.metadata() {
         _ if input::is_standard(path) => Ok(()),
         Ok(meta) if meta.is_file() || meta.is_dir() => {
@@ -172,27 +172,24 @@ pub(crate) fn examine_output(path: &Path) -> io::Result<()> {
         // Opening a FIFO would end its reader.
         Ok(_) => Ok(access(path, AccessFlags::W_OK)?),
         Err(_) => match path.read_link() {
-            Ok(target) if !path.ends_with(&target) => examine_new(&path.with_file_name(target)),
-            _ => examine_new(path),
+            Ok(target) if !path.ends_with(&target) => ensure_creatable(&path.with_file_name(target)),
+            _ => ensure_creatable(path),
         },
     }
 }
 
-fn examine_new(path: &Path) -> io::Result<()> {
+fn ensure_creatable(path: &Path) -> io::Result<()> {
     File::create_new(path).and_then(|_| std::fs::remove_file(path))
 }
 
 /// Changes the working directory. The files of these options stay the same.
-pub(crate) fn enter<const N: usize>(
+pub(crate) fn change_directory<const N: usize>(
     directory: &Path,
     options: [&mut Option<PathBuf>; N],
 ) -> anyhow::Result<()> {
     let name = || directory.display().to_string();
-    for path in options
-        .into_iter()
-        .flatten()
-        .filter(|path| !input::is_standard(path))
-    {
+    let paths = options.into_iter().flatten();
+    for path in paths.filter(|path| !input::is_standard(path)) {
         *path = std::path::absolute(&*path).with_context(name)?;
     }
     output::report(format_args!("the programs run in {}", directory.display()));

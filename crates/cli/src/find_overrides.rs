@@ -8,10 +8,8 @@ const COMMAND_WIDTH: usize = 100;
 
 /// Says what the command line changes in a single find.
 pub(crate) fn show(remarks: &[Remark]) {
-    for remark in remarks
-        .iter()
-        .filter(|it| !matches!(it, Remark::Kept { .. }))
-    {
+    let is_change = |remark: &&Remark| !matches!(remark, Remark::Kept { .. });
+    for remark in remarks.iter().filter(is_change) {
         crate::output::report(format_args!("the find runs {}", text(remark)));
     }
 }

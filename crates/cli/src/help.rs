@@ -36,10 +36,12 @@ fn fit(mut command: Command, width: usize) -> Command {
 fn reflow(text: &str, width: usize) -> String {
     let mut lines = Vec::new();
     for item in items(text) {
-        let (indent, end) = match item.is_example {
-            true if item.text.starts_with('#') => (format!("{}# ", item.label), ""),
-            true => (format!("{}    ", item.label), " \\"),
-            false => (" ".repeat(item.label.len()), ""),
+        let (indent, end) = if !item.is_example {
+            (" ".repeat(item.label.len()), "")
+        } else if item.text.starts_with('#') {
+            (format!("{}# ", item.label), "")
+        } else {
+            (format!("{}    ", item.label), " \\")
         };
         let mut line = item.label;
         for (at, word) in words(&item.text, item.is_example).enumerate() {

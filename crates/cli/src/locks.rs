@@ -13,8 +13,8 @@ use crate::corosync_client::connection_error;
 
 /// The group of the programs that use libncssdk.
 #[derive(Debug, Serialize)]
-pub(crate) struct Group {
-    state: State,
+pub(crate) struct LockGroup {
+    state: TableState,
     epoch: Option<u32>,
     master: Option<u32>,
     processes: Vec<Process>,
@@ -24,7 +24,7 @@ pub(crate) struct Group {
 
 #[derive(Clone, Copy, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
-enum State {
+enum TableState {
     Answered,
     Empty,
     Silent,
@@ -45,31 +45,30 @@ struct Process {
     pid: u32,
 }
 
-impl Group {
+impl LockGroup {
     pub(crate) fn observe(options: &Options) -> anyhow::Result<Self> {
         // Postpone Ctrl-Z, because a stopped process in the group can make registrations wait.
         let mask = SigSet::from(Signal::SIGTSTP).thread_swap_mask(SigmaskHow::SIG_BLOCK)?;
         let observation = observe(options);
         mask.thread_set_mask()?;
-        Ok(
-            match observation.map_err(|error| anyhow!(connection_error(&error)))? {
+        let observation = observation.map_err(|error| anyhow!(connection_error(&error)))?;
+        Ok(match observation {
                 Observation::Empty => Self {
                     locks: Some(Vec::new()),
-                    ..Self::new(State::Empty, Vec::new())
+                    ..Self::new(TableState::Empty, Vec::new())
                 },
-                Observation::Silent(processes) => Self::new(State::Silent, processes),
-                Observation::Full(processes) => Self::new(State::Full, processes),
+                Observation::Silent(processes) => Self::new(TableState::Silent, processes),
+                Observation::Full(processes) => Self::new(TableState::Full, processes),
                 Observation::Table(table) => Self {
                     epoch: Some(table.epoch),
                     master: table.master,
                     locks: Some(table.locks.into_iter().filter_map(Lock::new).collect()),
-                    ..Self::new(State::Answered, table.members)
+                    ..Self::new(TableState::Answered, table.members)
                 },
-            },
-        )
+        })
     }
 
-    fn new(state: State, mut processes: Vec<Address>) -> Self {
+    fn new(state: TableState, mut processes: Vec<Address>) -> Self {
         processes.sort_unstable();
         Self {
             state,
@@ -83,14 +82,14 @@ impl Group {
     /// Fails with the reason if the lock table is unknown.
     pub(crate) fn require_table(&self) -> anyhow::Result<()> {
         match self.state {
-            State::Answered | State::Empty => Ok(()),
-            State::Silent => bail!(
+            TableState::Answered | TableState::Empty => Ok(()),
+            TableState::Silent => bail!(
                 "the locks are unknown, because no process has answered in time, and \
                  NCS_Register waits too; try again if a node has just failed, continue a listed \
                  process that is stopped, or restart corosync on the node of a listed process \
                  that no longer exists"
             ),
-            State::Full => bail!(
+            TableState::Full => bail!(
                 "the locks are unknown, because {} of at most 128 processes are registered, which \
                  leaves no room to ask them; run fewer than 127",
                 self.processes.len()
@@ -125,7 +124,7 @@ impl fmt::Display for Process {
     }
 }
 
-impl fmt::Display for Group {
+impl fmt::Display for LockGroup {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Some(locks) = &self.locks else {
             writeln!(f, "the processes of libncssdk:")?;

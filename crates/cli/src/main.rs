@@ -84,13 +84,14 @@ enum Command {
 }
 
 /// The stack that the command needs.
-const STACK: usize = 8 << 20;
+const STACK_SIZE: usize = 8 << 20;
 
 fn main() -> ExitCode {
     let limit = getrlimit(Resource::RLIMIT_STACK);
-    let result = match limit.is_ok_and(|(soft, _)| soft < STACK as u64 / 4) {
-        true => run_with_large_stack(),
-        false => run_command(),
+    let result = if limit.is_ok_and(|(soft, _)| soft < STACK_SIZE as u64 / 4) {
+        run_with_large_stack()
+    } else {
+        run_command()
     };
     let failed = |error: CommandError| {
         output::report(output::describe(&error.cause));
@@ -104,7 +105,7 @@ fn main() -> ExitCode {
 fn run_with_large_stack() -> Result<Exit, CommandError> {
     let blocked = SigSet::all().thread_swap_mask(SigmaskHow::SIG_SETMASK);
     let thread = std::thread::Builder::new()
-        .stack_size(STACK)
+        .stack_size(STACK_SIZE)
         .spawn(move || {
             // A mask that was set before can be set again.
             let _ = blocked.map(|before| before.thread_set_mask());
@@ -123,6 +124,22 @@ fn run_launch(arguments: &launch::Launch) -> Result<Exit, CommandError> {
     Ok(Exit::Program(status))
 }
 
+fn print_help_or_error(error: clap::Error) -> Exit {
+    let again = help::fitted(Arguments::command()).try_get_matches();
+    let error = again.err().unwrap_or(error);
+    if !error.use_stderr() {
+        let _ = error.print();
+        return Exit::Success;
+    }
+    output::eprint(error.render());
+    let takes_programs = ["run", "search", "exec"].map(Some);
+    let verb = std::env::args().nth(1);
+    if error.kind() == ErrorKind::UnknownArgument && takes_programs.contains(&verb.as_deref()) {
+        output::eprint("\nA program and its arguments follow '--'.");
+    }
+    Exit::Usage
+}
+
 fn run_command() -> Result<Exit, CommandError> {
     let words = || std::env::args_os().skip(1);
     // Every program of a run starts in this way, and describing all other subcommands to clap takes time.
@@ -134,25 +151,7 @@ fn run_command() -> Result<Exit, CommandError> {
     preloaded::consume_variables()?;
     let arguments = match Arguments::try_parse() {
         Ok(arguments) => arguments,
-        Err(error) => {
-            // Only now, because it takes time.
-            let again = help::fitted(Arguments::command()).try_get_matches();
-            let error = again.err().unwrap_or(error);
-            if !error.use_stderr() {
-                // Help or version.
-                let _ = error.print();
-                return Ok(Exit::Success);
-            }
-            output::eprint(error.render());
-            let takes_programs = ["run", "search", "exec"].map(Some);
-            let verb = std::env::args().nth(1);
-            if error.kind() == ErrorKind::UnknownArgument
-                && takes_programs.contains(&verb.as_deref())
-            {
-                output::eprint("\nA program and its arguments follow '--'.");
-            }
-            return Ok(Exit::Usage);
-        }
+        Err(error) => return Ok(print_help_or_error(error)),
     };
     match arguments.command {
         Command::Run(arguments) => run::run(arguments),

@@ -81,7 +81,8 @@ pub(crate) fn report(message: impl Display) {
 
 /// Reports what fails a run. On a terminal its first line is red.
 pub(crate) fn failure(message: impl Display) {
-    let (message, mut text) = (format!("quorate: {message}"), Text::default());
+    let message = format!("quorate: {message}");
+    let mut text = Text::default();
     let (first, rest) = message.split_once('\n').unwrap_or((&message, ""));
     let has_color = AutoStream::choice(&io::stderr()) != ColorChoice::Never;
     text.colored_line(&[(if has_color { "1;31" } else { "" }, first.to_owned())]);

@@ -10,7 +10,7 @@ use quorate_conf::escape;
 use quorate_timeline::text::{Text, truncate};
 
 /// The minimum number of lines for events, if there is room for them; all that text has.
-const EVENTS: u16 = 5;
+const EVENT_LINES: u16 = 5;
 
 /// The styles of lines.
 pub(crate) const PLAIN: Style = Style::new();
@@ -34,7 +34,7 @@ pub(crate) struct Row {
 pub(crate) struct Page {
     pub(crate) title: String,
     /// The state of the cluster, in a few lines.
-    pub(crate) facts: Vec<(Style, String)>,
+    pub(crate) summary: Vec<(Style, String)>,
     /// The heading of the nodes' lines.
     pub(crate) heading: String,
     pub(crate) rows: Vec<Row>,
@@ -48,7 +48,7 @@ pub(crate) struct Page {
 
 impl Page {
     pub(crate) fn mark_outdated(&mut self, error: &str) {
-        self.facts = vec![(BAD, format!("trying again: {error}"))];
+        self.summary = vec![(BAD, format!("trying again: {error}"))];
         for row in &mut self.rows {
             row.style = ABSENT;
         }
@@ -58,7 +58,7 @@ impl Page {
     pub(crate) fn text(&self) -> Text {
         let mut text = Text::default();
         text.line(self.title.trim_start());
-        self.facts.iter().for_each(|(_, fact)| text.line(fact));
+        self.summary.iter().for_each(|(_, line)| text.line(line));
         text.line("");
         text.line(&self.heading);
         for row in &self.rows {
@@ -67,7 +67,7 @@ impl Page {
         if !self.events.is_empty() {
             text.line("");
         }
-        let first = self.events.len().saturating_sub(EVENTS.into());
+        let first = self.events.len().saturating_sub(EVENT_LINES.into());
         for event in &self.events[first..] {
             text.line(event);
         }
@@ -76,10 +76,10 @@ impl Page {
 
     /// The number of rows and columns for nodes.
     fn grid(&self, area: Rect) -> (usize, usize) {
-        let facts = u16::try_from(self.facts.len()).unwrap_or(u16::MAX);
+        let summary = u16::try_from(self.summary.len()).unwrap_or(u16::MAX);
         // The title, a blank line, the heading, another blank line, the keys.
-        let space = area.height.saturating_sub(facts.saturating_add(5));
-        let events = if space > 2 * EVENTS { EVENTS } else { 0 };
+        let space = area.height.saturating_sub(summary.saturating_add(5));
+        let events = if space > 2 * EVENT_LINES { EVENT_LINES } else { 0 };
         let rows = usize::from(space - events).min(self.rows.len());
         let widest = self.rows.iter().map(|row| row.short.chars().count()).max();
         let columns = usize::from(area.width) / (widest.unwrap_or(0) + 2);
@@ -102,7 +102,7 @@ impl Widget for &Page {
         let (width, height) = (usize::from(area.width), usize::from(area.height));
         let line = |text: &str, style| Line::from(cell(text, width, style));
         let mut lines = vec![line(&self.title, BAR)];
-        lines.extend(self.facts.iter().map(|(style, fact)| line(fact, *style)));
+        lines.extend(self.summary.iter().map(|(style, text)| line(text, *style)));
         lines.push(Line::default());
         lines.extend(self.node_lines(area));
         let keys = usize::from(!self.keys.is_empty());
@@ -141,9 +141,10 @@ impl Page {
         }
         let first = self.scroll.min(self.last_scroll(area));
         let shown = &self.rows[first..(first + rows * columns).min(count)];
-        let heading = match shown.len() < count {
-            true => format!("nodes, {} to {} of {count}", first + 1, first + shown.len()),
-            false => format!("{count} nodes"),
+        let heading = if shown.len() < count {
+            format!("nodes, {} to {} of {count}", first + 1, first + shown.len())
+        } else {
+            format!("{count} nodes")
         };
         let mut lines = vec![Line::from(cell(&heading, width, HEADING))];
         lines.extend((0..rows).map(|at| {
@@ -168,7 +169,7 @@ mod tests {
         };
         Page {
             title: "title".to_owned(),
-            facts: vec![(BAD, "fact".to_owned())],
+            summary: vec![(BAD, "fact".to_owned())],
             heading: "node".to_owned(),
             rows: (1..=nodes).map(row).collect(),
             events: (1..=20).map(|n| format!("event {n}")).collect(),

@@ -60,19 +60,16 @@ fn options_of_run(scenario: OsString) -> Result<Vec<OsString>, CommandError> {
             "QUORATE_SCENARIO is empty; set it to a scenario file, or unset it"
         )));
     }
-    let own = shlex::bytes::split(
-        env::var_os(variable(OPTIONS))
-            .unwrap_or_default()
-            .as_bytes(),
-    );
-    let own = own.ok_or_else(|| {
+    let text = env::var_os(variable(OPTIONS)).unwrap_or_default();
+    let given = shlex::bytes::split(text.as_bytes());
+    let given = given.ok_or_else(|| {
         CommandError::usage(anyhow!("QUORATE_OPTIONS has an unclosed quote; close it"))
     })?;
     let has = |name: &str| {
-        let mut options = own.iter().take_while(|word| *word != b"--");
+        let mut options = given.iter().take_while(|word| *word != b"--");
         options.any(|word| word.split(|byte| *byte == b'=').next() == Some(name.as_bytes()))
     };
-    if own.iter().any(|word| word == b"--") && !has("--on") {
+    if given.iter().any(|word| word == b"--") && !has("--on") {
         return Err(CommandError::usage(anyhow!(
             "QUORATE_OPTIONS contains '--', which would replace your program; give only options of 'quorate run'"
         )));
@@ -84,7 +81,7 @@ fn options_of_run(scenario: OsString) -> Result<Vec<OsString>, CommandError> {
     if !has("--libraries") {
         options.push("--libraries=quorate".into());
     }
-    options.extend(own.into_iter().map(OsString::from_vec));
+    options.extend(given.into_iter().map(OsString::from_vec));
     Ok(options)
 }
 

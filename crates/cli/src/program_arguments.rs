@@ -39,7 +39,7 @@ pub(crate) struct ProgramArguments {
 
 /// A program and its node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Command {
+pub(crate) struct NodeCommand {
     pub(crate) node: NodeId,
     pub(crate) words: Vec<OsString>,
 }
@@ -55,7 +55,7 @@ pub(crate) struct Placement {
     /// All its nodes, if `--node` is a list or `all`.
     pub(crate) list: Option<Vec<NodeId>>,
     /// The programs of `--on`, once for each node.
-    pub(crate) others: Vec<Command>,
+    pub(crate) others: Vec<NodeCommand>,
 }
 
 impl ProgramArguments {
@@ -73,7 +73,7 @@ impl ProgramArguments {
                 .map_err(|error| anyhow!("--node {error}"))?,
             None => Vec::new(),
         };
-        let (typed, others) = commands(&self.words, self.on.as_deref(), &names)?;
+        let (typed, others) = split_commands(&self.words, self.on.as_deref(), &names)?;
         let nodes = named.iter().map(|node| ("--node", node));
         let mut nodes = nodes.chain(others.iter().map(|command| ("--on", &command.node)));
         if let Some((option, node)) = nodes.find(|(_, node)| !known.contains(node)) {
@@ -141,7 +141,7 @@ impl ProgramArguments {
             Ok(_) if self.replace.is_some() => Err(anyhow!(
                 "--replace: the program keeps its nodes; leave out --node"
             )),
-            Err(error) if self.replace.is_some() || all.into_iter().any(|it| has_nodes(&it)) => {
+            Err(error) if self.replace.is_some() || all.into_iter().any(|at| has_nodes(&at)) => {
                 Err(anyhow!("{}: {error}", scenario.file))
             }
             _ => {
@@ -156,11 +156,11 @@ impl ProgramArguments {
 
 /// Splits the words after the first `--` into the main program's and the other commands. `on` is the node of the
 /// first one, unless that is the main program.
-fn commands<'a>(
+fn split_commands<'a>(
     words: &'a [OsString],
     on: Option<&str>,
     names: &NodeNames,
-) -> anyhow::Result<(&'a [OsString], Vec<Command>)> {
+) -> anyhow::Result<(&'a [OsString], Vec<NodeCommand>)> {
     let mut others = Vec::new();
     let mut node = on.map(Cow::from);
     let mut rest = words;
@@ -171,8 +171,9 @@ fn commands<'a>(
             bail!("--on {here}: expected a command, as in --on {here} -- COMMAND");
         }
         for id in names.list(&here).map_err(|error| anyhow!("--on {error}"))? {
-            let (node, words) = (NodeId(id), command.to_vec());
-            others.push(Command { node, words });
+            let node = NodeId(id);
+            let words = command.to_vec();
+            others.push(NodeCommand { node, words });
         }
         (node, rest) = match further {
             [] => (None, further),
@@ -195,8 +196,8 @@ mod tests {
     fn parse(text: &str, on: Option<u32>) -> anyhow::Result<Vec<(u32, String)>> {
         let words: Vec<OsString> = text.split_whitespace().map(OsString::from).collect();
         let on = on.map(|node| node.to_string());
-        let (own, others) = commands(&words, on.as_deref(), &NodeNames::default())?;
-        let main = Command {
+        let (own, others) = split_commands(&words, on.as_deref(), &NodeNames::default())?;
+        let main = NodeCommand {
             node: NodeId(1),
             words: own.to_vec(),
         };

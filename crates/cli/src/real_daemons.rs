@@ -7,6 +7,8 @@ use anyhow::{Context as _, bail};
 use quorate_real::Corosync;
 use quorate_scenario::{Scenario, SimulatedOnly};
 
+use crate::output::{report, warn};
+
 #[derive(Debug, clap::Args)]
 pub(crate) struct RealArguments {
     /// Run the installed corosync on each node, in namespaces and in real time; needs no root
@@ -54,14 +56,11 @@ pub(crate) fn keep_logs(logs: &[(String, Vec<u8>)]) {
             .try_for_each(|(name, text)| std::fs::write(directory.join(name), text))?;
         Ok::<_, std::io::Error>(directory)
     };
-    match (!logs.is_empty()).then(save) {
-        Some(Ok(directory)) => crate::output::report(format_args!(
-            "the daemons' logs are in {}",
-            directory.display()
-        )),
-        Some(Err(error)) => {
-            crate::output::warn(format_args!("the daemons' logs cannot be kept: {error}"))
-        }
-        None => {}
+    if logs.is_empty() {
+        return;
+    }
+    match save() {
+        Ok(path) => report(format_args!("the daemons' logs are in {}", path.display())),
+        Err(error) => warn(format_args!("the daemons' logs cannot be kept: {error}")),
     }
 }

@@ -50,7 +50,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
     let recorder = Recorder {
         options: options()?,
         termination: signals::block(&signals::termination())?,
-        log: Log::create(&arguments.log)?,
+        log: RecordingFile::create(&arguments.log)?,
         interval: arguments.interval,
     };
     recorder.run()?;
@@ -62,7 +62,7 @@ const RETRY: Duration = Duration::from_millis(100);
 
 struct Recorder {
     options: Options,
-    log: Log,
+    log: RecordingFile,
     /// The time between two queries.
     interval: Duration,
     /// Readable while a signal to terminate is pending.
@@ -88,8 +88,7 @@ impl Recorder {
                 ));
                 self.log.write(LogEvent::Disconnected { reason })?;
             }
-            let waited = wait::readable([self.termination.as_fd()], Some(RETRY));
-            waited?;
+            wait::readable([self.termination.as_fd()], Some(RETRY))?;
             if self.is_terminated()? {
                 return Ok(());
             }
@@ -107,7 +106,7 @@ impl Recorder {
         let mut last: Option<View> = None;
         let mut paused = false;
         while !self.is_terminated()? {
-            while let Some(event) = connections.next()? {
+            while let Some(event) = connections.next_event()? {
                 self.log.write(event)?;
             }
             let view = match connections.view() {
@@ -116,13 +115,13 @@ impl Recorder {
             };
             if paused != view.is_none() {
                 paused = view.is_none();
-                self.log.write(match paused {
-                    true => LogEvent::Paused,
-                    false => LogEvent::Resumed,
+                self.log.write(match view {
+                    None => LogEvent::Paused,
+                    Some(_) => LogEvent::Resumed,
                 })?;
             }
             // A view follows all events that led to it.
-            if let Some(event) = connections.next()? {
+            if let Some(event) = connections.next_event()? {
                 self.log.write(event)?;
                 continue;
             }
@@ -154,7 +153,7 @@ fn is_refusal(error: &Error) -> bool {
 }
 
 /// A recording, with times since its creation.
-struct Log {
+struct RecordingFile {
     file: File,
     name: String,
     began: Instant,
@@ -162,7 +161,7 @@ struct Log {
     node: Option<NodeId>,
 }
 
-impl Log {
+impl RecordingFile {
     /// Creates the file; an existing recording is never overwritten.
     fn create(path: &Path) -> anyhow::Result<Self> {
         let name = path.display().to_string();

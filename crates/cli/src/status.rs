@@ -10,8 +10,8 @@ use quorate_scenario::log::NodeView;
 use serde::Serialize;
 
 use crate::exit::Exit;
-use crate::locks::Group;
-use crate::corosync_client::{self, Queried, connection_error, query};
+use crate::locks::LockGroup;
+use crate::corosync_client::{self, QuorumState, connection_error, query};
 use crate::page::{ABSENT, BAD, GOOD, PLAIN, Page, Row, WARNING};
 use crate::{control, json};
 
@@ -39,7 +39,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
     // Ask for the locks first, because their answer may wait for a new membership.
     let group = arguments
         .locks
-        .then(|| Group::observe(&options))
+        .then(|| LockGroup::observe(&options))
         .transpose()?;
     let connected = VoteQuorum::connect(&options).and_then(|votequorum| {
         let cmap = Cmap::connect(&options)?;
@@ -105,7 +105,7 @@ pub(crate) struct Snapshot {
     nodes: Vec<Node>,
     qdevice: Option<Qdevice>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    ncssdk: Option<Group>,
+    ncssdk: Option<LockGroup>,
 }
 
 #[derive(Debug, Serialize)]
@@ -158,7 +158,7 @@ impl Snapshot {
     pub(crate) fn take(votequorum: &VoteQuorum, cmap: &Cmap) -> Result<Self, Error> {
         let mut names = node_names(cmap)?;
         let cluster = text(cmap, "totem.cluster_name")?;
-        let Queried { local, ring, view } = query(votequorum)?;
+        let QuorumState { local, ring, view } = query(votequorum)?;
         let node = |node: &NodeView| Node {
             id: node.id,
             name: names.remove(&node.id),
@@ -208,27 +208,28 @@ impl Snapshot {
 
     /// The page of `quorate status` and `quorate watch`.
     pub(crate) fn page(&self) -> Page {
-        let (style, quorate) = match self.quorate {
-            true => (GOOD, "QUORATE"),
-            false => (BAD, "NOT QUORATE"),
+        let (style, quorate) = if self.quorate {
+            (GOOD, "QUORATE")
+        } else {
+            (BAD, "NOT QUORATE")
         };
         let votes = format!(
             "{quorate}: {} of {} votes, {} needed; ring {}",
             self.total_votes, self.highest_expected, self.quorum, self.ring
         );
-        let mut facts = vec![(style, votes)];
+        let mut summary = vec![(style, votes)];
         let flags = self.flags.iter().filter(|flag| **flag != "quorate");
         let flags: Vec<&str> = flags.copied().collect();
         if !flags.is_empty() {
-            facts.push((PLAIN, format!("flags: {}", flags.join(" "))));
+            summary.push((PLAIN, format!("flags: {}", flags.join(" "))));
         }
         if let Some(Qdevice { name, votes }) = &self.qdevice {
-            facts.push((PLAIN, format!("quorum device {name} with {votes} votes")));
+            summary.push((PLAIN, format!("quorum device {name} with {votes} votes")));
         }
         let cluster = self.cluster.as_deref().unwrap_or("(no name)");
         Page {
             title: format!(" cluster {cluster}, node {}", self.node),
-            facts,
+            summary,
             heading: format!("{:>10} {:<8} {:>5}  name", "node", "state", "votes"),
             rows: self.nodes.iter().map(|node| self.row(node)).collect(),
             ..Page::default()

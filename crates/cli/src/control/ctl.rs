@@ -10,7 +10,7 @@ use quorate_scenario::{
     self as scenario, DaemonState, DeviceAction, ExpectedVotes, Key, NodeNames, Operation, Votes,
 };
 
-use super::ClusterSelection;
+use super::{ALL_EVENTS, ClusterSelection, NO_EVENTS, status_page};
 use super::ctl_commands::{self, Command, Device, Switch};
 use crate::exit::{CommandError, Exit};
 use crate::output;
@@ -98,17 +98,18 @@ fn command_line() -> String {
 }
 
 fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
-    let mut nodes = Nodes(&mut client);
+    let mut nodes = NodeResolver(&mut client);
     let change = |operation| Request::from(&operation);
     let request = match command {
         Command::List | Command::Stop => unreachable!("they have their own functions"),
         Command::Status { json } => {
-            let status = client.status(0)?;
-            let printed = match json {
-                true => crate::json::print(&quorate_control_protocol::with_old_keys(&status)),
-                false => crate::output::print_text(&super::status_page::page(&status).text()),
-            };
-            return printed.map_err(Into::into);
+            let status = client.status(ALL_EVENTS)?;
+            if *json {
+                crate::json::print(&quorate_control_protocol::with_old_keys(&status))?;
+            } else {
+                output::print_text(&status_page::page(&status).text())?;
+            }
+            return Ok(());
         }
         Command::Step => Request::Step,
         Command::Advance { time } => Request::Advance { us: *time },
@@ -160,7 +161,7 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
             let node = match on {
                 Some(node) => nodes.one(node)?,
                 None => {
-                    let nodes = client.status(u64::MAX)?.nodes;
+                    let nodes = client.status(NO_EVENTS)?.nodes;
                     let up = nodes.iter().find(|node| node.state() == DaemonState::Up);
                     NodeId(up.context("no node is up")?.id)
                 }
@@ -232,15 +233,15 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
 }
 
 /// Reads the nodes of arguments. It asks the cluster only for names.
-struct Nodes<'a>(&'a mut Client);
+struct NodeResolver<'a>(&'a mut Client);
 
-impl Nodes<'_> {
+impl NodeResolver<'_> {
     fn read<T>(
         &mut self,
         read: impl Fn(&NodeNames) -> Result<T, quorate_scenario::NodeNameError>,
     ) -> Result<T, CommandError> {
         read(&NodeNames::default()).or_else(|_| {
-            let names = NodeNames::of_status(self.0.status(u64::MAX)?);
+            let names = NodeNames::of_status(self.0.status(NO_EVENTS)?);
             read(&names).map_err(CommandError::usage)
         })
     }
@@ -260,7 +261,8 @@ impl Nodes<'_> {
     }
 
     fn link(&mut self, link: &ctl_commands::Link) -> Result<scenario::Link, CommandError> {
-        let (node, link) = (self.one(&link.node)?, link.link);
+        let node = self.one(&link.node)?;
+        let link = link.link;
         Ok(scenario::Link { node, link })
     }
 }

@@ -9,7 +9,7 @@ use quorate_programs::{NotPreloaded, real};
 use quorate_scenario::{Libraries, NodeNames, OriginalUses};
 use quorate_spawn::{environment, libraries, preload};
 
-use super::{ClusterSelection, is_run};
+use super::{ClusterSelection, NO_EVENTS, cluster_directory, is_run};
 use crate::confinement::{Confinement, warn_about_shell};
 use crate::exit::{CommandError, Exit};
 use crate::output::{self, Terminal};
@@ -65,11 +65,11 @@ fn run_dir(cluster: &ClusterSelection, node: Option<&String>) -> Result<PathBuf,
     let node = match node.map(|word| (word, word.parse())) {
         Some((_, Ok(id))) => id,
         Some((name, Err(_))) => {
-            let named = NodeNames::of_status(client.status(u64::MAX)?).node(name);
+            let named = NodeNames::of_status(client.status(NO_EVENTS)?).node(name);
             named.map_err(CommandError::usage)?
         }
         None => client
-            .status(u64::MAX)?
+            .status(NO_EVENTS)?
             .nodes
             .first()
             .map_or(1, |node| node.id),
@@ -82,8 +82,8 @@ fn run_dir(cluster: &ClusterSelection, node: Option<&String>) -> Result<PathBuf,
 
 pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
     let run_dir = run_dir(&arguments.cluster, arguments.node.as_ref())?;
-    let cluster = run_dir.parent().unwrap_or(&run_dir);
-    let visit = NodeEntry::new(&run_dir, arguments.libraries)?;
+    let cluster = cluster_directory(&run_dir);
+    let entry = NodeEntry::new(&run_dir, arguments.libraries)?;
     // A run has confined all its programs together, and reports on them.
     let not_preloaded = (!is_run(cluster)).then(|| {
         // No abstract socket of the machine is in the network of a private node.
@@ -93,7 +93,7 @@ pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
         NotPreloaded::from_now(cluster)
     });
     if let Some(name) = &arguments.in_place {
-        let status = visit.run_in_place(name, &arguments.words);
+        let status = entry.run_in_place(name, &arguments.words);
         return status
             .map(Exit::Program)
             .map_err(|error| CommandError::not_executed(&arguments.words[0], error));
@@ -106,7 +106,7 @@ pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
         Libraries::Installed => None,
     };
     output::relayed(|| {
-        let code = visit.run(&arguments.words, &Terminal);
+        let code = entry.run(&arguments.words, &Terminal);
         originals
             .iter()
             .flat_map(OriginalUses::warnings)
@@ -118,18 +118,10 @@ pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
 }
 
 pub(crate) fn env(arguments: &Env) -> Result<Exit, CommandError> {
-    let run_dir = run_dir(
-        &arguments.cluster,
-        arguments.node.as_ref().or(arguments.option.as_ref()),
-    )?;
+    let node = arguments.node.as_ref().or(arguments.option.as_ref());
+    let run_dir = run_dir(&arguments.cluster, node)?;
     if arguments.directory {
-        output::print_bytes(
-            run_dir
-                .parent()
-                .unwrap_or(&run_dir)
-                .as_os_str()
-                .as_encoded_bytes(),
-        )?;
+        output::print_bytes(cluster_directory(&run_dir).as_os_str().as_encoded_bytes())?;
         return Ok(Exit::Success);
     }
     if real::is_real(&run_dir) {

@@ -21,6 +21,10 @@ use quorate_spawn::environment::own_run_dir;
 /// How long a server may take to reply, unless QUORATE_TIMEOUT_MS is set.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
+pub(crate) const ALL_EVENTS: u64 = 0;
+
+pub(crate) const NO_EVENTS: u64 = u64::MAX;
+
 /// Selects a served cluster.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct ClusterSelection {
@@ -43,10 +47,15 @@ impl ClusterSelection {
         let Some(run_dir) = own_run_dir().or_else(quorate_programs::real::own_run_dir) else {
             return Client::find(&ClusterName::default(), timeout);
         };
-        let directory = run_dir.parent().unwrap_or(&run_dir);
+        let directory = cluster_directory(&run_dir);
         // The timeout would pass in the virtual time of a run, whose end ends this command anyway.
-        Client::connect(directory, timeout.filter(|_| !is_run(directory)))
+        let timeout = if is_run(directory) { None } else { timeout };
+        Client::connect(directory, timeout)
     }
+}
+
+fn cluster_directory(run_dir: &Path) -> &Path {
+    run_dir.parent().unwrap_or(run_dir)
 }
 
 /// Whether this is the directory of a `quorate run`, not that of a served cluster.

@@ -41,7 +41,7 @@ pub(crate) fn page(status: &Status) -> Page {
     let time = seconds(status.time_us);
     Page {
         title: format!(" cluster {}, {time}, advances {pace}", status.name),
-        facts: facts(status),
+        summary: summary(status),
         heading: format!(
             "{:>width$} {:<8} {:<7} {:>5} {:>8} {:<7} {:<9} {:<10} programs",
             "node", "state", "quorate", "votes", "has/need", "qdevice", "ring", "members"
@@ -64,7 +64,7 @@ fn program_name(connection: &Connection) -> String {
     }
 }
 
-fn facts(status: &Status) -> Vec<(Style, String)> {
+fn summary(status: &Status) -> Vec<(Style, String)> {
     let up = status
         .nodes
         .iter()
@@ -72,16 +72,16 @@ fn facts(status: &Status) -> Vec<(Style, String)> {
     let quorate = status.nodes.iter().filter(|node| node.quorate).count();
     let activity = if status.idle { "" } else { ", not idle" };
     let (up, all) = (up.count(), status.nodes.len());
-    let mut facts = vec![(
+    let mut summary = vec![(
         if quorate > 0 { GOOD } else { BAD },
         format!("{quorate} of {all} nodes quorate, {up} up{activity}"),
     )];
     if status.groups.len() > 1 {
-        facts.push((WARNING, format!("partitions: {}", groups(&status.groups))));
+        summary.push((WARNING, format!("partitions: {}", groups(&status.groups))));
     }
     if status.steps_left > 0 {
         let text = format!("{} steps of the scenario remain", status.steps_left);
-        facts.push((PLAIN, text));
+        summary.push((PLAIN, text));
     }
     let mut errors: Vec<String> = status.log_error.iter().cloned().collect();
     let failures = status.failures.iter().take(MAX_FAILURES);
@@ -96,8 +96,8 @@ fn facts(status: &Status) -> Vec<(Style, String)> {
             status.violations
         ));
     }
-    facts.extend(errors.into_iter().map(|error| (BAD, error)));
-    facts
+    summary.extend(errors.into_iter().map(|error| (BAD, error)));
+    summary
 }
 
 fn row(node: &NodeStatus, width: usize, programs: &str) -> Row {

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, anyhow};
 use quorate_spawn::embedded::EXPORT_LIST;
 
-use super::manifest::List;
+use super::manifest::Manifest;
 
 /// What a file is to contain.
 pub(super) enum Content {
@@ -36,10 +36,14 @@ impl Entry {
         }
     }
 
+    pub(super) fn text(directory: &str, file: &str, text: &str) -> Self {
+        Self::new(directory, file, Content::Text(text.to_owned()))
+    }
+
     /// Whether an earlier export has written this file. `cp -rL` and zip turn a link into a copy.
-    fn is_listed(&self, list: &List, file: &Path) -> bool {
-        list.describes(&self.name, file)
-            || matches!(self.content, Content::Link(target) if list.describes(&format!("lib/{target}"), file))
+    fn is_listed(&self, manifest: &Manifest, file: &Path) -> bool {
+        manifest.describes(&self.name, file)
+            || matches!(self.content, Content::Link(target) if manifest.describes(&format!("lib/{target}"), file))
     }
 }
 
@@ -81,17 +85,17 @@ impl Content {
 
 /// Makes the directory `root` contain the entries.
 pub(super) fn update(root: &Path, entries: &[Entry]) -> anyhow::Result<()> {
-    let list_file = root.join("lib").join(EXPORT_LIST);
-    let old_list = List::read(&list_file).ok_or_else(|| conflict(&list_file))?;
+    let manifest_file = root.join("lib").join(EXPORT_LIST);
+    let earlier = Manifest::read(&manifest_file).ok_or_else(|| conflict(&manifest_file))?;
 
-    let mut list = List::new();
+    let mut manifest = Manifest::new();
     let mut outdated = Vec::new();
     for entry in entries {
         let file = root.join(&entry.name);
-        let is_ours = file.symlink_metadata().is_err() || entry.is_listed(&old_list, &file);
+        let is_ours = file.symlink_metadata().is_err() || entry.is_listed(&earlier, &file);
         // An equal file that someone else has installed, such as the command, does not become ours.
         if is_ours {
-            list.add(&entry.name, entry.content.bytes());
+            manifest.add(&entry.name, entry.content.bytes());
         }
         match (entry.content.is_in(&file), is_ours) {
             (true, _) => {}
@@ -100,12 +104,13 @@ pub(super) fn update(root: &Path, entries: &[Entry]) -> anyhow::Result<()> {
         }
     }
 
-    let mut drafts = Vec::new();
+    let mut staged = Vec::new();
     for entry in outdated {
-        drafts.push(Draft::write(root.join(&entry.name), &entry.content)?);
+        staged.push(StagedFile::write(root.join(&entry.name), &entry.content)?);
     }
-    drafts.push(Draft::write(list_file, &Content::Text(list.into_text()))?);
-    drafts.into_iter().try_for_each(Draft::publish)
+    let text = Content::Text(manifest.into_text());
+    staged.push(StagedFile::write(manifest_file, &text)?);
+    staged.into_iter().try_for_each(StagedFile::publish)
 }
 
 fn conflict(file: &Path) -> anyhow::Error {
@@ -116,12 +121,12 @@ fn conflict(file: &Path) -> anyhow::Error {
 }
 
 /// A file under a temporary name. Dropping the draft removes that file.
-struct Draft {
+struct StagedFile {
     temporary: PathBuf,
     file: PathBuf,
 }
 
-impl Draft {
+impl StagedFile {
     fn write(file: PathBuf, content: &Content) -> anyhow::Result<Self> {
         let directory = file
             .parent()
@@ -129,11 +134,11 @@ impl Draft {
         fs::create_dir_all(directory).with_context(|| directory.display().to_string())?;
         let number = u64::from_ne_bytes(quorate_client::process::random());
         let temporary = directory.join(format!(".quorate-{number:x}"));
-        let draft = Self { temporary, file };
+        let staged = Self { temporary, file };
         content
-            .create(&draft.temporary)
-            .with_context(|| draft.file.display().to_string())?;
-        Ok(draft)
+            .create(&staged.temporary)
+            .with_context(|| staged.file.display().to_string())?;
+        Ok(staged)
     }
 
     fn publish(self) -> anyhow::Result<()> {
@@ -141,7 +146,7 @@ impl Draft {
     }
 }
 
-impl Drop for Draft {
+impl Drop for StagedFile {
     fn drop(&mut self) {
         // A published draft has no temporary file.
         let _ = fs::remove_file(&self.temporary);

@@ -14,9 +14,9 @@ use fnv::FnvHasher;
 /// How the list of every release begins.
 const SIGNATURE: &str = "# 'quorate export' wrote these files";
 
-pub(super) struct List(String);
+pub(super) struct Manifest(String);
 
-impl List {
+impl Manifest {
     pub(super) fn new() -> Self {
         Self(format!(
             "{SIGNATURE}, and replaces them while their content is unchanged.\n"

@@ -34,18 +34,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     let prefix = Prefix::new(&arguments.directory).map_err(CommandError::usage)?;
     let mut entries = libraries()?;
     for (name, text) in embedded::HEADERS {
-        entries.push(Entry::new(
-            "include",
-            name,
-            Content::Text((*text).to_owned()),
-        ));
+        entries.push(Entry::text("include", name, text));
     }
     for (name, template) in embedded::PKGCONFIG {
-        entries.push(Entry::new(
-            "lib/pkgconfig",
-            name,
-            Content::Text(fill_in(template, &prefix.for_pkgconfig())),
-        ));
+        let text = fill_in(template, &prefix.for_pkgconfig());
+        entries.push(Entry::text("lib/pkgconfig", name, &text));
     }
     let command = std::fs::read("/proc/self/exe").context("this command cannot be copied")?;
     entries.push(Entry::new("bin", "quorate", Content::Executable(command)));
@@ -91,22 +84,15 @@ fn manual() -> Vec<Entry> {
     for (file, text) in embedded::MANUAL {
         let (own_name, section) = file.rsplit_once('.').expect("a page has a section");
         let directory = format!("share/man/man{section}");
-        entries.push(Entry::new(
-            &directory,
-            file,
-            Content::Text((*text).to_owned()),
-        ));
+        entries.push(Entry::text(&directory, file, text));
         let summary = text.lines().skip_while(|line| *line != ".SH NAME").nth(1);
         let (names, _) = summary
             .and_then(|line| line.split_once(" \\-"))
             .expect("a page has a name");
         for name in names.split(", ").filter(|name| *name != own_name) {
-            let inclusion = Content::Text(format!(".so man{section}/{file}\n"));
-            entries.push(Entry::new(
-                &directory,
-                &format!("{name}.{section}"),
-                inclusion,
-            ));
+            let inclusion = format!(".so man{section}/{file}\n");
+            let alias = format!("{name}.{section}");
+            entries.push(Entry::text(&directory, &alias, &inclusion));
         }
     }
     entries

@@ -44,7 +44,7 @@ impl Prefix {
         let path = &self.0;
         let escaped = path
             .chars()
-            .find(|it| !it.is_ascii_alphanumeric() && !UNESCAPED.contains(*it))?;
+            .find(|c| !c.is_ascii_alphanumeric() && !UNESCAPED.contains(*c))?;
         let preload = if path.contains(' ') {
             ", and LD_PRELOAD cannot name a path with a space"
         } else {

@@ -15,7 +15,7 @@ use super::debug::DebugArguments;
 use crate::cluster_arguments::ClusterArguments;
 use crate::confinement::Confinement;
 use crate::files::{named_by, validate_outputs};
-use crate::program_arguments::{Command, Placement, ProgramArguments};
+use crate::program_arguments::{NodeCommand, Placement, ProgramArguments};
 use crate::property_arguments::PropertyArguments;
 use crate::real_daemons::RealArguments;
 use crate::value_parsers;
@@ -195,28 +195,11 @@ impl Arguments {
             .add_to(&mut scenario, directory.as_deref())?;
         scenario.timeout = self.timeout.or(scenario.timeout);
         let names = NodeNames::of_config(&scenario.config);
-        let Placement {
-            words,
-            typed,
-            node: main,
-            list,
-            others,
-        } = self.programs.place(&mut scenario, recorded)?;
-        let directory = if typed.is_some() { None } else { directory };
-        let mut foreground = Vec::new();
-        if let Some(nodes) = list {
-            scenario.add_program(Program::new(words, nodes));
-            for Command { node, words } in others {
-                scenario.add_program(Program::new(words, vec![node]));
-            }
-        } else {
-            foreground.extend((!words.is_empty()).then(|| Spec::foreground(main, words)));
-            foreground.extend(
-                others
-                    .into_iter()
-                    .map(|other| Spec::foreground(other.node, other.words)),
-            );
-        }
+        let placement = self.programs.place(&mut scenario, recorded)?;
+        let main_node = placement.node;
+        let is_typed = placement.typed.is_some();
+        let directory = if is_typed { None } else { directory };
+        let mut foreground = distribute_programs(placement, &mut scenario);
         let stops_at_end = self.stop_at_end || scenario.main.is_some();
         if let (Some(main), false) = (foreground.first_mut(), stops_at_end) {
             // Only the exit of the main program's first process can end such a run.
@@ -240,17 +223,22 @@ impl Arguments {
         }
         let is_virtual = scenario.schedule.is_seeded()
             || scenario.operations().any(Operation::requires_virtual_time);
-        let pace = if (has_steps || is_virtual) && !self.real.real {
+        let default_pace = if (has_steps || is_virtual) && !self.real.real {
             Pace::Idle
         } else {
             Pace::Real
+        };
+        let pace = if self.check_determinism {
+            Pace::Idle
+        } else {
+            self.pace.unwrap_or(default_pace)
         };
         // The same in both runs of --check-determinism.
         scenario.date.get_or_insert_with(SystemTime::now);
         Ok(Plan {
             corosync: self.real.corosync(&scenario)?,
             options: RunOptions {
-                node: main,
+                node: main_node,
                 stops_at_end,
                 allows_no_connection: self.cluster.has_scenario()
                     && scenario.allow.contains(&Allowed::NoConnection),
@@ -265,12 +253,7 @@ impl Arguments {
             scenario,
             deviations,
             programs,
-            pace: if self.check_determinism {
-                Pace::Idle
-            } else {
-                self.pace.unwrap_or(pace)
-            }
-            .into(),
+            pace: pace.into(),
         })
     }
 
@@ -288,4 +271,19 @@ impl Arguments {
         replay.scenario.libraries = self.cluster.libraries(&replay.scenario);
         Ok(replay)
     }
+}
+
+fn distribute_programs(placement: Placement, scenario: &mut Scenario) -> Vec<Spec> {
+    let words = placement.words;
+    let others = placement.others.into_iter();
+    if let Some(nodes) = placement.list {
+        scenario.add_program(Program::new(words, nodes));
+        for NodeCommand { node, words } in others {
+            scenario.add_program(Program::new(words, vec![node]));
+        }
+        return Vec::new();
+    }
+    let main = (!words.is_empty()).then(|| Spec::foreground(placement.node, words));
+    let others = others.map(|other| Spec::foreground(other.node, other.words));
+    main.into_iter().chain(others).collect()
 }

@@ -52,7 +52,7 @@ fn cause(runs: &mut [Trace; 2], at: Duration) -> String {
     });
     if let Some(activity) = differing.filter(|activity| activity.at <= at) {
         let what = describe_activity(activity);
-        let (program, at) = (&activity.program, activity.at);
+        let Activity { program, at, .. } = activity;
         return format!(
             "at {at:?}, {program} {what} in one run only; it depends on a program or thread that runs at the same time"
         );

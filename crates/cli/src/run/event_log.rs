@@ -32,7 +32,6 @@ impl EventLog {
     pub(crate) fn open(quiet: bool, path: Option<&Path>) -> anyhow::Result<Self> {
         let file = path.map(|path| {
             let name = path.display().to_string();
-
             let file = crate::files::create(path, true).with_context(|| name.clone())?;
             // The programs share the flags of standard output.
             if !quorate_conf::input::is_standard(path) {

@@ -41,7 +41,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
             keep,
             ..
         } = &mut arguments;
-        files::enter(directory, [log, tap, junit, keep]).map_err(CommandError::usage)?;
+        files::change_directory(directory, [log, tap, junit, keep]).map_err(CommandError::usage)?;
     }
     output::relayed(|| run_plan(&arguments, &plan).map_err(CommandError::internal))
 }
@@ -56,7 +56,7 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
     {
         arguments.confinement.apply();
     }
-    let search = arguments
+    let search_channel = arguments
         .in_search
         .then(verdict::take_standard_output)
         .transpose()?;
@@ -85,7 +85,7 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
         .map(|deviation| deviation.check(&plan.scenario.file));
     verdict.checks.extend(deviations);
     verdict.checks.sort_by_key(|check| check.is_of_exit);
-    match search {
+    match search_channel {
         Some(channel) => verdict::send_to_search(&verdict, channel)?,
         None => print_verdict(&verdict),
     }
@@ -177,7 +177,7 @@ fn run_once(
             // With the plain schedule, the machine decides how often a loop is refused.
             let compared = records
                 .iter()
-                .filter(|it| !matches!(it.event, LogEvent::CallRefused { .. }));
+                .filter(|record| !matches!(record.event, LogEvent::CallRefused { .. }));
             let new = compared.map(|record| (record.at, record.to_json()));
             events.borrow_mut().extend(new);
         }

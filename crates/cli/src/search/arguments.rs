@@ -10,7 +10,7 @@ use quorate_search::{Options, Shard, TimeLimit};
 
 use crate::cluster_arguments::ClusterArguments;
 use crate::confinement::Confinement;
-use crate::files::examine_output;
+use crate::files::ensure_writable;
 use crate::program_arguments::ProgramArguments;
 use crate::property_arguments::PropertyArguments;
 use crate::real_daemons::RealArguments;
@@ -152,16 +152,18 @@ Examples:
   quorate search --node all --invariant ./one-leader.sh --eventually ./same-state.sh -- ./my_daemon
   quorate search --scenario service.toml --duration 8h --finds finds --confirm";
 
+const RUNS: u64 = 1000;
+
 /// The defaults of `--timeout`.
 const TIMEOUT: Duration = Duration::from_secs(30);
 const REAL_TIMEOUT: Duration = Duration::from_secs(600);
 
 impl Arguments {
     /// Fails if a result could not be written, which would show only after hours.
-    pub(super) fn examine_outputs(&self) -> anyhow::Result<()> {
+    pub(super) fn ensure_writable(&self) -> anyhow::Result<()> {
         for (option, file) in [("--output", &self.output), ("--junit", &self.junit)] {
             if let Some(file) = file {
-                examine_output(file).with_context(|| format!("{option} {}", file.display()))?;
+                ensure_writable(file).with_context(|| format!("{option} {}", file.display()))?;
             }
         }
         for (option, directory) in [("--keep", &self.keep), ("--finds", &self.finds)] {
@@ -170,7 +172,7 @@ impl Arguments {
                 let probe = existing
                     .unwrap_or(Path::new("."))
                     .join(format!(".quorate-{}", std::process::id()));
-                examine_output(&probe)
+                ensure_writable(&probe)
                     .with_context(|| format!("{option} {}", directory.display()))?;
             }
         }
@@ -185,7 +187,7 @@ impl Arguments {
         }
         Options {
             seed: self.seed(),
-            runs: self.runs.or(self.duration.is_none().then_some(1000)),
+            runs: self.runs.or(self.duration.is_none().then_some(RUNS)),
             shard: self.shard,
             time: self.duration.map(TimeLimit::from_now),
             jobs: self.jobs(scenario.schedule.is_seeded()),

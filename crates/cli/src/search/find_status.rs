@@ -21,8 +21,8 @@ pub(super) fn text(find: &Find) -> String {
         FindStatus::Refreshed(_) => "still fails, but with another seed or timing, which is now stored with the present programs; the previous version is in earlier/".to_owned(),
         FindStatus::New(_) => "new".to_owned(),
     };
-    find.remarks.iter().fold(verdict, |text, it| {
-        format!("{text}; it ran {}", find_overrides::text(it))
+    find.remarks.iter().fold(verdict, |text, remark| {
+        format!("{text}; it ran {}", find_overrides::text(remark))
     })
 }
 
@@ -59,13 +59,8 @@ pub(super) fn line(find: &Find) -> String {
         parts.push(format!("in {}", plural(find.runs, "run")));
     }
     if let FindStatus::New(_) = find.status {
-        parts.push(
-            find.description
-                .replays
-                .as_deref()
-                .unwrap_or(NOT_SHRUNK)
-                .to_owned(),
-        );
+        let replays = find.description.replays.as_deref();
+        parts.push(replays.unwrap_or(NOT_SHRUNK).to_owned());
     }
     if find.found().is_some() {
         parts.extend(find.description.real.clone());

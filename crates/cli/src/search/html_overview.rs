@@ -35,7 +35,7 @@ pub(super) fn write(
 ) -> anyhow::Result<Option<PathBuf>> {
     let directory = arguments.finds.as_deref();
     directory
-        .map(|it| write_overview(it, finds, |all| document(options, all, stage)))
+        .map(|path| write_overview(path, finds, |all| document(options, all, stage)))
         .transpose()
 }
 
@@ -90,31 +90,16 @@ fn section(options: &Options, find: &Find) -> String {
             stored.crash_site.as_ref().unwrap_or(&stored.gist).clone(),
         ),
     };
+    let count = format!("{} of this search", plural(find.runs, "run"));
+    let replays = stored.replays.as_deref().unwrap_or(NOT_SHRUNK);
+    let confirmation = stored.real.as_deref();
+    let confirmation = confirmation.unwrap_or("not tried; --confirm does that");
+    let command = escape(&find_text::replay_command(options, &find.scenario()));
     let rows = [
-        (
-            "Count",
-            format!("{} of this search", plural(find.runs, "run")),
-        ),
-        (
-            "Replays",
-            escape(stored.replays.as_deref().unwrap_or(NOT_SHRUNK)),
-        ),
-        (
-            "Real daemons",
-            escape(
-                stored
-                    .real
-                    .as_deref()
-                    .unwrap_or("not tried; --confirm does that"),
-            ),
-        ),
-        (
-            "Replay as stored",
-            format!(
-                "<code>{}</code>",
-                escape(&find_text::replay_command(options, &find.scenario()))
-            ),
-        ),
+        ("Count", count),
+        ("Replays", escape(replays)),
+        ("Real daemons", escape(confirmation)),
+        ("Replay as stored", format!("<code>{command}</code>")),
         ("Files", links(find)),
     ];
     let rows = rows.map(|(name, html)| format!("<dt>{name}</dt><dd>{html}</dd>\n"));

@@ -25,7 +25,7 @@ use crate::output::{describe, report, warn};
 pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     let plan = arguments.plan().map_err(CommandError::usage)?;
     arguments
-        .examine_outputs()
+        .ensure_writable()
         .map_err(CommandError::internal)?;
     if let Some(directory) = &plan.directory {
         let Arguments {
@@ -36,7 +36,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
             real,
             ..
         } = &mut arguments;
-        files::enter(directory, [output, junit, keep, finds, &mut real.corosync])
+        files::change_directory(directory, [output, junit, keep, finds, &mut real.corosync])
             .map_err(CommandError::usage)?;
     }
     let arguments = &arguments;
@@ -58,12 +58,10 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
         arguments.confinement.apply();
     }
     let interrupt = Interrupt::catch().map_err(CommandError::internal)?;
+    let mut run_options = arguments.real.run_options();
+    run_options.extend(arguments.cluster.run_options());
     let runner = HistoryRunner::new(
-        [
-            arguments.real.run_options(),
-            arguments.cluster.run_options(),
-        ]
-        .concat(),
+        run_options,
         options.timeout,
         Arc::clone(&interrupt),
         |notice| progress::report(notice),
@@ -96,12 +94,8 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
         .filter(is_shown)
         .map(find_status::line)
         .for_each(report);
-    let written = results::write_results(
-        arguments,
-        options,
-        &search,
-        error.as_ref().map(|it| describe(&it.cause)).as_deref(),
-    );
+    let error_text = error.as_ref().map(|error| describe(&error.cause));
+    let written = results::write_results(arguments, options, &search, error_text.as_deref());
     error.map_or(written.map_err(CommandError::internal), Err)?;
     Ok(match interrupt.take_status() {
         _ if search.has_failure() => Exit::Expectation,

@@ -10,7 +10,7 @@ use quorate_search::stored::{Adopted, Given, GivenPrograms, StoredFind};
 use toml::{Table, Value};
 
 use super::arguments::Arguments;
-use crate::cluster_arguments::Loaded;
+use crate::cluster_arguments::LoadedScenario;
 use crate::files::{named_by, validate_outputs};
 use crate::program_arguments::Placement;
 
@@ -85,8 +85,8 @@ impl Arguments {
     fn retry_find(
         &self,
         file: &Path,
-        find: Loaded,
-        mut options: Loaded,
+        find: LoadedScenario,
+        mut options: LoadedScenario,
     ) -> anyhow::Result<(Work, Combined)> {
         self.real.corosync(&find.scenario)?;
         if !self.cluster.has_cluster_option() {
@@ -101,8 +101,8 @@ impl Arguments {
         Ok((Work::Retry(adopted), combined))
     }
 
-    fn combine(&self, loaded: Loaded, is_scenario: bool) -> anyhow::Result<Combined> {
-        let Loaded {
+    fn combine(&self, loaded: LoadedScenario, is_scenario: bool) -> anyhow::Result<Combined> {
+        let LoadedScenario {
             mut scenario,
             text,
             files,
@@ -119,7 +119,7 @@ impl Arguments {
             keys.insert("default_node".to_owned(), node.0.into());
         }
         let has_typed_program = typed.is_some() || !placement.others.is_empty();
-        let (main, programs) = as_keys(placement, &scenario);
+        let (main, programs) = as_scenario_programs(placement, &scenario);
         base_scenario::set_main(&mut table, main.as_ref());
         base_scenario::set_default_node(&mut table, &scenario, node, main.is_some());
         base_scenario::add_programs(&mut table, &scenario, &programs);
@@ -153,10 +153,8 @@ impl Arguments {
             keys.insert("libraries".to_owned(), libraries.name().into());
         }
         if let Some(within) = self.properties.within {
-            keys.insert(
-                "within".to_owned(),
-                humantime::format_duration(within).to_string().into(),
-            );
+            let text = humantime::format_duration(within).to_string();
+            keys.insert("within".to_owned(), text.into());
         }
         keys
     }
@@ -247,7 +245,7 @@ impl Arguments {
 /// The programs of the command line as `[main]` and `[[program]]`, because a find must contain
 /// them. A scenario has no key for the further main programs that `--on` means in `run`, so several
 /// programs are each a `[[program]]`.
-fn as_keys(placement: Placement, scenario: &Scenario) -> (Option<Main>, Vec<Program>) {
+fn as_scenario_programs(placement: Placement, scenario: &Scenario) -> (Option<Main>, Vec<Program>) {
     let Placement {
         words,
         node,

@@ -45,7 +45,7 @@ pub(super) fn write_results(
     arguments: &Arguments,
     options: &Options,
     search: &Search<'_>,
-    broken: Option<&str>,
+    error_text: Option<&str>,
 ) -> anyhow::Result<()> {
     let file = arguments
         .output
@@ -70,11 +70,63 @@ pub(super) fn write_results(
     };
     let explored = search.explored.as_ref();
     let has_tested_nothing = explored.is_some_and(Explored::has_tested_nothing);
-    let broken = broken.or(has_tested_nothing.then_some(NOTHING_TESTED));
+    let error_text = error_text.or(has_tested_nothing.then_some(NOTHING_TESTED));
+    if let Some(retried) = &search.passed {
+        output::report(format_args!(
+            "the scenario no longer fails; {}",
+            passed(retried.variants)
+        ));
+    }
+    let output = search.found.as_ref().map(FailedRun::full_output);
+    let report = Verdict {
+        name: "quorate search".to_owned(),
+        seed: options.seed,
+        checks: checks(arguments, options, search, error_text),
+        output: format!(
+            "{}\n{}{}",
+            scenario.unwrap_or_default(),
+            output.unwrap_or_default(),
+            explored.map_or(String::new(), |explored| coverage::text(
+                explored,
+                output::width()
+            ))
+        ),
+        ..Verdict::default()
+    };
+    let too_short = short_timeout(search.long_runs());
+    let warnings = Vec::from_iter(report.warnings().chain(too_short));
+    warnings.iter().for_each(output::warn);
+    let notes = error_text
+        .map(str::to_owned)
+        .into_iter()
+        .chain(warnings)
+        .collect();
+    let page = html_overview::write(
+        arguments,
+        options,
+        search.finds(),
+        &html_overview::Stage::Ended { explored, notes },
+    );
+    if let Ok(Some(file)) = &page {
+        output::report(format_args!("open {} for an overview", file.display()));
+    }
+    let junit = arguments.junit.as_ref();
+    written
+        .and(page)
+        .and(junit.map_or(Ok(()), |file| write(file, &crate::tap_junit::junit(&report))))
+}
+
+fn checks(
+    arguments: &Arguments,
+    options: &Options,
+    search: &Search<'_>,
+    error_text: Option<&str>,
+) -> Vec<Check> {
+    let explored = search.explored.as_ref();
     let failed = search.found.as_ref();
     let failure = failed
         .map(|failed| failed.failure.to_string())
-        .or(broken.map(str::to_owned));
+        .or(error_text.map(str::to_owned));
     let retries = search.passed.as_ref().map(|it| 1 + it.variants as u64);
     let runs = retries
         .or(explored.map(|explored| explored.runs))
@@ -100,57 +152,13 @@ pub(super) fn write_results(
     checks.extend(search.finds().iter().map(check_of));
     checks.extend(search.finds().iter().flat_map(rewritten_properties));
     if let Some(retried) = &search.passed {
-        output::report(format_args!(
-            "the scenario no longer fails; {}",
-            passed(retried.variants)
-        ));
-        checks.extend(
-            retried
-                .skipped
-                .iter()
-                .map(|what| Check::skipped(what, Duration::ZERO, "with the stored seed")),
-        );
+        let skipped = |what| Check::skipped(what, Duration::ZERO, "with the stored seed");
+        checks.extend(retried.skipped.iter().map(skipped));
     }
     if search.found.is_none() {
         checks.extend(explored.into_iter().flat_map(unexamined));
     }
-    let output = failed.map(FailedRun::full_output);
-    let report = Verdict {
-        name: "quorate search".to_owned(),
-        seed: options.seed,
-        checks,
-        output: format!(
-            "{}\n{}{}",
-            scenario.unwrap_or_default(),
-            output.unwrap_or_default(),
-            explored.map_or(String::new(), |explored| coverage::text(
-                explored,
-                output::width()
-            ))
-        ),
-        ..Verdict::default()
-    };
-    let too_short = short_timeout(search.long_runs());
-    let warnings = Vec::from_iter(report.warnings().chain(too_short));
-    warnings.iter().for_each(output::warn);
-    let notes = broken
-        .map(str::to_owned)
-        .into_iter()
-        .chain(warnings)
-        .collect();
-    let page = html_overview::write(
-        arguments,
-        options,
-        search.finds(),
-        &html_overview::Stage::Ended { explored, notes },
-    );
-    if let Ok(Some(file)) = &page {
-        output::report(format_args!("open {} for an overview", file.display()));
-    }
-    let junit = arguments.junit.as_ref();
-    written
-        .and(page)
-        .and(junit.map_or(Ok(()), |file| write(file, &crate::tap_junit::junit(&report))))
+    checks
 }
 
 fn short_timeout(runs: LongRuns) -> Option<String> {
@@ -165,28 +173,21 @@ fn short_timeout(runs: LongRuns) -> Option<String> {
 
 fn check_of(find: &Find) -> Check {
     let name = find.directory.display().to_string();
-    match &find.status {
+    let failure = match &find.status {
         FindStatus::Untried => {
-            Check::skipped(name, Duration::ZERO, "the search has ended before it")
+            return Check::skipped(name, Duration::ZERO, "the search has ended before it");
         }
-        FindStatus::NotExamined(reason) => Check::new(
-            name,
-            Duration::ZERO,
-            Some(format!("not examined: {reason}")),
-        ),
         FindStatus::Passes(passes) if passes.missing > 0 => {
             let reason = format!(
                 "--duration left no time for {}; the next search continues, and --runs 0 runs them all",
                 plural(passes.missing, "more seed")
             );
-            Check::skipped(name, Duration::ZERO, reason)
+            return Check::skipped(name, Duration::ZERO, reason);
         }
-        _ => Check::new(
-            name,
-            Duration::ZERO,
-            find.found().map(|found| found.failure.to_string()),
-        ),
-    }
+        FindStatus::NotExamined(reason) => Some(format!("not examined: {reason}")),
+        _ => find.found().map(|found| found.failure.to_string()),
+    };
+    Check::new(name, Duration::ZERO, failure)
 }
 
 /// A find that passes with another property says nothing about its stored property.

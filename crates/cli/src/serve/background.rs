@@ -14,9 +14,9 @@ use crate::exit::Exit;
 pub(super) fn start(owner: Option<i32>) -> anyhow::Result<Exit> {
     let words = std::env::args_os()
         .skip(1)
-        .map(|word| match word == "--detach" {
-            true => "--detached".into(),
-            false => word,
+        .map(|word| match word.to_str() {
+            Some("--detach") => "--detached".into(),
+            _ => word,
         });
     let mut child = Command::new("/proc/self/exe")
         .args(words)

@@ -21,7 +21,7 @@ use quorate_schedule::process::exit_descriptor;
 use quorate_spawn::libraries::{self, NCSSDK};
 use quorate_spawn::preload;
 
-use crate::cluster_arguments::{ClusterArguments, Loaded};
+use crate::cluster_arguments::{ClusterArguments, LoadedScenario};
 use crate::exit::{CommandError, Exit};
 use crate::files::{named_by, validate_outputs};
 use crate::output;
@@ -109,7 +109,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     let result = if arguments.detach {
         background::start(arguments.owner)
     } else {
-        let Loaded {
+        let LoadedScenario {
             mut scenario,
             mut inputs,
             ..
@@ -218,13 +218,14 @@ fn name_error(name: &ClusterName, error: DriverError) -> anyhow::Error {
 }
 
 fn introduction(name: &ClusterName, scenario: &Scenario) -> String {
+    const MAX_LISTED: usize = 16;
     let nodes = scenario.config.nodes();
     let mut text = format!("Serving the cluster '{name}' of {} nodes:", nodes.len());
-    for node in nodes.iter().take(16) {
+    for node in nodes.iter().take(MAX_LISTED) {
         // Writing to a string does not fail.
         let _ = write!(text, " {}", node.id);
     }
-    let more = if nodes.len() > 16 { " …" } else { "" };
+    let more = if nodes.len() > MAX_LISTED { " …" } else { "" };
     let option = if *name == ClusterName::default() {
         String::new()
     } else {

@@ -14,7 +14,7 @@ use quorate_scenario::log::LogEvent;
 
 use crate::exit::Exit;
 use crate::corosync_client::{self, Connections, connection_error};
-use crate::control::{ClusterSelection, status_page};
+use crate::control::{ALL_EVENTS, ClusterSelection, status_page};
 use crate::status::Snapshot;
 use crate::page::{self, Page};
 use quorate_programs::signals;
@@ -72,13 +72,9 @@ impl Source {
     fn update(&mut self, page: &mut Page) -> anyhow::Result<()> {
         let updated = match self {
             Source::Served(cluster, client) => {
-                let status = match client
-                    .take()
-                    .map_or_else(|| cluster.connect().map(Box::new), Ok)
-                {
-                    Ok(connected) => client.insert(connected).status(0),
-                    Err(error) => Err(error),
-                };
+                let connect = || cluster.connect().map(Box::new);
+                let connected = client.take().map_or_else(connect, Ok);
+                let status = connected.and_then(|open| client.insert(open).status(ALL_EVENTS));
                 let status = status.inspect_err(|_| *client = None);
                 status
                     .map(|status| *page = status_page::page(&status))
@@ -111,7 +107,7 @@ fn update_from_corosync(
             connections.insert(Box::new(connected))
         }
     };
-    while let Some(event) = connections.next()? {
+    while let Some(event) = connections.next_event()? {
         match event {
             // votequorum sends the same as the quorum service.
             LogEvent::ServiceEvent { .. } => {}
@@ -139,7 +135,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
     let mut source = Source::new(&arguments.cluster, arguments.corosync)?;
     let mut page = Page {
         title: " quorate".to_owned(),
-        facts: vec![(page::PLAIN, "connecting".to_owned())],
+        summary: vec![(page::PLAIN, "connecting".to_owned())],
         ..Page::default()
     };
     if arguments.once || !std::io::stdout().is_terminal() {

@@ -19,15 +19,18 @@ use crate::page::Page;
 /// The polling interval for keys, pages and signals.
 const TICK: Duration = Duration::from_millis(50);
 
+const PAGE_ROWS: usize = 10;
+
 const KEYS: &str = " q quits   arrows, Page Up, Page Down: more nodes";
 
 /// Exits when the terminal hangs up, because crossterm would busy-loop on its end of file.
 pub(super) fn exit_on_hangup() {
     thread::spawn(|| {
         let (input, output) = (stdin(), stdout());
-        let terminal = match input.is_terminal() {
-            true => input.as_fd(),
-            false => output.as_fd(),
+        let terminal = if input.is_terminal() {
+            input.as_fd()
+        } else {
+            output.as_fd()
         };
         // POLLHUP is always reported.
         let mut hangup = [PollFd::new(terminal, PollFlags::empty())];
@@ -60,10 +63,7 @@ fn run(
     loop {
         terminal.draw(|frame| frame.render_widget(&page, frame.area()))?;
         loop {
-            if termination
-                .read_signal()
-                .is_ok_and(|signal| signal.is_some())
-            {
+            if let Ok(Some(_)) = termination.read_signal() {
                 return Ok(());
             }
             if let Some(latest) = pages.try_iter().last() {
@@ -77,7 +77,7 @@ fn run(
             }
             match event::read()? {
                 Event::Key(key) if key.kind != KeyEventKind::Release => {
-                    if is_end(key) {
+                    if is_quit(key) {
                         return Ok(());
                     }
                     let size = terminal.size()?;
@@ -91,7 +91,7 @@ fn run(
     }
 }
 
-fn is_end(key: KeyEvent) -> bool {
+fn is_quit(key: KeyEvent) -> bool {
     let control_c = (KeyCode::Char('c'), KeyModifiers::CONTROL);
     matches!(key.code, KeyCode::Char('q') | KeyCode::Esc) || (key.code, key.modifiers) == control_c
 }
@@ -102,8 +102,8 @@ fn scroll(page: &mut Page, key: KeyCode, area: Rect) {
     page.scroll = match key {
         KeyCode::Up => now.saturating_sub(1),
         KeyCode::Down => (now + 1).min(last),
-        KeyCode::PageUp => now.saturating_sub(10),
-        KeyCode::PageDown => (now + 10).min(last),
+        KeyCode::PageUp => now.saturating_sub(PAGE_ROWS),
+        KeyCode::PageDown => (now + PAGE_ROWS).min(last),
         KeyCode::Home => 0,
         KeyCode::End => last,
         _ => now,
