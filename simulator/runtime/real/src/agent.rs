@@ -27,13 +27,8 @@ impl Observations {
     pub(crate) fn new() -> io::Result<(Self, UnixStream)> {
         let (socket, writer) = UnixStream::pair()?;
         socket.set_nonblocking(true)?;
-        Ok((
-            Self {
-                socket,
-                unread: Vec::new(),
-            },
-            writer,
-        ))
+        let unread = Vec::new();
+        Ok((Self { socket, unread }, writer))
     }
 
     /// Those that have arrived since the last call.

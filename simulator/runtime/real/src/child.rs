@@ -5,6 +5,7 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
 use std::sync::Arc;
 
+use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use parking_lot::Mutex;
 
@@ -27,6 +28,10 @@ impl Child {
     #[must_use]
     pub fn id(&self) -> u32 {
         self.id.as_raw().unsigned_abs()
+    }
+
+    pub(crate) fn signal(&self, signal: Signal) -> nix::Result<()> {
+        kill(self.id, signal)
     }
 
     /// The process id in its own PID namespace.

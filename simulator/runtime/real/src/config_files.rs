@@ -152,9 +152,10 @@ pub(crate) fn server_socket(config: &ClusterConfig) -> Option<(IpAddr, Option<St
 
 pub(crate) fn server(config: &ClusterConfig) -> Option<Server<'_>> {
     let keys = config.keys();
-    let name = keys
-        .str("quorum.device.net.host")
-        .filter(|_| keys.str("quorum.device.model") == Some("net"))?;
+    if keys.str("quorum.device.model") != Some("net") {
+        return None;
+    }
+    let name = keys.str("quorum.device.net.host")?;
     let named = config.nodes().iter().find_map(|node| {
         let mut links = node.links();
         let is_named = |link| {
@@ -168,9 +169,10 @@ pub(crate) fn server(config: &ClusterConfig) -> Option<Server<'_>> {
     });
     let address = named
         .or_else(|| config.machine().listed_address(name))
-        .unwrap_or(match addresses(config).all(|address| address.is_ipv6()) {
-            true => SERVER_ADDRESS_V6,
-            false => SERVER_ADDRESS,
+        .unwrap_or(if addresses(config).all(|address| address.is_ipv6()) {
+            SERVER_ADDRESS_V6
+        } else {
+            SERVER_ADDRESS
         });
     let node = config
         .nodes()

@@ -85,7 +85,8 @@ pub(crate) fn plan(mounts: &[Mount]) -> Result<Vec<Call>, Error> {
         mounted.push((path, mount));
     }
 
-    let (mut calls, root) = (Calls::default(), Path::new("/"));
+    let mut calls = Calls::default();
+    let root = Path::new("/");
     calls.mount(root, root, c"", MS_REC | MS_PRIVATE, c"")?;
     if !rebuilt.contains(root) {
         calls.bind(root, root)?;
@@ -104,7 +105,7 @@ pub(crate) fn plan(mounts: &[Mount]) -> Result<Vec<Call>, Error> {
         }
     }
     calls.0.append(&mut own.0);
-    calls.0.push(Call::ChangeRoot(text(NEW_ROOT.as_ref())?));
+    calls.0.push(Call::ChangeRoot(c_string(NEW_ROOT.as_ref())?));
     Ok(calls.0)
 }
 
@@ -120,14 +121,14 @@ pub(crate) fn resolve(path: &Path) -> PathBuf {
     resolved
 }
 
-pub(crate) fn text(path: &Path) -> Result<CString, Error> {
+pub(crate) fn c_string(path: &Path) -> Result<CString, Error> {
     CString::new(path.as_os_str().as_bytes())
         .map_err(|_| Error::new(format_args!("{path:?}"), "it contains a NUL"))
 }
 
 /// A path of the node as the first process reaches it.
-fn inside(path: &Path) -> Result<CString, Error> {
-    text(&Path::new(NEW_ROOT).join(path.strip_prefix("/").unwrap_or(path)))
+fn in_new_root(path: &Path) -> Result<CString, Error> {
+    c_string(&Path::new(NEW_ROOT).join(path.strip_prefix("/").unwrap_or(path)))
 }
 
 #[derive(Default)]
@@ -143,8 +144,8 @@ impl Calls {
         options: &'static CStr,
     ) -> Result<(), Error> {
         self.0.push(Call::Mount {
-            source: text(source)?,
-            target: inside(path)?,
+            source: c_string(source)?,
+            target: in_new_root(path)?,
             kind,
             flags,
             options,
@@ -166,9 +167,10 @@ impl Calls {
     fn mount_point(&mut self, base: &Path, path: &Path, is_directory: bool) -> Result<(), Error> {
         let missing: Vec<_> = path.ancestors().take_while(|part| *part != base).collect();
         for part in missing.into_iter().rev() {
-            self.0.push(match is_directory || part != path {
-                true => Call::Directory(inside(part)?),
-                false => Call::File(inside(part)?),
+            self.0.push(if is_directory || part != path {
+                Call::Directory(in_new_root(part)?)
+            } else {
+                Call::File(in_new_root(part)?)
             });
         }
         Ok(())
@@ -186,16 +188,16 @@ impl Calls {
                 self.mount("devpts".as_ref(), &path, c"devpts", 0, c"ptmxmode=666")?;
             } else if path == Path::new("/dev/ptmx") {
                 // The device finds no terminals if it is mounted by itself.
-                let (content, path) = (c"pts/ptmx".to_owned(), inside(&path)?);
+                let (content, path) = (c"pts/ptmx".to_owned(), in_new_root(&path)?);
                 self.0.push(Call::Symlink { content, path });
             } else if let Ok(content) = fs::read_link(&path) {
-                let (content, path) = (text(&content)?, inside(&path)?);
+                let (content, path) = (c_string(&content)?, in_new_root(&path)?);
                 self.0.push(Call::Symlink { content, path });
             } else if let Ok(metadata) = path.metadata() {
                 self.mount_point(directory, &path, metadata.is_dir())?;
                 self.0.push(Call::BindIfPresent {
-                    source: text(&path)?,
-                    target: inside(&path)?,
+                    source: c_string(&path)?,
+                    target: in_new_root(&path)?,
                 });
             }
         }

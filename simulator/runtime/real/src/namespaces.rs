@@ -45,7 +45,7 @@ pub struct Setup {
 #[derive(Debug)]
 pub struct Namespaces {
     first: Child,
-    lifeline: UnixStream,
+    control: UnixStream,
     pub(crate) opened: OpenNamespaces,
     /// The first process ends only after these are reaped.
     children: Mutex<Vec<Child>>,
@@ -61,19 +61,19 @@ impl Namespaces {
         let mut calls = mounts::plan(&setup.mounts)?;
         calls.push(Call::LoopbackUp);
         if let Some(name) = &setup.hostname {
-            calls.push(Call::Hostname(mounts::text(name.as_ref())?));
+            calls.push(Call::Hostname(mounts::c_string(name.as_ref())?));
         }
         let kinds = Kind::ALL.iter();
         let kinds = kinds.filter(|(kind, ..)| !setup.privileged || *kind != Kind::User);
         let flags = kinds.map(|(.., flag)| *flag).collect();
         let lost = |error| Error::new("the first process of the namespaces", error);
-        let (lifeline, other_end) = UnixStream::pair().map_err(lost)?;
+        let (control, other_end) = UnixStream::pair().map_err(lost)?;
         let first = sys::start_first_process(flags, &calls, &other_end)
             .map_err(|errno| Error::refused(Stage::Create, "create namespaces", errno))?;
         drop(other_end);
         let mut namespaces = Self {
             first: Child::new(first),
-            lifeline,
+            control,
             opened: OpenNamespaces::default(),
             children: Mutex::default(),
         };
@@ -83,9 +83,9 @@ impl Namespaces {
                 Error::refused(Stage::Privileges, "map the user in a namespace", errno)
             })?;
         }
-        namespaces.lifeline.write_all(&[0]).map_err(lost)?;
-        let call = read_number(&namespaces.lifeline).map_err(lost)?;
-        match read_number(&namespaces.lifeline).map_err(lost)? {
+        namespaces.control.write_all(&[0]).map_err(lost)?;
+        let call = read_number(&namespaces.control).map_err(lost)?;
+        match read_number(&namespaces.control).map_err(lost)? {
             0 => {}
             errno => return Err(failure(&calls, call as usize, Errno::from_raw(errno))),
         }
@@ -128,9 +128,9 @@ impl Namespaces {
     #[must_use]
     pub fn have_ended(&self) -> bool {
         // The first process answers unless SIGKILL is pending.
-        let mut lifeline = &self.lifeline;
-        let asked = lifeline.write_all(&[0]);
-        asked.and_then(|()| lifeline.read_exact(&mut [0])).is_err()
+        let mut control = &self.control;
+        let asked = control.write_all(&[0]);
+        asked.and_then(|()| control.read_exact(&mut [0])).is_err()
     }
 
     /// Ends them as dropping does. Returns whether reboot(2) had asked for a restart.
@@ -145,11 +145,12 @@ impl Namespaces {
 
 impl Drop for Namespaces {
     fn drop(&mut self) {
-        let _ = self.lifeline.shutdown(Shutdown::Write);
+        let _ = self.control.shutdown(Shutdown::Write);
         // It closes its end after it has killed the others.
-        let _ = self.lifeline.set_read_timeout(Some(END_TIMEOUT));
-        let _ = self.lifeline.read_to_end(&mut Vec::new());
-        let (children, start) = (self.children.get_mut(), Instant::now());
+        let _ = self.control.set_read_timeout(Some(END_TIMEOUT));
+        let _ = self.control.read_to_end(&mut Vec::new());
+        let children = self.children.get_mut();
+        let start = Instant::now();
         children.push(self.first.clone());
         while !children.is_empty() && start.elapsed() < END_TIMEOUT {
             std::thread::sleep(Duration::from_micros(200) + start.elapsed() / 8);

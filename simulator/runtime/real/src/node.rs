@@ -11,10 +11,10 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use nix::sys::memfd::{MFdFlags, memfd_create};
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
 use quorate_conf::ClusterConfig;
-use quorate_scenario::DaemonState;
+use quorate_scenario::message::Connection;
+use quorate_scenario::{DaemonState, NodeId};
 
 use crate::agent::{Observation, Observations};
 use crate::child::Child;
@@ -45,7 +45,7 @@ pub(crate) struct Node {
     is_qdevice_frozen: bool,
     is_qdevice_enabled: bool,
     /// Whether corosync has started without a quorum device.
-    lacks_qdevice: bool,
+    is_qdevice_due: bool,
     pub(crate) qnetd: Option<Child>,
 }
 
@@ -72,7 +72,7 @@ impl Node {
             qdevice: None,
             is_qdevice_frozen: false,
             is_qdevice_enabled: true,
-            lacks_qdevice: false,
+            is_qdevice_due: false,
             qnetd: None,
         };
         node.install(config)?;
@@ -98,7 +98,8 @@ impl Node {
             daemon.args(["-c", config_files::CONFIG]);
         }
         self.corosync = Some(self.machine.borrow_mut().spawn(daemon)?);
-        (self.state, self.lacks_qdevice) = (DaemonState::Up, false);
+        self.state = DaemonState::Up;
+        self.is_qdevice_due = false;
         let (observations, writer) = Observations::new()?;
         let mut command = agent_command(agent);
         // `serve --detach` waits until no process has the command's standard error.
@@ -112,7 +113,7 @@ impl Node {
     /// A daemon that logs to `NAME.log` in the node's directory.
     pub(crate) fn daemon(&self, file: &Path, name: &str) -> io::Result<Command> {
         let log = self.open_log(name)?;
-        let mut command = inside(file.as_os_str());
+        let mut command = isolated_command(file.as_os_str());
         command.stdout(log.try_clone()?).stderr(log);
         Ok(command)
     }
@@ -133,7 +134,7 @@ impl Node {
     }
 
     /// The end of a daemon's log, in one line.
-    pub(crate) fn last_words(&self, name: &str) -> String {
+    pub(crate) fn last_errors(&self, name: &str) -> String {
         let log = fs::read(self.log_file(name)).unwrap_or_default();
         let log = String::from_utf8_lossy(&log);
         let is_error = |line: &&str| {
@@ -163,7 +164,7 @@ impl Node {
             .map(|(_, observations)| observations.take())
             .unwrap_or_default();
         if self.observed.is_none() && !new.is_empty() {
-            self.lacks_qdevice = true;
+            self.is_qdevice_due = true;
             self.start_qdevice()?;
         }
         Ok(new)
@@ -172,23 +173,17 @@ impl Node {
     /// Starts corosync-qdevice if corosync.conf has a device, once for each start of corosync.
     pub(crate) fn start_qdevice(&mut self) -> io::Result<()> {
         let has_device = self.config.keys().str("quorum.device.model").is_some();
-        if !(has_device && self.is_qdevice_enabled && self.lacks_qdevice) {
+        if !(has_device && self.is_qdevice_enabled && self.is_qdevice_due) {
             return Ok(());
         }
-        self.lacks_qdevice = false;
-        let mut daemon = self.daemon(
-            &find_program("corosync-qdevice", "corosync-qdevice")?,
-            "corosync-qdevice",
-        )?;
+        self.is_qdevice_due = false;
+        let file = find_program("corosync-qdevice", "corosync-qdevice")?;
+        let mut daemon = self.daemon(&file, "corosync-qdevice")?;
         daemon.arg("-f");
         self.is_qdevice_frozen = false;
-        fs::create_dir_all(
-            self.machine
-                .borrow()
-                .disk
-                .stored("/run/corosync-qdevice".as_ref()),
-        )?;
-        self.qdevice = Some(self.machine.borrow_mut().spawn(daemon)?);
+        let mut machine = self.machine.borrow_mut();
+        fs::create_dir_all(machine.disk.stored("/run/corosync-qdevice".as_ref()))?;
+        self.qdevice = Some(machine.spawn(daemon)?);
         Ok(())
     }
 
@@ -200,7 +195,7 @@ impl Node {
         self.is_qdevice_enabled = is_enabled;
         if is_enabled {
             // If corosync does not answer yet, `observe` starts the device.
-            self.lacks_qdevice = self.qdevice.is_none() && self.observed.is_some();
+            self.is_qdevice_due = self.qdevice.is_none() && self.observed.is_some();
             return self.start_qdevice();
         }
         self.qdevice.take().into_iter().for_each(terminate);
@@ -214,13 +209,10 @@ impl Node {
 
     pub(crate) fn signal_qdevice(&mut self, signal: Signal) -> io::Result<()> {
         let missing = || io::Error::other("no quorum device runs");
-        kill(
-            Pid::from_raw(self.qdevice.as_ref().ok_or_else(missing)?.id() as i32),
-            signal,
-        )?;
+        self.qdevice.as_ref().ok_or_else(missing)?.signal(signal)?;
         self.is_qdevice_frozen = signal == Signal::SIGSTOP;
         if signal == Signal::SIGKILL {
-            self.qdevice.take().into_iter().for_each(end);
+            self.qdevice.take().into_iter().for_each(kill_and_reap);
         }
         Ok(())
     }
@@ -245,7 +237,7 @@ impl Node {
     pub(crate) fn signal(&mut self, signal: Signal, state: DaemonState) {
         if let Some(corosync) = &self.corosync {
             // It is a child that has not been reaped.
-            let _ = kill(Pid::from_raw(corosync.id() as i32), signal);
+            let _ = corosync.signal(signal);
             self.state = state;
         }
     }
@@ -256,15 +248,16 @@ impl Node {
         [self.corosync.take(), self.qdevice.take(), agent]
             .into_iter()
             .flatten()
-            .for_each(end);
-        (self.state, self.observed) = (DaemonState::Down, None);
+            .for_each(kill_and_reap);
+        self.state = DaemonState::Down;
+        self.observed = None;
     }
 
     pub(crate) fn power_off(&mut self) -> io::Result<()> {
         self.machine.borrow_mut().power_off()?;
         self.is_on = false;
         self.kill();
-        self.qnetd.take().into_iter().for_each(end);
+        self.qnetd.take().into_iter().for_each(kill_and_reap);
         Ok(())
     }
 
@@ -287,13 +280,11 @@ impl Node {
     }
 
     /// The service, the process id on the node and the name of each client of corosync, but for the cluster's own.
-    pub(crate) fn clients(&self) -> Vec<(String, u32, String)> {
-        let Some(root) = self
-            .machine
-            .borrow()
-            .root()
-            .filter(|_| self.state != DaemonState::Down)
-        else {
+    pub(crate) fn connections(&self, id: NodeId) -> Vec<Connection> {
+        if self.state == DaemonState::Down {
+            return Vec::new();
+        }
+        let Some(root) = self.machine.borrow().root() else {
             return Vec::new();
         };
         let own = [
@@ -318,7 +309,12 @@ impl Node {
             let name = fs::read(root.join(format!("proc/{process}/comm"))).unwrap_or_default();
             let name = String::from_utf8_lossy(&name);
             let is_program = ![agent, qdevice].contains(&Some(process));
-            is_program.then(|| (service.to_owned(), process, name.trim_end().to_owned()))
+            is_program.then(|| Connection {
+                node: id.0,
+                service: service.to_owned(),
+                process,
+                program: name.trim_end().to_owned(),
+            })
         };
         maps.lines().filter_map(client).collect()
     }
@@ -326,37 +322,37 @@ impl Node {
 
 /// Asks a daemon to end, and kills it if it does not.
 fn terminate(mut child: Child) {
-    const PATIENCE: Duration = Duration::from_secs(10);
+    const GRACE_PERIOD: Duration = Duration::from_secs(10);
     const INTERVAL: Duration = Duration::from_millis(10);
 
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + GRACE_PERIOD;
     if let Ok(None) = child.try_wait() {
         for signal in [Signal::SIGTERM, Signal::SIGCONT] {
-            let _ = kill(Pid::from_raw(child.id() as i32), signal);
+            let _ = child.signal(signal);
         }
     }
     while matches!(child.try_wait(), Ok(None)) && Instant::now() < deadline {
         std::thread::sleep(INTERVAL);
     }
-    end(child);
+    kill_and_reap(child);
 }
 
 /// Kills a daemon and waits for its end.
-pub(crate) fn end(mut child: Child) {
+pub(crate) fn kill_and_reap(mut child: Child) {
     if let Ok(None) = child.try_wait() {
-        let _ = kill(Pid::from_raw(child.id() as i32), Signal::SIGKILL);
+        let _ = child.signal(Signal::SIGKILL);
         let _ = child.wait();
     }
 }
 
 fn agent_command(words: &[OsString]) -> Command {
-    let mut command = inside(&words[0]);
+    let mut command = isolated_command(&words[0]);
     command.args(&words[1..]);
     command
 }
 
 /// A process of the cluster itself. It is not led to a simulated cluster in which this one may run.
-fn inside(file: &OsStr) -> Command {
+fn isolated_command(file: &OsStr) -> Command {
     let mut command = Command::new(file);
     command
         .env_remove("QUORATE_RUN_DIR")

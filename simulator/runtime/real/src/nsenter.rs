@@ -66,10 +66,10 @@ impl OpenNamespaces {
     /// If they have ended, or this process is in those of another node.
     pub fn open(address: &str) -> Result<Option<Self>, Error> {
         let (process, identity) = address.split_once(' ').unwrap_or_default();
-        let is_inside = |process| pid_namespace(process).is_some_and(|its| its == identity);
+        let is_member = |process| pid_namespace(process).is_some_and(|its| its == identity);
         match process.parse() {
-            _ if is_inside("self") => Ok(None),
-            Ok(id) if is_inside(process) => Self::of(id, CloneFlags::all()).map(Some),
+            _ if is_member("self") => Ok(None),
+            Ok(id) if is_member(process) => Self::of(id, CloneFlags::all()).map(Some),
             _ => Err(Error::new(
                 "its namespaces",
                 "they cannot be entered from those of another node or a container",
@@ -106,7 +106,7 @@ impl OpenNamespaces {
         let here = std::env::current_dir().unwrap_or_default();
         let directory = here.join(command.get_current_dir().unwrap_or(Path::new("")));
         let files = self.0.iter().map(|(_, file)| file.clone());
-        sys::enter(&mut command, files.collect(), mounts::text(&directory).ok());
+        sys::enter(&mut command, files.collect(), mounts::c_string(&directory).ok());
         let (report, other_end) = UnixStream::pair()?;
         report.set_nonblocking(true)?;
         sys::execute_in_sibling(&mut command, other_end);

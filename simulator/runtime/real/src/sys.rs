@@ -108,9 +108,10 @@ fn loopback_up() -> c_int {
 /// The child may only call async-signal-safe functions.
 unsafe fn fork_with(flags: CloneFlags) -> Result<libc::pid_t, Errno> {
     let flags = (flags.bits() | libc::SIGCHLD) as c_ulong;
-    let (first, second) = match cfg!(target_arch = "s390x") {
-        true => (0, flags),
-        false => (flags, 0),
+    let (first, second) = if cfg!(target_arch = "s390x") {
+        (0, flags)
+    } else {
+        (flags, 0)
     };
     let none = null::<()>();
     // SAFETY: without a stack, the child continues on a copy of this one.
@@ -126,16 +127,16 @@ unsafe fn fork_with(flags: CloneFlags) -> Result<libc::pid_t, Errno> {
 pub(crate) fn start_first_process(
     flags: CloneFlags,
     calls: &[Call],
-    lifeline: &UnixStream,
+    control: &UnixStream,
 ) -> Result<Pid, Errno> {
     // SAFETY: the child only makes system calls, and does not return.
     match unsafe { fork_with(flags | CloneFlags::CLONE_NEWPID) }? {
-        0 => first_process(calls, lifeline.as_raw_fd()),
+        0 => first_process(calls, control.as_raw_fd()),
         id => Ok(Pid::from_raw(id)),
     }
 }
 
-fn first_process(calls: &[Call], lifeline: RawFd) -> ! {
+fn first_process(calls: &[Call], control: RawFd) -> ! {
     let _ = SigSet::all().thread_block();
     let mut byte = 0_u8;
     // SAFETY: the buffers have the given lengths. No code that owns one of the closed descriptors runs again.
@@ -143,7 +144,7 @@ fn first_process(calls: &[Call], lifeline: RawFd) -> ! {
         // The kernel then reaps the orphans.
         libc::signal(libc::SIGCHLD, libc::SIG_IGN);
         libc::prctl(libc::PR_SET_NAME, c"quorate-init".as_ptr());
-        libc::dup2(lifeline, 0);
+        libc::dup2(control, 0);
         close_from(1);
         if libc::read(0, (&raw mut byte).cast(), 1) == 1 {
             libc::umask(0);
@@ -297,7 +298,8 @@ pub(crate) fn packet_socket(namespaces: &[Arc<File>], interface: c_int) -> io::R
 
 /// The wait status of a child, once it has ended.
 pub(crate) fn wait(child: Pid, blocks: bool) -> Result<Option<c_int>, Errno> {
-    let (mut status, flags) = (0, if blocks { 0 } else { libc::WNOHANG });
+    let mut status = 0;
+    let flags = if blocks { 0 } else { libc::WNOHANG };
     loop {
         // SAFETY: the status is written to a local variable.
         match Errno::result(unsafe { libc::waitpid(child.as_raw(), &raw mut status, flags) }) {

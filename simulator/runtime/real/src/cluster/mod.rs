@@ -25,7 +25,7 @@ use crate::machine::Machine;
 use crate::network::{Network, Rules, SERVER};
 use crate::node::Node;
 use crate::executables::{Corosync, find_program};
-use crate::stability::{Shape, Stability};
+use crate::stability::{RingState, Stability};
 
 /// Private corosync daemons, each on a [`Machine`] of its own.
 #[derive(Debug)]
@@ -44,7 +44,7 @@ pub struct RealCluster {
     /// The rings that the log has.
     rings: BTreeSet<String>,
     /// When each node's corosync last began to answer.
-    answered: BTreeMap<NodeId, Duration>,
+    up_since: BTreeMap<NodeId, Duration>,
     violations: Vec<String>,
     is_violating: bool,
     overlaps: Vec<String>,
@@ -89,7 +89,7 @@ impl RealCluster {
             now: Duration::ZERO,
             stability: Stability::default(),
             rings: BTreeSet::new(),
-            answered: BTreeMap::new(),
+            up_since: BTreeMap::new(),
             violations: Vec::new(),
             is_violating: false,
             overlaps: Vec::new(),
@@ -112,11 +112,11 @@ impl RealCluster {
         }
     }
 
-    fn observed(&mut self, id: NodeId, observation: Observation) -> io::Result<()> {
+    fn record_observation(&mut self, id: NodeId, observation: Observation) -> io::Result<()> {
         let before = self.node(id)?.observed.replace(observation.clone());
         self.stability.changed(self.now);
         if before.is_none() {
-            self.answered.insert(id, self.now);
+            self.up_since.insert(id, self.now);
         }
         let status = &observation.status;
         let ring = format!("{:x}.{:x}", status.ring.node, status.ring.seq);
@@ -148,8 +148,8 @@ impl RealCluster {
         let observed = self
             .running()
             .filter_map(|(_, node)| node.observed.as_ref());
-        let quorate = observed.filter(|it| it.is_synchronized && it.status.quorate);
-        let sides = BTreeSet::from_iter(quorate.map(|it| it.status.members.clone()));
+        let quorate = observed.filter(|seen| seen.is_synchronized && seen.status.quorate);
+        let sides = BTreeSet::from_iter(quorate.map(|seen| seen.status.members.clone()));
         let is_apart = |one: &Vec<u32>| {
             sides
                 .iter()
@@ -163,7 +163,7 @@ impl RealCluster {
     }
 
     /// Takes note of two quorate sides that end before the cluster is idle, and so are no violation.
-    fn follow_overlap(&mut self, sides: &[Vec<u32>]) {
+    fn track_overlap(&mut self, sides: &[Vec<u32>]) {
         /// The reports of two nodes may arrive this far apart.
         const SHORTEST: Duration = Duration::from_millis(200);
 
@@ -176,52 +176,45 @@ impl RealCluster {
                     self.now - since
                 );
                 self.overlaps.push(text.clone());
-                self.record(
-                    None,
-                    LogEvent::Log {
-                        level: "warning".into(),
-                        text,
-                    },
-                );
+                self.record_warning(None, text);
             }
         }
     }
 
     /// Reports two quorate rings that last, and a cluster that does not come to rest.
-    fn examine(&mut self) {
-        self.stability.observe(self.now, self.shape(), &self.config);
+    fn check_health(&mut self) {
+        self.stability.observe(self.now, self.ring_state(), &self.config);
         let sides = self.quorate_sides();
         let is_violating = !sides.is_empty();
-        self.follow_overlap(&sides);
+        self.track_overlap(&sides);
         if !self.is_idle() {
             return;
         }
-        if !std::mem::replace(&mut self.is_violating, is_violating) && is_violating {
+        let was_violating = std::mem::replace(&mut self.is_violating, is_violating);
+        if is_violating && !was_violating {
             let text = format!("two partitions are quorate: {sides:?}");
             self.violations.push(text.clone());
             self.record(None, LogEvent::Violation { text });
         }
+        self.warn_of_instability();
+    }
+
+    fn warn_of_instability(&mut self) {
+        if self.has_warned {
+            return;
+        }
         let is_whole = self.network.rules() == Rules::default() && self.is_server_up;
-        if is_whole
-            && self.shape() == Shape::Unexpected
-            && !std::mem::replace(&mut self.has_warned, true)
-        {
-            let text = "the network is whole, but the nodes form no common ring or lack their device's vote; \
-                --keep saves the daemons' logs";
-            let (level, text) = ("warning".into(), text.to_owned());
-            self.record(None, LogEvent::Log { level, text });
-        }
-        if self
-            .stability
-            .is_restless(self.now, self.shape(), &self.config)
-            && !std::mem::replace(&mut self.has_warned, true)
-        {
-            let (level, text) = (
-                "warning".into(),
-                "the cluster does not come to rest; the scenario continues".to_owned(),
-            );
-            self.record(None, LogEvent::Log { level, text });
-        }
+        let rings = self.ring_state();
+        let text = if is_whole && rings == RingState::Mismatched {
+            "the network is whole, but the nodes form no common ring or lack their device's vote; \
+                --keep saves the daemons' logs"
+        } else if self.stability.has_given_up(self.now, rings, &self.config) {
+            "the cluster does not come to rest; the scenario continues"
+        } else {
+            return;
+        };
+        self.has_warned = true;
+        self.record_warning(None, text.to_owned());
     }
 
     fn running(&self) -> impl Iterator<Item = (&NodeId, &Node)> {
@@ -230,22 +223,18 @@ impl RealCluster {
             .filter(|(_, node)| node.state.is_reachable())
     }
 
-    fn shape(&self) -> Shape {
+    fn ring_state(&self) -> RingState {
         let rules = self.network.rules();
-        let mut shape = match rules.cuts.is_empty() && rules.loss.is_empty() {
-            true => Shape::Expected,
-            false => Shape::Leaky,
+        let mut ring_state = if rules.cuts.is_empty() && rules.loss.is_empty() {
+            RingState::Matching
+        } else {
+            RingState::Lossy
         };
         let is_whole = rules.groups.is_empty() && rules.cuts.is_empty() && self.is_server_up;
         for (&id, node) in self.running() {
-            let observed = node
-                .observed
-                .as_ref()
-                .filter(|observed| observed.is_synchronized);
-            let Some(Observation { status, .. }) =
-                observed.filter(|_| node.state == DaemonState::Up)
-            else {
-                return Shape::Changing;
+            let status = match &node.observed {
+                Some(seen) if seen.is_synchronized && node.state == DaemonState::Up => &seen.status,
+                _ => return RingState::Changing,
             };
             let reached = self
                 .running()
@@ -256,7 +245,7 @@ impl RealCluster {
                     && node
                         .observed
                         .as_ref()
-                        .is_some_and(|its| its.status.ring == status.ring)
+                        .is_some_and(|seen| seen.status.ring == status.ring)
             };
             let lacks_vote = node.has_qdevice()
                 && is_whole
@@ -266,10 +255,10 @@ impl RealCluster {
                     .is_none_or(|device| !device.casts_vote);
             if lacks_vote || reached.len() != status.members.len() || !reached.iter().all(is_member)
             {
-                shape = Shape::Unexpected;
+                ring_state = RingState::Mismatched;
             }
         }
-        shape
+        ring_state
     }
 
     fn reach_each_other(&self, rules: &Rules, one: NodeId, other: NodeId) -> bool {
@@ -282,6 +271,11 @@ impl RealCluster {
             || links.any(|(link, _)| {
                 rules.permits(one, other, Some(link)) && rules.permits(other, one, Some(link))
             })
+    }
+
+    fn record_warning(&mut self, node: Option<NodeId>, text: String) {
+        let level = "warning".into();
+        self.record(node, LogEvent::Log { level, text });
     }
 
     fn record(&mut self, node: Option<NodeId>, event: LogEvent) {
@@ -303,31 +297,29 @@ impl RealCluster {
         self.now = now;
         for id in Vec::from_iter(self.nodes.keys().copied()) {
             for observation in self.node(id)?.observe()? {
-                self.observed(id, observation)?;
+                self.record_observation(id, observation)?;
             }
             let node = self.node(id)?;
-            let (has_run, was_leaving) =
-                (node.observed.is_some(), node.state == DaemonState::Leaving);
+            let has_run = node.observed.is_some();
+            let was_leaving = node.state == DaemonState::Leaving;
             if node.take_exit()?.is_some() {
-                let reason = node.last_words("corosync");
+                let reason = node.last_errors("corosync");
                 self.stability.changed(now);
                 if has_run && !was_leaving {
                     self.warn(id, format!("corosync has exited: {reason}"));
                 }
-                self.record(
-                    Some(id),
-                    if has_run || was_leaving {
-                        LogEvent::Stopped
-                    } else {
-                        LogEvent::StartFailed { reason }
-                    },
-                );
+                let event = if has_run || was_leaving {
+                    LogEvent::Stopped
+                } else {
+                    LogEvent::StartFailed { reason }
+                };
+                self.record(Some(id), event);
             } else if node.take_qdevice_exit() && !was_leaving {
-                let reason = node.last_words("corosync-qdevice");
+                let reason = node.last_errors("corosync-qdevice");
                 self.warn(id, format!("corosync-qdevice has exited: {reason}"));
             }
         }
-        self.examine();
+        self.check_health();
         Ok(())
     }
 
@@ -354,7 +346,7 @@ impl RealCluster {
     pub fn last_words(&self, node: NodeId) -> String {
         self.nodes
             .get(&node)
-            .map(|node| node.last_words("corosync"))
+            .map(|node| node.last_errors("corosync"))
             .unwrap_or_default()
     }
 
@@ -378,7 +370,7 @@ impl RealCluster {
             .nodes
             .get(&id)
             .filter(|node| node.state == DaemonState::Up);
-        node?.observed.as_ref().and(self.answered.get(&id).copied())
+        node?.observed.as_ref().and(self.up_since.get(&id).copied())
     }
 
     /// When the last step ran, or a node last changed.
@@ -390,15 +382,7 @@ impl RealCluster {
     /// The connections of programs, with the process ids that they have on their nodes.
     #[must_use]
     pub fn connections(&self) -> Vec<Connection> {
-        let of_node = |(id, node): (&NodeId, &Node)| {
-            let (id, clients) = (id.0, node.clients().into_iter());
-            clients.map(move |(service, process, program)| Connection {
-                node: id,
-                service,
-                process,
-                program,
-            })
-        };
+        let of_node = |(id, node): (&NodeId, &Node)| node.connections(*id);
         self.nodes.iter().flat_map(of_node).collect()
     }
 
@@ -444,13 +428,11 @@ impl Nodes for RealCluster {
     }
 
     fn groups(&self) -> Vec<Vec<NodeId>> {
-        let (rules, mut groups) = (self.network.rules(), Vec::<Vec<NodeId>>::new());
+        let rules = self.network.rules();
+        let mut groups = Vec::<Vec<NodeId>>::new();
         for id in self.ids() {
-            match groups.iter_mut().find(|group| {
-                group
-                    .iter()
-                    .any(|other| self.reach_each_other(&rules, id, *other))
-            }) {
+            let is_reached = |other: &NodeId| self.reach_each_other(&rules, id, *other);
+            match groups.iter_mut().find(|group| group.iter().any(is_reached)) {
                 Some(group) => group.push(id),
                 None => groups.push(vec![id]),
             }
@@ -459,7 +441,7 @@ impl Nodes for RealCluster {
     }
 
     fn is_idle(&self) -> bool {
-        self.stability.is_idle(self.now, self.shape(), &self.config)
+        self.stability.is_idle(self.now, self.ring_state(), &self.config)
     }
 
     fn overlaps(&self) -> Vec<String> {
@@ -527,8 +509,7 @@ impl Nodes for RealCluster {
     }
 
     fn warn(&mut self, node: NodeId, text: String) {
-        let level = "warning".into();
-        self.record(Some(node), LogEvent::Log { level, text });
+        self.record_warning(Some(node), text);
     }
 
     fn reach(&mut self, _: Duration) -> bool {

@@ -51,7 +51,7 @@ impl RealCluster {
             .change(|rules| rules.links_down.insert((node, link.into())));
         self.record(Some(node), LogEvent::LinkDown { link });
         if self
-            .answered
+            .up_since
             .values()
             .any(|at| self.now < *at + KNET_BACKOFF)
         {

@@ -14,7 +14,7 @@ use quorate_scenario::{
 use super::RealCluster;
 use crate::config_files;
 use crate::network::SERVER;
-use crate::node::{Node, end};
+use crate::node::{Node, kill_and_reap};
 use crate::executables::find_program;
 
 /// Whether the effect of an operation may show only after a timeout.
@@ -103,7 +103,7 @@ impl RealCluster {
             .server_host()
             .ok_or_else(|| io::Error::other("the cluster has no quorum device of model net"))?;
         self.is_server_up = is_up;
-        self.node(host)?.qnetd.take().into_iter().for_each(end);
+        self.node(host)?.qnetd.take().into_iter().for_each(kill_and_reap);
         self.start_server()?;
         if is_up {
             let mut running = self
@@ -157,7 +157,7 @@ impl RealCluster {
         }
         // Stop the old server only now, because the cluster may need its vote until the reload.
         if let Some(host) = obsolete_server {
-            self.node(host)?.qnetd.take().into_iter().for_each(end);
+            self.node(host)?.qnetd.take().into_iter().for_each(kill_and_reap);
             self.node(SERVER)?.is_on = false;
         }
         self.start_server()
@@ -268,10 +268,8 @@ impl RealCluster {
         let port = config_files::server_socket(&self.config).and_then(|(_, port)| port);
         let node = self.node(host)?;
         if node.is_on && node.qnetd.is_none() {
-            let mut daemon = node.daemon(
-                &find_program("corosync-qnetd", "corosync-qnetd")?,
-                "corosync-qnetd",
-            )?;
+            let file = find_program("corosync-qnetd", "corosync-qnetd")?;
+            let mut daemon = node.daemon(&file, "corosync-qnetd")?;
             daemon
                 .args(["-f", "-s", "off"])
                 .args(port.iter().flat_map(|port| ["-p", port]));
@@ -321,13 +319,8 @@ impl RealCluster {
         if was_running {
             self.record(Some(id), LogEvent::Killed);
         }
-        self.actions.push((
-            Target {
-                node: id,
-                program: None,
-            },
-            ProgramAction::PowerOff,
-        ));
+        let target = Target::all(id);
+        self.actions.push((target, ProgramAction::PowerOff));
         Ok(())
     }
 

@@ -54,8 +54,11 @@ pub struct Network {
 impl Network {
     /// A network without nodes. The seed selects the packets that are lost.
     pub fn new(seed: u64) -> io::Result<Self> {
-        let (ports, rules, rng) = (BTreeMap::new(), Rules::default(), Rng::new(seed));
-        let switch = Arc::new(Mutex::new(Switch { ports, rules, rng }));
+        let switch = Arc::new(Mutex::new(Switch {
+            ports: BTreeMap::new(),
+            rules: Rules::default(),
+            rng: Rng::new(seed),
+        }));
         let (changes, changed) = UnixStream::pair()?;
         let shared = Arc::clone(&switch);
         let thread = std::thread::Builder::new().name("network".to_owned());
@@ -98,15 +101,13 @@ impl Network {
         ip(namespaces, &script)?;
         let socket =
             known.map_or_else(|| namespaces.opened.packet_socket(WIRE).map(Arc::new), Ok)?;
-        self.switch.lock().ports.insert(
-            node,
-            Port {
-                socket,
-                addresses,
-                prefix,
-                peers,
-            },
-        );
+        let port = Port {
+            socket,
+            addresses,
+            prefix,
+            peers,
+        };
+        self.switch.lock().ports.insert(node, port);
         self.changes.write_all(&[0])
     }
 
@@ -204,19 +205,11 @@ fn ip(namespaces: &Namespaces, script: &str) -> io::Result<()> {
 fn forward(switch: &Mutex<Switch>, mut changed: UnixStream) {
     let mut frame = vec![0; MAX_FRAME];
     loop {
-        let ports = Vec::from_iter(
-            switch
-                .lock()
-                .ports
-                .iter()
-                .map(|(node, port)| (*node, Arc::clone(&port.socket))),
-        );
+        let socket_of = |(node, port): (&NodeId, &Port)| (*node, Arc::clone(&port.socket));
+        let ports = Vec::from_iter(switch.lock().ports.iter().map(socket_of));
         let sockets = ports.iter().map(|(_, socket)| socket.as_fd());
-        let mut fds = Vec::from_iter(
-            sockets
-                .chain([changed.as_fd()])
-                .map(|fd| PollFd::new(fd, PollFlags::POLLIN)),
-        );
+        let watched = sockets.chain([changed.as_fd()]);
+        let mut fds = Vec::from_iter(watched.map(|fd| PollFd::new(fd, PollFlags::POLLIN)));
         // After an error nothing is readable.
         let _ = poll(&mut fds, PollTimeout::NONE);
         let readable = Vec::from_iter(fds.iter().map(|fd| fd.any() == Some(true)));

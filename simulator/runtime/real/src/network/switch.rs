@@ -16,10 +16,10 @@ use quorate_random::Rng;
 use quorate_scenario::NodeId;
 
 /// A frame follows a `struct virtio_net_hdr`, which carries the state of checksums and segmentation.
-const ETHERNET_HEADER: usize = 10;
+const ETHERNET_START: usize = 10;
 
 /// The bytes before a frame's payload.
-pub(super) const HEADERS: usize = ETHERNET_HEADER + 14;
+pub(super) const HEADERS: usize = ETHERNET_START + 14;
 
 const IPV4: [u8; 2] = [0x08, 0x00];
 const ARP: [u8; 2] = [0x08, 0x06];
@@ -104,7 +104,7 @@ impl Port {
 
     /// The link on which a frame reaches this port. An address that a node has added belongs to the
     /// link with its network, or else to the first link.
-    fn link_from(&self, sender: &Self, ends: Option<Ends>) -> Option<usize> {
+    fn link_from(&self, sender: &Self, ends: Option<Endpoints>) -> Option<usize> {
         let by_address = ends.and_then(|ends| {
             self.link_with_address(ends.destination)
                 .or_else(|| self.link_with_network_of(ends.destination))
@@ -125,12 +125,12 @@ pub(super) struct Switch {
 impl Switch {
     pub(super) fn deliver(&mut self, from: NodeId, frame: &mut [u8]) {
         let (Some(target), Some(sender)) =
-            (bytes_at(frame, ETHERNET_HEADER), self.ports.get(&from))
+            (bytes_at(frame, ETHERNET_START), self.ports.get(&from))
         else {
             return;
         };
         let target = HardwareAddress(target);
-        let ends = Ends::of(frame);
+        let ends = Endpoints::of(frame);
         // Broadcasts and frames for unknown interfaces have no owner, and go to all nodes.
         let owner = self
             .ports
@@ -141,13 +141,11 @@ impl Switch {
                 continue;
             }
             if target == HardwareAddress::CONFIGURED {
-                if ends
-                    .and_then(|it| port.link_with_address(it.destination))
-                    .is_none()
-                {
+                let link = ends.and_then(|ends| port.link_with_address(ends.destination));
+                if link.is_none() {
                     continue;
                 }
-                frame[ETHERNET_HEADER..][..6].copy_from_slice(&HardwareAddress::of(to).0);
+                frame[ETHERNET_START..][..6].copy_from_slice(&HardwareAddress::of(to).0);
             }
             let link = if [from, to].contains(&SERVER) {
                 None
@@ -171,12 +169,12 @@ impl Switch {
 
 /// The addresses of an IP packet, or those that an ARP packet is about.
 #[derive(Clone, Copy)]
-struct Ends {
+struct Endpoints {
     source: IpAddr,
     destination: IpAddr,
 }
 
-impl Ends {
+impl Endpoints {
     fn of(frame: &[u8]) -> Option<Self> {
         let v4 = |offset| bytes_at::<4>(frame, HEADERS + offset).map(IpAddr::from);
         let v6 = |offset| bytes_at::<16>(frame, HEADERS + offset).map(IpAddr::from);
