@@ -1,4 +1,10 @@
-//! `quorate agent`: the client of a real node's corosync, for the cluster outside the node's namespaces.
+//! `quorate agent`: a hidden subcommand through which a cluster of `--real` talks to a node's
+//! corosync.
+//!
+//! Each real corosync runs in its own namespaces, so the process that controls the cluster cannot
+//! connect to it. That process therefore starts an agent inside each node. Without arguments, the
+//! agent prints an [`Observation`] as a line of JSON whenever the node's state changes. With
+//! `--do`, the agent sends one request to corosync, and prints the resulting `cs_error_t`.
 
 use std::time::Duration;
 
@@ -11,15 +17,16 @@ use quorate_real::Observation;
 use quorate_scenario::Operation;
 use quorate_scenario::message::{NodeStatus, Qdevice, RingId};
 
-use crate::exit::{CommandError, Exit};
 use crate::corosync_client::{QuorumState, query};
+use crate::exit::{CommandError, Exit};
 use crate::output;
 
-/// The interval of connection attempts, and that of queries for changes without an event.
+/// The pause before the agent connects again, or repeats a request.
 const RETRY: Duration = Duration::from_millis(20);
+/// The time between two queries of the node's state, which reveal the changes that cause no event.
 const INTERVAL: Duration = Duration::from_millis(200);
 
-/// How long a request is repeated while corosync starts or synchronizes.
+/// The maximum number of attempts to send a request while corosync starts or synchronizes.
 const ATTEMPTS: u32 = 500;
 
 /// Report the state of the local corosync, or send it one request.
@@ -40,7 +47,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     let Some(text) = &arguments.operation else {
         let mut last = None;
         loop {
-            // The cluster ends this process with its corosync.
+            // Reconnect for ever. The cluster kills this process when the node's corosync ends.
             drop(observe(&options, &mut last));
             std::thread::sleep(RETRY);
         }
@@ -59,6 +66,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     Ok(Exit::Success)
 }
 
+/// Connects to corosync, and makes the call that carries out an operation of a scenario.
 fn request(options: &Options, operation: &Operation) -> Result<(), Error> {
     match operation {
         Operation::SetVotes(set) => VoteQuorum::connect(options)?.set_votes(set.node, set.votes),
@@ -78,11 +86,13 @@ fn request(options: &Options, operation: &Operation) -> Result<(), Error> {
     }
 }
 
-/// Prints an observation whenever it differs from the last one, until a call fails.
+/// Prints the node's state whenever it differs from `last`, the state that was printed before.
+/// Returns only when a call to corosync fails.
 fn observe(options: &Options, last: &mut Option<Observation>) -> Result<(), Error> {
     let (votequorum, quorum) = (VoteQuorum::connect(options)?, Quorum::connect(options)?);
     quorum.track(TrackFlags::CURRENT | TrackFlags::CHANGES)?;
-    // libquorum reports quorum when the synchronization of a ring is over.
+    // The sequence number of the last ring whose synchronization is over. libquorum sends its
+    // quorum event at that moment.
     let mut synchronized = None;
     loop {
         let QuorumState { local, ring, view } = query(&votequorum)?;
@@ -118,7 +128,7 @@ fn observe(options: &Options, last: &mut Option<Observation>) -> Result<(), Erro
             is_synchronized: synchronized == Some(ring.seq),
         };
         if last.as_ref() != Some(&observation) {
-            // Numbers and strings cannot fail to be written, and the reader outlives this process.
+            // Serializing numbers and strings cannot fail, and the reader outlives this process.
             let _ = output::print(serde_json::to_string(&observation).unwrap_or_default());
             *last = Some(observation);
             continue;

@@ -1,4 +1,9 @@
-//! The arguments that select the simulated cluster.
+//! The arguments with which `run`, `search` and `serve` describe their cluster.
+//!
+//! All ways to describe a cluster end in a [`Scenario`]. `--scenario` names a file. Without that
+//! option, this module writes the text of a scenario without steps from `--nodes` or `--config`,
+//! and parses that text like a file. So both ways get the same validation, and a search can store
+//! either in a find.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -69,23 +74,26 @@ pub(crate) struct ClusterArguments {
     libraries: Option<Libraries>,
 }
 
-/// The scenario of the arguments.
+/// A parsed scenario, together with the text and the files from which it was read.
 pub(crate) struct LoadedScenario {
     pub(crate) scenario: Scenario,
+    /// The TOML text of the scenario. Without `--scenario`, the text is generated from the options.
     pub(crate) text: String,
-    /// The files that were read for it.
+    /// The paths of all files that were read for the scenario. No output may overwrite these files.
     pub(crate) inputs: Vec<PathBuf>,
-    /// The content of each file that the scenario names.
+    /// The content of each file that the scenario names, such as its corosync.conf, by that name.
     pub(crate) files: BTreeMap<String, Vec<u8>>,
 }
 
 impl ClusterArguments {
-    /// Whether there is a scenario.
+    /// Returns whether the command line has `--scenario`.
     pub(crate) fn has_scenario(&self) -> bool {
         self.scenario.is_some()
     }
 
-    /// A cluster of a run at the pace of the wall clock, with what these arguments say about its daemons.
+    /// Returns the settings for a simulated cluster that runs in real time, which the caller
+    /// adjusts to its subcommand. Also raises the open-file limit of this process as far as the
+    /// nodes require.
     pub(crate) fn setup<'a>(
         &'a self,
         scenario: &'a Scenario,
@@ -107,7 +115,8 @@ impl ClusterArguments {
         })
     }
 
-    /// Reads the files. Without `--scenario`, returns one without steps.
+    /// Reads the scenario, and applies `--seed` and `--compat` to it. Without `--scenario`, returns
+    /// a scenario without steps for the cluster of the other options.
     pub(crate) fn scenario(&self) -> anyhow::Result<LoadedScenario> {
         self.refuse_second_cluster()?;
         let mut loaded = self.read_from(self.scenario.as_deref())?;
@@ -118,15 +127,20 @@ impl ClusterArguments {
         Ok(loaded)
     }
 
-    /// The scenario's `directory`, if that and not the working directory has the first file that its programs name. So
-    /// a find replays from anywhere, and also after it was copied to another build of its programs.
+    /// Returns the directory in which the scenario's programs must run, or `None` to stay in the
+    /// working directory.
+    ///
+    /// The scenario's key `directory` says where its programs are. That key is used only if the
+    /// first file that the programs' command lines name exists there, and not in the working
+    /// directory. So a find replays from anywhere, and also after it was copied to another build of
+    /// its programs.
     pub(crate) fn directory(&self, scenario: &Scenario) -> Option<PathBuf> {
         let beside = input::directory_of(self.scenario.as_ref()?);
         let directory = beside.join(scenario.directory.as_ref()?);
         let main = scenario.main.iter().map(|main| &main.words);
         let commands = main.chain(scenario.programs.iter().map(|program| &program.words));
         let words = commands.flatten().filter_map(|word| word.to_str());
-        // A word may be a line for the shell.
+        // A word may be a whole line for `sh -c`, so look at its parts too.
         let parts = words
             .flat_map(|word| std::iter::once(word).chain(word.split([' ', '\n', ';', '\'', '"'])));
         let mut files = parts.map(Path::new).filter(|file| file.is_relative());
@@ -134,12 +148,13 @@ impl ClusterArguments {
         (!first.is_file()).then_some(directory)
     }
 
-    /// The options that a run of a search requires besides its scenario.
+    /// Returns the options that a search must pass to each `quorate run`, because a scenario has no
+    /// key for them.
     pub(crate) fn run_options(&self) -> Vec<OsString> {
         Vec::from_iter(self.allow_users.then(|| "--allow-users".into()))
     }
 
-    /// Applies `--compat`.
+    /// Turns on, in `compat`, the defects of corosync that `--compat` names.
     pub(crate) fn add_compat(&self, compat: &mut Compat) -> anyhow::Result<()> {
         for word in &self.compat {
             add_compat(compat, word)
@@ -148,37 +163,39 @@ impl ClusterArguments {
         Ok(())
     }
 
-    /// The libraries of `--libraries`, or else of the scenario.
+    /// Returns which client libraries the programs use. `--libraries` overrides the scenario's
+    /// choice.
     pub(crate) fn libraries(&self, scenario: &Scenario) -> Libraries {
         self.libraries.unwrap_or(scenario.libraries)
     }
 
-    /// The seed, if one was given.
+    /// Returns the value of `--seed`, if the user has given that option.
     pub(crate) fn seed(&self) -> Option<u64> {
         self.seed
     }
 
-    /// The words of `--compat`.
+    /// Returns the names that the user has given to `--compat`, without validating them.
     pub(crate) fn compat(&self) -> &[String] {
         &self.compat
     }
 
-    /// The file of `--scenario`.
+    /// Returns the path of the file that `--scenario` names.
     pub(crate) fn scenario_file(&self) -> Option<&Path> {
         self.scenario.as_deref()
     }
 
-    /// Whether `--nodes` or `--config` chooses the cluster.
+    /// Returns whether the command line describes a cluster by `--nodes` or `--config`.
     pub(crate) fn has_cluster_option(&self) -> bool {
         self.nodes.is_some() || self.config.is_some()
     }
 
-    /// The libraries of `--libraries`.
+    /// Returns the value of `--libraries`, if the user has given that option.
     pub(crate) fn given_libraries(&self) -> Option<Libraries> {
         self.libraries
     }
 
-    /// Fails if an option chooses the cluster although the scenario does.
+    /// Fails if `--nodes` or `--config` is combined with `--scenario`, which describes its own
+    /// cluster.
     pub(crate) fn refuse_second_cluster(&self) -> anyhow::Result<()> {
         if self.has_scenario() && self.has_cluster_option() {
             let option = if self.nodes.is_some() {
@@ -194,7 +211,8 @@ impl ClusterArguments {
         Ok(())
     }
 
-    /// Reads this scenario, or without one the cluster of the options.
+    /// Reads the scenario in the file `source`, or for `None` builds a scenario from `--nodes` or
+    /// `--config`. Does not apply `--seed` and `--compat`.
     pub(crate) fn read_from(&self, source: Option<&Path>) -> anyhow::Result<LoadedScenario> {
         if self.allow_users && !nix::unistd::geteuid().is_root() {
             bail!("--allow-users: requires root");
@@ -211,10 +229,12 @@ impl ClusterArguments {
             }
             None => ("cluster".to_owned(), self.table().to_string()),
         };
+        // Finds a file that the scenario names.
         let path = |name: &str| match source {
             Some(scenario) => input::directory_of(scenario).join(name),
             None => {
-                // A name in a scenario is Unicode, that of an option need not be.
+                // The generated scenario has the option's path as Unicode, which may have lost
+                // bytes. Use the original path.
                 let mut options = self.config.iter().chain(&self.hosts);
                 let option = options.find(|path| path.to_string_lossy() == name);
                 option.cloned().unwrap_or(name.into())
@@ -223,7 +243,7 @@ impl ClusterArguments {
         let files = RefCell::new(BTreeMap::<String, Vec<u8>>::new());
         let scenario = Scenario::parse(&file, &text, &|name| {
             let mut files = files.borrow_mut();
-            // A pipe can be read only once.
+            // Keep the content, because the file may be a pipe, which can be read only once.
             if !files.contains_key(name) {
                 let bytes = input::bytes(&path(name)).map_err(|error| error.to_string())?;
                 files.insert(name.to_owned(), bytes);
@@ -233,7 +253,8 @@ impl ClusterArguments {
         let mut scenario = scenario.map_err(|error| anyhow!(error.render()))?;
         scenario.found_by = find_text::release_of(&scenario, &text);
         if source.is_none() {
-            // Only a scenario says how a program has to use corosync.
+            // The rules for how a program must use corosync apply only if the user has written a
+            // scenario.
             scenario.allow = Allowed::without_scenario();
         }
         scenario.libraries = self.libraries(&scenario);
@@ -249,7 +270,7 @@ impl ClusterArguments {
         })
     }
 
-    /// A scenario without steps.
+    /// Returns the TOML table of a scenario without steps, whose cluster the options describe.
     fn table(&self) -> toml::Table {
         let (key, value) = match &self.config {
             Some(config) => ("config", config.display().to_string().into()),
@@ -266,7 +287,8 @@ impl ClusterArguments {
     }
 }
 
-/// Raises the limit of open files if it is too low for this number of nodes.
+/// Raises the soft open-file limit if it is too low for this number of nodes. Fails if the hard
+/// limit is too low.
 fn raise_open_file_limit(nodes: usize) -> anyhow::Result<()> {
     const PER_NODE: u64 = 10;
     const FOR_PROGRAMS: u64 = 1024;

@@ -1,12 +1,19 @@
-//! `--no-confine`, and warnings where programs cannot be confined.
+//! Keeps the programs under test away from a real corosync on this machine, or warns that it
+//! cannot.
 //!
-//! The command confines itself, so that all its programs reach each other.
+//! The preload library redirects a program's connections to the simulated node. But the library
+//! cannot be loaded into static and set-user-ID programs, which would therefore reach the machine's
+//! corosync. The kernel's Landlock prevents that, unless the user gives `--no-confine`.
+//!
+//! The command confines itself rather than each program. Its programs thus inherit one common
+//! restriction, and can still reach each other.
 
 use quorate_spawn::confinement::{Sockets, corosync, restrict};
 
 use crate::output;
 
-/// The programs that the preload library alone does not hold.
+/// The end of each warning. It names the programs whose connections the preload library cannot
+/// redirect.
 const ESCAPING: &str = "static and set-user-ID programs, and those of sudo, can reach it";
 
 /// The option of the commands that start programs.
@@ -18,7 +25,8 @@ pub(crate) struct Confinement {
 }
 
 impl Confinement {
-    /// Confines this thread and its future children if a corosync runs on this machine, or warns.
+    /// Confines this thread and its future children if a corosync runs on this machine. Prints a
+    /// warning if confinement is turned off or impossible.
     pub(crate) fn apply(self) {
         let warning = match corosync() {
             None => return,
@@ -37,7 +45,8 @@ impl Confinement {
     }
 }
 
-/// The warning of `quorate env`.
+/// Warns the user of `quorate env` if a corosync runs on this machine, because the command cannot
+/// confine the user's shell.
 pub(crate) fn warn_about_shell() {
     if corosync().is_some() {
         output::report(format_args!(

@@ -1,4 +1,10 @@
-//! Connections to the services of one corosync process.
+//! Reads the state and the events of one corosync process, for `status`, `watch`, `record` and
+//! `agent`.
+//!
+//! No call of corosync returns the state of all nodes at once, and the membership may change
+//! between two calls. [`query`] therefore reads the membership, then each node, and then the
+//! membership again, and starts over if the two memberships differ. [`Connections`] also subscribes
+//! to the events of votequorum, quorum and cmap, and converts them to the events of Quorate's log.
 
 use std::collections::BTreeMap;
 use std::os::fd::BorrowedFd;
@@ -17,7 +23,9 @@ use quorate_scenario::log::{LogEvent, NodeView, OWN_FLAGS, View};
 /// command.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The options of a connection that continues when the daemon stops.
+/// Returns the options for connections to the local corosync, or to the simulated node on which
+/// this command runs. The options have a timeout, so that a stopped daemon cannot block the
+/// command.
 pub(crate) fn options() -> anyhow::Result<Options> {
     let mut options = Options::from_environment()?;
     options.timeout.get_or_insert(TIMEOUT);
@@ -26,7 +34,7 @@ pub(crate) fn options() -> anyhow::Result<Options> {
     Ok(options)
 }
 
-/// The message for a failed connection to corosync.
+/// Returns the message for a failed connection to corosync, with a hint if no daemon listens.
 pub(crate) fn connection_error(error: &Error) -> String {
     match error {
         Error::Ipc(cause) if cause.is_unreachable() => {
@@ -36,16 +44,21 @@ pub(crate) fn connection_error(error: &Error) -> String {
     }
 }
 
-/// The number of the tracking connection in the log.
+/// The client number under which the log lists notifications of votequorum. A simulated log has
+/// many clients, but this command has only one connection that tracks changes.
 const CLIENT: u64 = 1;
 
-/// The maximum number of attempts to read a consistent state.
+/// The maximum number of attempts to read the state of all nodes without a membership change in
+/// between.
 const MAX_ATTEMPTS: usize = 100;
 
-/// Connections of a program that tracks all changes.
+/// Connections to the services votequorum, quorum and cmap, on which this command receives every
+/// change.
 pub(crate) struct Connections {
+    /// The connection that receives the notifications of votequorum.
     events: VoteQuorum,
-    /// For queries, whose events are ignored.
+    /// A second connection to votequorum, for queries. A query requests notifications of its own,
+    /// which must not appear among the recorded events.
     queries: VoteQuorum,
     quorum: Quorum,
     cmap: Cmap,
@@ -53,7 +66,7 @@ pub(crate) struct Connections {
 }
 
 impl Connections {
-    /// Connects, and returns the node.
+    /// Connects to the services, and returns the connections and the id of the local node.
     pub(crate) fn connect(options: &Options) -> Result<(Self, NodeId), Error> {
         let connections = Self {
             queries: VoteQuorum::connect(options)?,
@@ -62,12 +75,15 @@ impl Connections {
             cmap: Cmap::connect(options)?,
             buffer: EventBuffer::new(),
         };
+        // In this request, node 0 means the local node.
         let node = connections.queries.info(0)?.node;
         Ok((connections, node))
     }
 
-    /// Starts tracking, and returns the configuration.
+    /// Subscribes to the events of all services, and returns the present configuration as a log
+    /// event.
     pub(crate) fn track(&self) -> Result<LogEvent, Error> {
+        // Subscribe before reading the keys, so that no change is missed in between.
         for section in SECTIONS {
             self.cmap.track(section)?;
         }
@@ -87,16 +103,18 @@ impl Connections {
         Ok(LogEvent::Configured { keys })
     }
 
+    /// Queries the present membership, and the votes of all nodes.
     pub(crate) fn view(&self) -> Result<View, Error> {
         Ok(query(&self.queries)?.view)
     }
 
-    /// The sessions for queries.
+    /// Returns the connections to votequorum and cmap on which the caller may make queries.
     pub(crate) fn sessions(&self) -> (&VoteQuorum, &Cmap) {
         (&self.queries, &self.cmap)
     }
 
-    /// The next event, if there is one.
+    /// Returns the next queued event of any service, or `None` if no event is queued. Does not
+    /// block.
     pub(crate) fn next_event(&mut self) -> Result<Option<LogEvent>, Error> {
         loop {
             if let Some(change) = self.cmap.queued_events().next().transpose()? {
@@ -123,7 +141,8 @@ impl Connections {
         }
     }
 
-    /// Waits for an event, a signal or a timeout.
+    /// Blocks until an event arrives, the descriptor `signals` is readable, or the time `limit` has
+    /// passed.
     pub(crate) fn wait(&self, signals: BorrowedFd<'_>, limit: Duration) -> Result<(), Error> {
         let [a, b] = self.events.descriptors();
         let [c, d] = self.quorum.descriptors();
@@ -133,20 +152,22 @@ impl Connections {
     }
 }
 
-/// A consistent state of the cluster.
+/// What votequorum on one node says about the cluster, read without a membership change in between.
 pub(crate) struct QuorumState {
-    /// The local node.
+    /// The result of `votequorum_getinfo` for the local node.
     pub(crate) local: Info,
     pub(crate) ring: RingId,
+    /// The members, the totals of votes, and the state of each known node.
     pub(crate) view: View,
 }
 
-/// Queries all nodes; repeats that until the membership is the same before and after.
+/// Asks votequorum about all nodes. Repeats the queries until the membership is the same before and
+/// after them.
 pub(crate) fn query(votequorum: &VoteQuorum) -> Result<QuorumState, Error> {
     let mut before = Membership::query(votequorum)?;
     for _ in 0..MAX_ATTEMPTS {
         let local = votequorum.info(0)?;
-        // Node 0 is the quorum device.
+        // Leave out node 0, which stands for the quorum device in the list.
         let known = before.nodes.iter().filter(|(id, _)| *id != 0);
         let nodes = known.map(|&(id, state)| {
             let info = votequorum.info(id)?;
@@ -183,17 +204,19 @@ pub(crate) fn query(votequorum: &VoteQuorum) -> Result<QuorumState, Error> {
     ))
 }
 
-/// The content of a pair of NODELIST and QUORUM events; lists are ascending.
+/// The content of votequorum's two notifications, NODELIST and QUORUM. The lists are sorted, so
+/// that two memberships can be compared.
 #[derive(Default, PartialEq)]
 struct Membership {
     ring: RingId,
     members: Vec<u32>,
     quorate: bool,
-    /// All known nodes and their states.
+    /// The id of each node that votequorum knows, and the number of that node's state.
     nodes: Vec<(u32, u32)>,
 }
 
 impl Membership {
+    /// Asks votequorum to send both notifications for the present state, and waits for them.
     fn query(votequorum: &VoteQuorum) -> Result<Self, Error> {
         votequorum.track(TrackFlags::CURRENT)?;
         let mut membership = Self::default();
@@ -230,6 +253,7 @@ fn sorted<T: Ord>(items: impl Iterator<Item = T>) -> Vec<T> {
     items
 }
 
+/// Formats an event of the quorum service as a line for the log.
 fn quorum_event(event: &quorum::Event) -> String {
     let list = |nodes: &[NodeId]| String::from_iter(nodes.iter().map(|node| format!(" {node}")));
     match event {
@@ -254,16 +278,18 @@ fn quorum_event(event: &quorum::Event) -> String {
     }
 }
 
-/// The sections of corosync.conf that are recorded.
+/// The prefixes of the cmap keys that a recording contains. Each is a section of corosync.conf.
 const SECTIONS: [&str; 3] = ["totem.", "quorum.", "nodelist."];
 
-/// Whether a key is recorded: not those that corosync derives, and not the secret `totem.key`.
+/// Returns whether a cmap key belongs in a recording. The secret `totem.key` does not, nor does
+/// `nodelist.local_node_pos`, which corosync derives.
 fn is_recorded(key: &str) -> bool {
     let derived = ["totem.key", "nodelist.local_node_pos"].contains(&key);
     !derived && SECTIONS.iter().any(|section| key.starts_with(section))
 }
 
-/// A value as it would stand in corosync.conf; `None` for those of types that never do.
+/// Formats a cmap value as corosync.conf would have it. Returns `None` for binary and unknown
+/// types, which never occur in that file.
 fn value_text(value: &Value) -> Option<String> {
     let is_text = !matches!(value, Value::Binary(_) | Value::Other(..));
     is_text.then(|| value.to_string())

@@ -1,4 +1,4 @@
-//! The exit statuses of the command.
+//! Defines the exit statuses of the command, and the error type that carries an exit status.
 
 use std::ffi::OsStr;
 use std::path::Path;
@@ -6,33 +6,34 @@ use std::process::ExitCode;
 
 use quorate_scenario::Verdict;
 
-/// How a subcommand ends.
+/// The outcome of a subcommand, which determines the exit status of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Exit {
     Success,
-    /// It could not do what it was asked to.
+    /// The subcommand could not do what the user asked for.
     Failure,
-    /// `check --strict` has advice.
+    /// `quorate check --strict` has found a dangerous setting, or an edit that is not known to be
+    /// safe.
     Advice,
-    /// `check`: corosync refuses the file.
+    /// `quorate check` has found that corosync would refuse the configuration file.
     Refused,
-    /// `status`: the node is not quorate.
+    /// `quorate status` has found that the local node is not quorate.
     NotQuorate,
-    /// `fence`: the node has no power.
+    /// `quorate fence --action status` has found that the node has no power.
     PoweredOff,
-    /// Invalid arguments or files.
+    /// An argument, or a file that an argument names, is invalid.
     Usage,
-    /// There is no cluster of this name.
+    /// The served cluster that the subcommand should use does not exist.
     NoCluster,
-    /// An expectation did not hold.
+    /// An expectation or a property of the scenario did not hold.
     Expectation,
-    /// quorate itself failed.
+    /// Quorate itself has failed, rather than the user's programs.
     Internal,
-    /// A program cannot be executed.
+    /// The user's program cannot be executed.
     NotRunnable,
-    /// A program was not found.
+    /// The user's program was not found.
     NotFound,
-    /// The status of a program, as a shell shows it.
+    /// The exit status of the user's program is passed on. As in a shell, signal N gives 128 + N.
     Program(u8),
 }
 
@@ -41,13 +42,13 @@ impl Exit {
         matches!(self, Self::Success | Self::Program(0))
     }
 
-    /// Returns the status of a `quorate run` or `quorate serve` that has reached a verdict. A run
-    /// for which the machine has lacked memory, descriptors or disk space has none, and ends with
-    /// 125.
+    /// Returns the exit status of a `quorate run` or `quorate serve` that has reached a verdict. A
+    /// run for which the machine has lacked memory, descriptors or disk space has no verdict, and
+    /// ends with 125.
     ///
     /// The header of `simulator/model/scenario/src/verdict.rs` lists the expectations that give
-    /// 123. A run also ends with 123 if a failed program's own status is 123; it then prints no
-    /// "expectation failed".
+    /// 123. A run also ends with 123 if a failed program's own status is 123; the run then prints
+    /// no "expectation failed".
     pub(crate) fn of_run(verdict: &Verdict) -> Self {
         if verdict.failed_expectations().next().is_some() {
             Self::Expectation
@@ -71,7 +72,7 @@ impl From<Exit> for ExitCode {
             Exit::Usage => 64,
             Exit::NoCluster => 69,
             Exit::Expectation => 123,
-            // As env(1) and timeout(1).
+            // env(1) and timeout(1) use these three statuses with the same meanings.
             Exit::Internal => 125,
             Exit::NotRunnable => 126,
             Exit::NotFound => 127,
@@ -99,7 +100,8 @@ impl CommandError {
         Self::new(cause, Exit::Usage)
     }
 
-    /// A program has not been started.
+    /// Converts the error of a failed `exec` of `program`. If the user has forgotten the `./`
+    /// before a file in the working directory, the message says so.
     pub(crate) fn not_executed(program: &OsStr, error: std::io::Error) -> Self {
         let exit = match error.kind() {
             std::io::ErrorKind::NotFound => Exit::NotFound,

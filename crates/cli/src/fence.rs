@@ -1,4 +1,8 @@
 //! `quorate fence`: a fence agent for the nodes of a simulated cluster.
+//!
+//! A cluster manager such as Pacemaker runs a fence agent to cut the power of a node that no longer
+//! answers. This agent follows the conventions of the package fence-agents, and turns each action
+//! into a request to the simulated cluster in which it runs.
 
 use std::collections::BTreeMap;
 use std::io::Read as _;
@@ -10,9 +14,9 @@ use quorate_engine::NodeId;
 use quorate_scenario::Operation;
 use quorate_scenario::message::Request;
 
+use crate::control::{ClusterSelection, NO_EVENTS};
 use crate::exit::{CommandError, Exit};
 use crate::output;
-use crate::control::{ClusterSelection, NO_EVENTS};
 
 /// Power simulated nodes off and on, as a fence agent.
 ///
@@ -34,7 +38,7 @@ pub(crate) struct Arguments {
     delay: Option<u32>,
 }
 
-/// What a fencer has written to standard input.
+/// The parameters that a fencer, such as Pacemaker, has written to the agent's standard input.
 #[derive(Default)]
 struct Input {
     action: Option<Action>,
@@ -68,9 +72,11 @@ enum Action {
     ValidateAll,
 }
 
-/// The bytes of standard input that are read.
+/// The maximum number of bytes that the agent reads from standard input.
 const LONGEST_INPUT: u64 = 1 << 20;
 
+/// The description of the agent's parameters and actions, which a fencer requests by the action
+/// `metadata`.
 const METADATA: &str = r#"<?xml version="1.0"?>
 <resource-agent name="fence_quorate" shortdesc="Fence agent for nodes that Quorate simulates">
   <longdesc>Powers a node of the simulated cluster in which it runs off and on.</longdesc>
@@ -106,10 +112,13 @@ const METADATA: &str = r#"<?xml version="1.0"?>
 "#;
 
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
-    // Callers of fence agents know one status for all failures.
+    // Callers of fence agents expect the exit status 1 for every failure, so drop the specific
+    // status.
     act(arguments).map_err(|error| error.cause.into())
 }
 
+/// Carries out the action. An option on the command line overrides the same parameter on standard
+/// input.
 fn act(arguments: &Arguments) -> Result<Exit, CommandError> {
     let input = match arguments.action {
         Some(_) => Input::default(),
@@ -128,11 +137,13 @@ fn act(arguments: &Arguments) -> Result<Exit, CommandError> {
     }
     let mut client = arguments.cluster.connect()?;
     let nodes = client.status(NO_EVENTS)?.nodes;
+    // Look the node up only on demand, because `list` and `monitor` need no node.
     let node = || {
         let plug = arguments.plug.clone().or(input.plug);
         let plug =
             plug.context("the action requires a node: --plug, or plug= on standard input")?;
-        // A fencer passes the node's name, which may be a number.
+        // A fencer passes the node's name, which may be a number. So names take precedence over
+        // ids.
         let named = nodes.iter().find(|node| node.name == plug);
         let node = named.or_else(|| nodes.iter().find(|node| plug.parse() == Ok(node.id)));
         node.with_context(|| format!("node {plug} is not in the cluster"))
@@ -167,8 +178,9 @@ fn act(arguments: &Arguments) -> Result<Exit, CommandError> {
     Ok(Exit::Success)
 }
 
-/// Reads the lines of a fencer, as FenceAgentAPI of fence-agents describes them. A line that is not
-/// understood is an error, because the default action is to reboot.
+/// Parses the `NAME=VALUE` lines of a fencer, as FenceAgentAPI of fence-agents describes them. A
+/// malformed line is an error, because ignoring it could select the default action, which is to
+/// reboot.
 fn parse(input: &str) -> anyhow::Result<Input> {
     let mut values = BTreeMap::new();
     for (number, line) in (1..).zip(input.trim_start_matches('\u{feff}').lines().map(str::trim)) {
@@ -206,7 +218,8 @@ fn parse_action(text: &str) -> anyhow::Result<Action> {
         .map_err(|_| anyhow!("unknown action {text:?}; expected {expected}"))
 }
 
-/// Also accepts `5s`, which is how a CIB spells its other durations.
+/// Parses a delay in whole seconds. Also accepts `5s`, which is how Pacemaker's configuration
+/// spells its other durations.
 fn parse_delay(text: &str) -> anyhow::Result<u32> {
     let seconds = text.strip_suffix('s').unwrap_or(text).parse();
     seconds.map_err(|_| anyhow!("invalid delay {text:?}; expected whole seconds, as in delay=5"))

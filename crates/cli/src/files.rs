@@ -1,4 +1,9 @@
-//! The files of options, where `-` is standard input or output. No output may replace an input.
+//! Reads and writes the files that options name. The name `-` stands for standard input or output.
+//!
+//! A mistyped command line such as `--log scenario.toml` must not destroy the user's file. So
+//! before a subcommand writes anything, [`validate_outputs`] compares its outputs with its inputs
+//! and with each other. The inputs include the programs and scripts that the commands of a run
+//! name.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::{File, OpenOptions};
@@ -16,11 +21,15 @@ use quorate_scenario::log::{LogLine, LogReader};
 
 use crate::output;
 
-/// The most that a recording may have for a replay, which looks ahead and so keeps all of it.
+/// The maximum number of lines in a recording for `--replay`. A replay looks ahead, and so keeps
+/// the whole recording in memory.
 const REPLAY_LINES: usize = 200_000;
+/// The maximum size in bytes of a recording for `--replay`, which keeps the whole recording in
+/// memory.
 const REPLAY_SIZE: u64 = 32 << 20;
 
-/// Reads a log or a recording, and warns if it is cut off. `each` gets every line and the bytes up to its end.
+/// Reads an event log or a recording, and warns if it is cut off or has unknown events. Calls
+/// `each` with every line, and with the number of bytes up to the end of that line.
 pub(crate) fn read_log(
     path: &Path,
     mut each: impl FnMut(LogLine, u64) -> anyhow::Result<()>,
@@ -38,7 +47,7 @@ pub(crate) fn read_log(
     Ok(())
 }
 
-/// Reads a whole recording for a replay.
+/// Reads a whole recording into memory for `--replay`, and fails if the recording is too large.
 pub(crate) fn read_recording(path: &Path) -> anyhow::Result<Vec<LogLine>> {
     let mut lines = Vec::new();
     read_log(path, |line, size| {
@@ -55,7 +64,8 @@ pub(crate) fn read_recording(path: &Path) -> anyhow::Result<Vec<LogLine>> {
     Ok(lines)
 }
 
-/// Opens a file for writing. Unless it may `replace` one, it refuses a regular file that exists.
+/// Opens a file for writing, or standard output for `-`. An existing regular file is an error
+/// unless `replace` is true. A FIFO or a device may always exist.
 pub(crate) fn create(path: &Path, replace: bool) -> io::Result<File> {
     if input::is_standard(path) {
         return Ok(io::stdout().as_fd().try_clone_to_owned()?.into());
@@ -66,24 +76,27 @@ pub(crate) fn create(path: &Path, replace: bool) -> io::Result<File> {
     OpenOptions::new().write(true).create_new(true).open(path)
 }
 
-/// Writes a whole file.
+/// Writes `text` to a file, which it replaces, or to standard output for `-`.
 pub(crate) fn write(path: &Path, text: &str) -> anyhow::Result<()> {
     let written = create(path, true).and_then(|mut file| file.write_all(text.as_bytes()));
     written.with_context(|| path.display().to_string())
 }
 
-/// An option that names an output, and its value.
+/// The name of an option that selects an output file, such as `--log`, and the option's value.
 pub(crate) type Output<'a> = (&'static str, &'a Option<PathBuf>);
 
-/// What two names of one regular file have in common.
+/// Identifies a regular file, so that two paths to the same file compare equal.
 #[derive(PartialEq, Eq)]
 enum FileIdentity {
+    /// The device and inode numbers of a file that exists.
     Inode(u64, u64),
-    /// The file does not exist yet.
+    /// The resolved path of a file that does not exist yet.
     Path(PathBuf),
 }
 
 impl FileIdentity {
+    /// Returns the identity of a file, or `None` for a device, FIFO or directory, which an output
+    /// cannot overwrite.
     fn of(path: &Path) -> Option<Self> {
         match path.metadata() {
             Ok(meta) => meta.is_file().then(|| Self::Inode(meta.dev(), meta.ino())),
@@ -92,9 +105,11 @@ impl FileIdentity {
     }
 }
 
-/// The files that the commands of a scenario and the `others` name, such as programs and scripts.
+/// Returns the existing files, such as programs and scripts, that occur as words in the commands of
+/// `scenario` or in `others`.
 ///
-/// The output of an earlier run does not count, because a check may read the log.
+/// The output of an earlier run is left out. A check may read the log, and the next run must still
+/// be allowed to replace that log.
 pub(crate) fn named_by<'a>(
     scenario: &'a Scenario,
     others: impl IntoIterator<Item = &'a OsStr>,
@@ -115,7 +130,8 @@ pub(crate) fn named_by<'a>(
         .collect()
 }
 
-/// Whether a regular file has content that is not a log, a report or a find.
+/// Returns whether a path is a regular file that is not empty, and does not begin like a log, a
+/// test report or a find that Quorate has written.
 fn has_user_content(path: &Path) -> bool {
     const MARKS: [&str; 4] = [
         "{\"time_us\":",
@@ -135,7 +151,8 @@ fn has_user_content(path: &Path) -> bool {
     !MARKS.iter().any(|mark| start.contains(mark))
 }
 
-/// Refuses an output that is one of the inputs or another output, under any name.
+/// Fails if an output is the same file as an input or as another output, even under a different
+/// name.
 pub(crate) fn validate_outputs(outputs: &[Output<'_>], inputs: &[PathBuf]) -> anyhow::Result<()> {
     let input = |path: &PathBuf| {
         let file = if input::is_standard(path) {
@@ -143,7 +160,10 @@ pub(crate) fn validate_outputs(outputs: &[Output<'_>], inputs: &[PathBuf]) -> an
         } else {
             path
         };
-        Some((FileIdentity::of(file)?, format!("the input {}", path.display())))
+        Some((
+            FileIdentity::of(file)?,
+            format!("the input {}", path.display()),
+        ))
     };
     let mut taken: Vec<_> = inputs.iter().filter_map(input).collect();
     for (option, path) in outputs {
@@ -162,27 +182,34 @@ pub(crate) fn validate_outputs(outputs: &[Output<'_>], inputs: &[PathBuf]) -> an
     Ok(())
 }
 
-/// Fails if [`write`] cannot create the file. Leaves it as it is.
+/// Fails if [`write()`] could not write to this path. Does not change an existing file, and leaves
+/// no new file behind.
 pub(crate) fn ensure_writable(path: &Path) -> io::Result<()> {
     match path.metadata() {
         _ if input::is_standard(path) => Ok(()),
         Ok(meta) if meta.is_file() || meta.is_dir() => {
             OpenOptions::new().write(true).open(path).map(drop)
         }
-        // Opening a FIFO would end its reader.
+        // Only ask for permission: opening and closing a FIFO would send its reader the end of the
+        // file.
         Ok(_) => Ok(access(path, AccessFlags::W_OK)?),
+        // Writing to a dangling symbolic link creates the link's target.
         Err(_) => match path.read_link() {
-            Ok(target) if !path.ends_with(&target) => ensure_creatable(&path.with_file_name(target)),
+            Ok(target) if !path.ends_with(&target) => {
+                ensure_creatable(&path.with_file_name(target))
+            }
             _ => ensure_creatable(path),
         },
     }
 }
 
+/// Tests whether a new file can be created, by creating and removing it.
 fn ensure_creatable(path: &Path) -> io::Result<()> {
     File::create_new(path).and_then(|_| std::fs::remove_file(path))
 }
 
-/// Changes the working directory. The files of these options stay the same.
+/// Changes the working directory. First makes the paths in `options` absolute, so that they still
+/// name the same files afterwards.
 pub(crate) fn change_directory<const N: usize>(
     directory: &Path,
     options: [&mut Option<PathBuf>; N],

@@ -1,12 +1,18 @@
-//! Puts into words what a stored find runs with.
+//! Tells the user how the replay of a find differs from the stored version.
+//!
+//! A find is a failing scenario that a search has stored, together with its programs and
+//! properties. When the find runs again, the command line may replace some of these, add others,
+//! and leave the rest. `quorate-search` describes each such decision by a [`Remark`], and this
+//! module puts the remarks into words.
 
 use quorate_search::stored::Remark;
 use quorate_timeline::text::truncate;
 
-/// The most characters of a command in a remark.
+/// The number of characters after which a shell command in a message is cut off.
 const COMMAND_WIDTH: usize = 100;
 
-/// Says what the command line changes in a single find.
+/// Prints what the command line changes in a find that runs on its own. Stored commands that simply
+/// stay as they are go unmentioned.
 pub(crate) fn show(remarks: &[Remark]) {
     let is_change = |remark: &&Remark| !matches!(remark, Remark::Kept { .. });
     for remark in remarks.iter().filter(is_change) {
@@ -14,7 +20,7 @@ pub(crate) fn show(remarks: &[Remark]) {
     }
 }
 
-/// Completes the sentence "it ran".
+/// Returns a remark as the end of a sentence that begins with "the find runs" or "it ran".
 pub(crate) fn text(remark: &Remark) -> String {
     let short = |command: &str| truncate(&command.replace('\n', " "), COMMAND_WIDTH);
     match remark {

@@ -1,25 +1,41 @@
-//! Fits the texts after the options of `--help` to the terminal.
+//! Wraps the texts that follow the options in `--help` to the width of the terminal.
 //!
-//! clap breaks each line that is too long by itself. That leaves half lines in text that has line breaks already, and loses the columns of tables.
+//! clap wraps each overlong line separately. In a text that already has line breaks, that leaves
+//! half lines, and destroys the columns of tables. This module therefore first joins the lines into
+//! paragraphs, table rows and examples, and then wraps each of these in a suitable way. For a width
+//! of 20:
+//!
+//! ```text
+//! Table:                              Table:
+//!    1  one two three four               1  one two three
+//!       five                     ->         four five
+//! Examples:                           Examples:
+//!   run --check 'a b c d e'             run --check \
+//!                                           'a b c d e'
+//! ```
 
 use clap::Command;
 
-/// Ends the `-h` of a subcommand that shows only the options which the guides use.
+/// The last line of `-h` for the subcommands whose short help shows only the options that the
+/// guides use.
 pub(crate) const MORE: &str = "--help lists all options, the exit statuses and examples.";
 
-/// A paragraph, a row of a table, or an example.
+/// A part of a help text that is wrapped as a whole: a paragraph, a table row, or an example.
 struct Item {
-    /// The indentation, and the first column of a row.
+    /// What precedes the text on the first line: the indentation, and the first column of a table
+    /// row.
     label: String,
     text: String,
+    /// Whether the item is a shell command or shell comment below the heading "Examples:".
     is_example: bool,
 }
 
-/// The command with all help texts in the terminal's width.
+/// Returns the command with all its help texts wrapped to the width of the terminal.
 pub(crate) fn fitted(command: Command) -> Command {
     fit(command, crate::output::width())
 }
 
+/// Wraps the help texts of a command and of all its subcommands to `width` columns.
 fn fit(mut command: Command, width: usize) -> Command {
     for subcommand in command.get_subcommands_mut() {
         *subcommand = fit(std::mem::take(subcommand), width);
@@ -33,9 +49,11 @@ fn fit(mut command: Command, width: usize) -> Command {
     command.term_width(width)
 }
 
+/// Wraps a help text to `width` columns, and keeps its tables aligned and its examples executable.
 fn reflow(text: &str, width: usize) -> String {
     let mut lines = Vec::new();
     for item in items(text) {
+        // `indent` begins each continuation line, and `end` ends each line that is continued.
         let (indent, end) = if !item.is_example {
             (" ".repeat(item.label.len()), "")
         } else if item.text.starts_with('#') {
@@ -57,12 +75,15 @@ fn reflow(text: &str, width: usize) -> String {
     lines.join("\n")
 }
 
-/// Joins each line with those that continue it: they start in the column of its text.
+/// Splits a help text into items. A line continues the previous item if the line starts in the
+/// column of that item's text.
 fn items(text: &str) -> Vec<Item> {
     let (mut items, mut is_example) = (Vec::<Item>::new(), false);
     for line in text.lines() {
         let indent = line.len() - line.trim_start().len();
+        // The examples end at the next line that is not indented.
         is_example &= indent > 0 || line.is_empty();
+        // Outside of examples, two spaces separate the columns of a table row.
         let gap = line[indent..].split_once("  ").filter(|_| !is_example);
         let start = gap.map_or(indent, |(_, rest)| line.len() - rest.trim_start().len());
         let (label, text) = line.split_at(start);
@@ -82,7 +103,7 @@ fn items(text: &str) -> Vec<Item> {
     items
 }
 
-/// In an example, quoted text is one word.
+/// Splits a text at the spaces where a line may break. In a shell command, quoted text is one word.
 fn words(text: &str, is_example: bool) -> impl Iterator<Item = &str> {
     let mut quote = None;
     let has_quotes = is_example && !text.starts_with('#');

@@ -1,10 +1,10 @@
-//! The output of `--json`.
+//! Prints the result of a subcommand for the option `--json`.
 
 use serde::Serialize;
 
 use crate::output;
 
-/// The version of the JSON outputs. New keys do not change it.
+/// The version of the format of all `--json` outputs. Adding a key does not change the version.
 const VERSION: u32 = 1;
 
 #[derive(Serialize)]

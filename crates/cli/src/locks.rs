@@ -1,4 +1,8 @@
 //! Shows the lock table of libncssdk, for `quorate status --locks`.
+//!
+//! libncssdk provides cluster-wide locks. No daemon stores them: the processes that use the library
+//! form a process group, whose members keep the table. The command therefore joins that group and
+//! asks for the table, which can fail if the group is full or no member answers.
 
 use std::fmt;
 
@@ -11,23 +15,29 @@ use serde::Serialize;
 
 use crate::corosync_client::connection_error;
 
-/// The group of the programs that use libncssdk.
+/// The processes that use libncssdk in the local node's partition, and their locks.
 #[derive(Debug, Serialize)]
 pub(crate) struct LockGroup {
     state: TableState,
     epoch: Option<u32>,
     master: Option<u32>,
     processes: Vec<Process>,
-    /// `None` if the table is unknown, which a script must not take for an empty table.
+    /// The locks that are held. `None` means that the lock table is unknown, which a script must
+    /// not take for an empty table.
     locks: Option<Vec<Lock>>,
 }
 
+/// The result of asking the processes of libncssdk for their lock table.
 #[derive(Clone, Copy, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 enum TableState {
+    /// A process has sent the lock table.
     Answered,
+    /// No process uses libncssdk, so no lock is held.
     Empty,
+    /// No process has answered in time, so the lock table is unknown.
     Silent,
+    /// The group has no room for this command to join, so the lock table is unknown.
     Full,
 }
 
@@ -46,6 +56,7 @@ struct Process {
 }
 
 impl LockGroup {
+    /// Asks the processes that use libncssdk for their lock table.
     pub(crate) fn observe(options: &Options) -> anyhow::Result<Self> {
         // Postpone Ctrl-Z, because a stopped process in the group can make registrations wait.
         let mask = SigSet::from(Signal::SIGTSTP).thread_swap_mask(SigmaskHow::SIG_BLOCK)?;
@@ -53,21 +64,22 @@ impl LockGroup {
         mask.thread_set_mask()?;
         let observation = observation.map_err(|error| anyhow!(connection_error(&error)))?;
         Ok(match observation {
-                Observation::Empty => Self {
-                    locks: Some(Vec::new()),
-                    ..Self::new(TableState::Empty, Vec::new())
-                },
-                Observation::Silent(processes) => Self::new(TableState::Silent, processes),
-                Observation::Full(processes) => Self::new(TableState::Full, processes),
-                Observation::Table(table) => Self {
-                    epoch: Some(table.epoch),
-                    master: table.master,
-                    locks: Some(table.locks.into_iter().filter_map(Lock::new).collect()),
-                    ..Self::new(TableState::Answered, table.members)
-                },
+            Observation::Empty => Self {
+                locks: Some(Vec::new()),
+                ..Self::new(TableState::Empty, Vec::new())
+            },
+            Observation::Silent(processes) => Self::new(TableState::Silent, processes),
+            Observation::Full(processes) => Self::new(TableState::Full, processes),
+            Observation::Table(table) => Self {
+                epoch: Some(table.epoch),
+                master: table.master,
+                locks: Some(table.locks.into_iter().filter_map(Lock::new).collect()),
+                ..Self::new(TableState::Answered, table.members)
+            },
         })
     }
 
+    /// Returns a group with these processes, whose lock table is unknown.
     fn new(state: TableState, mut processes: Vec<Address>) -> Self {
         processes.sort_unstable();
         Self {
@@ -79,7 +91,7 @@ impl LockGroup {
         }
     }
 
-    /// Fails with the reason if the lock table is unknown.
+    /// Fails with an explanation for the user if the lock table is unknown.
     pub(crate) fn require_table(&self) -> anyhow::Result<()> {
         match self.state {
             TableState::Answered | TableState::Empty => Ok(()),
@@ -99,6 +111,8 @@ impl LockGroup {
 }
 
 impl Lock {
+    /// Converts a key and its queue, in which the holder precedes the waiters. Returns `None` for
+    /// an empty queue.
     fn new((key, queue): (Vec<u8>, Vec<Address>)) -> Option<Self> {
         let mut queue = queue.into_iter().map(Process::from);
         Some(Self {

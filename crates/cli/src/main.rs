@@ -1,4 +1,13 @@
-//! The command `quorate`.
+//! The command `quorate`. This file parses the command line and calls the subcommand.
+//!
+//! Most subcommands have a module of their own name; `ctl`, `exec` and `env` are in `control`.
+//! These modules read arguments and files, call the crates of the simulator, and print the results.
+//! The modules `*_arguments` contain the options that several subcommands share. All printing goes
+//! through `output`, and `exit` defines the exit statuses.
+//!
+//! Three subcommands are hidden, because only Quorate itself starts them: `launch` supervises one
+//! program of a run, `sweep` removes the directory of a cluster whose command was killed, and
+//! `agent` talks to the corosync of a real node.
 
 #![forbid(unsafe_code)]
 #![deny(clippy::print_stdout, clippy::print_stderr)]
@@ -83,7 +92,8 @@ enum Command {
     Agent(agent::Arguments),
 }
 
-/// The stack that the command needs.
+/// The size in bytes of the stack that the command gives itself if `RLIMIT_STACK` is below a
+/// quarter of this size.
 const STACK_SIZE: usize = 8 << 20;
 
 fn main() -> ExitCode {
@@ -100,21 +110,26 @@ fn main() -> ExitCode {
     result.unwrap_or_else(failed).into()
 }
 
-/// Runs the command in a thread, because a program may start it with a small `RLIMIT_STACK`. Only that
-/// thread receives signals.
+/// Runs the command in a new thread with a large stack, because a program may start the command
+/// with a small `RLIMIT_STACK`. The main thread blocks all signals, so only the new thread receives
+/// them.
 fn run_with_large_stack() -> Result<Exit, CommandError> {
     let blocked = SigSet::all().thread_swap_mask(SigmaskHow::SIG_SETMASK);
     let thread = std::thread::Builder::new()
         .stack_size(STACK_SIZE)
         .spawn(move || {
-            // A mask that was set before can be set again.
+            // Give the new thread the original signal mask. Setting a mask that was set before
+            // cannot fail.
             let _ = blocked.map(|before| before.thread_set_mask());
             run_command()
         });
     let ended = thread.map_err(CommandError::internal)?.join();
+    // A panic of the thread has already printed its message.
     ended.unwrap_or(Ok(Exit::Internal))
 }
 
+/// Runs the hidden subcommand `launch`, which starts one program, and returns the program's exit
+/// status.
 fn run_launch(arguments: &launch::Launch) -> Result<Exit, CommandError> {
     if arguments.options.confine {
         confinement::Confinement::default().apply();
@@ -124,10 +139,14 @@ fn run_launch(arguments: &launch::Launch) -> Result<Exit, CommandError> {
     Ok(Exit::Program(status))
 }
 
+/// Prints the help, the version or the usage error with which clap has ended the parsing.
 fn print_help_or_error(error: clap::Error) -> Exit {
+    // Parse again, with help texts that fit the terminal. Fitting them takes time, so the first
+    // attempt does without.
     let again = help::fitted(Arguments::command()).try_get_matches();
     let error = again.err().unwrap_or(error);
     if !error.use_stderr() {
+        // The "error" is the text of `--help` or `--version`.
         let _ = error.print();
         return Exit::Success;
     }
@@ -140,12 +159,16 @@ fn print_help_or_error(error: clap::Error) -> Exit {
     Exit::Usage
 }
 
+/// Parses the command line, and runs the subcommand that it names.
 fn run_command() -> Result<Exit, CommandError> {
     let words = || std::env::args_os().skip(1);
-    // Every program of a run starts in this way, and describing all other subcommands to clap takes time.
+    // Every program of a run starts through `launch`. That subcommand has its own parser, because
+    // describing all other subcommands to clap takes time.
     if words().next().is_some_and(|verb| verb == launch::LAUNCH) {
         return run_launch(&launch::Launch::parse_from(words()));
     }
+    // Neither the ignored signals nor the children that this process has inherited may affect a
+    // cluster.
     signals::reset_ignored();
     quorate_schedule::process::disown_children();
     preloaded::consume_variables()?;

@@ -1,5 +1,8 @@
-//! All output of the command. Text that programs, files and other machines wrote is escaped here,
-//! so clippy denies the print macros everywhere.
+//! Prints everything that the command writes to standard output and standard error.
+//!
+//! Much of that text comes from programs, files and other machines, and may contain control
+//! characters that a terminal would obey. The functions here escape such characters. So that no
+//! other code bypasses them, clippy denies the print macros in the whole crate.
 
 use std::fmt::Display;
 use std::io::{self, ErrorKind, Write};
@@ -13,7 +16,8 @@ use quorate_timeline::text::Text;
 
 use crate::exit::{CommandError, Exit};
 
-/// Writes to standard output without escaping. A reader that has gone away is not an error.
+/// Writes bytes to standard output without escaping them. A broken pipe is not an error, because a
+/// reader such as `head` may leave early.
 pub(crate) fn print_bytes(bytes: &[u8]) -> anyhow::Result<()> {
     let mut stdout = io::stdout().lock();
     match stdout.write_all(bytes).and_then(|()| stdout.flush()) {
@@ -33,7 +37,7 @@ pub(crate) enum Color {
 }
 
 impl Color {
-    /// Whether standard output gets colors.
+    /// Returns whether text on standard output is to be colored.
     pub(crate) fn is_on(self) -> bool {
         match self {
             Color::Auto => AutoStream::choice(&io::stdout()) != ColorChoice::Never,
@@ -43,26 +47,27 @@ impl Color {
     }
 }
 
-/// Writes text to standard output.
+/// Writes text to standard output, with its control characters escaped.
 pub(crate) fn print(text: impl Display) -> anyhow::Result<()> {
     let mut output = Text::default();
     output.lines(text);
     print_text(&output)
 }
 
-/// Writes lines to standard output.
+/// Writes lines to standard output. [`Text`] has already escaped their control characters.
 pub(crate) fn print_text(text: &Text) -> anyhow::Result<()> {
     print_bytes(text.as_str().as_bytes())
 }
 
-/// Writes text to standard error. The command continues if that is closed.
+/// Writes text to standard error, with its control characters escaped. The command continues if
+/// standard error is closed.
 pub(crate) fn eprint(text: impl Display) {
     let mut output = Text::default();
     output.lines(text);
     let _ = write_all(io::stderr(), output.as_str().as_bytes());
 }
 
-/// Puts an error and its causes into one message. A cause that its error already quotes is not
+/// Joins an error and its causes into one message. A cause that the message already quotes is not
 /// repeated.
 pub(crate) fn describe(error: &anyhow::Error) -> String {
     let mut message = error.to_string();
@@ -74,12 +79,12 @@ pub(crate) fn describe(error: &anyhow::Error) -> String {
     message
 }
 
-/// Reports an error, a warning or progress on standard error.
+/// Prints an error, a warning or progress on standard error, with the prefix `quorate: `.
 pub(crate) fn report(message: impl Display) {
     eprint(format_args!("quorate: {message}"));
 }
 
-/// Reports what fails a run. On a terminal its first line is red.
+/// Prints the reason why a run has failed on standard error. On a terminal, the first line is red.
 pub(crate) fn failure(message: impl Display) {
     let message = format!("quorate: {message}");
     let mut text = Text::default();
@@ -90,20 +95,22 @@ pub(crate) fn failure(message: impl Display) {
     let _ = write_all(io::stderr(), text.as_str().as_bytes());
 }
 
-/// The width for text that is wrapped: the terminal's, within what reads well.
+/// Returns the number of columns at which to wrap text: the width of the terminal or `$COLUMNS`,
+/// limited to between 40 and 100 for readability.
 pub(crate) fn width() -> usize {
     let terminal = terminal_size::terminal_size().map(|(width, _)| width.0.into());
     let columns = terminal.or_else(|| std::env::var("COLUMNS").ok()?.parse().ok());
     columns.unwrap_or(usize::MAX).clamp(40, 100)
 }
 
-/// Reports something that does not stop the command.
+/// Prints a warning on standard error, about a problem that does not stop the command.
 pub(crate) fn warn(message: impl Display) {
     report(format_args!("warning: {message}"));
 }
 
-/// Runs a subcommand whose programs print through a [`Relay`]. It does not succeed if the relay has
-/// lost their output.
+/// Runs a subcommand whose programs print through a [`Relay`], which delays their SIGPIPE when the
+/// reader of standard output has gone. If the relay has lost output, a success becomes
+/// [`Exit::Internal`].
 pub(crate) fn relayed(
     run: impl FnOnce() -> Result<Exit, CommandError>,
 ) -> Result<Exit, CommandError> {
@@ -120,7 +127,8 @@ pub(crate) fn relayed(
     })
 }
 
-/// The standard streams of the command, as a cluster's programs see them.
+/// The [`Console`] that passes the output of a cluster's programs, and messages about them, to this
+/// command's standard output and standard error.
 #[derive(Debug)]
 pub(crate) struct Terminal;
 

@@ -1,4 +1,9 @@
-//! Pages with the state of a cluster: a screen of `quorate watch`, or text.
+//! Lays out the state of a cluster, as a screen of `quorate watch` or as plain text.
+//!
+//! `quorate status`, `quorate ctl status` and `quorate watch` all fill a [`Page`]. From top to
+//! bottom, a page has a title, a summary, a row for each node, and the latest events. If the nodes
+//! do not fit on the screen, they are shown in a short form in several columns, and scroll if that
+//! is not enough.
 
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
@@ -9,44 +14,53 @@ use ratatui::widgets::Widget;
 use quorate_conf::escape;
 use quorate_timeline::text::{Text, truncate};
 
-/// The minimum number of lines for events, if there is room for them; all that text has.
+/// The number of lines that a screen reserves for events if it is high enough. Plain text shows at
+/// most this many events.
 const EVENT_LINES: u16 = 5;
 
-/// The styles of lines.
+/// The style of an ordinary line. The following styles mark a line as good news, as bad news, and
+/// so on.
 pub(crate) const PLAIN: Style = Style::new();
 pub(crate) const GOOD: Style = Style::new().fg(Color::Green);
 pub(crate) const WARNING: Style = Style::new().fg(Color::Yellow);
 pub(crate) const BAD: Style = Style::new().fg(Color::Red).add_modifier(Modifier::BOLD);
+/// The style of a node that is down, or whose state is outdated.
 pub(crate) const ABSENT: Style = Style::new().add_modifier(Modifier::DIM);
 const HEADING: Style = Style::new().add_modifier(Modifier::BOLD);
+/// The style of the bars at the top and the bottom of the screen.
 const BAR: Style = Style::new().add_modifier(Modifier::REVERSED);
 
-/// A node: its line, and a short form for several columns.
+/// The text that describes one node on a page.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Row {
     pub(crate) style: Style,
+    /// The full text, for a layout with one node on each line.
     pub(crate) line: String,
+    /// The abbreviated text, for a layout with several nodes on each line.
     pub(crate) short: String,
 }
 
-/// The content of a page, independent of its size.
+/// The state of a cluster as lines of text, which do not yet depend on the size of the screen.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Page {
     pub(crate) title: String,
-    /// The state of the cluster, in a few lines.
+    /// A few lines about the cluster as a whole, such as whether it is quorate, each with its
+    /// style.
     pub(crate) summary: Vec<(Style, String)>,
-    /// The heading of the nodes' lines.
+    /// The line with the column titles, above the rows of the nodes.
     pub(crate) heading: String,
     pub(crate) rows: Vec<Row>,
-    /// Oldest first.
+    /// A line for each recent event of the cluster, with the oldest event first.
     pub(crate) events: Vec<String>,
-    /// The first visible row, if there are too many.
+    /// The index of the first visible row, if the rows do not all fit on the screen.
     pub(crate) scroll: usize,
-    /// The description of the keys.
+    /// The help line at the bottom of the screen, which lists the keys that the user can press.
     pub(crate) keys: &'static str,
 }
 
 impl Page {
+    /// Shows that the page could not be updated: the error replaces the summary, and the nodes are
+    /// dimmed.
     pub(crate) fn mark_outdated(&mut self, error: &str) {
         self.summary = vec![(BAD, format!("trying again: {error}"))];
         for row in &mut self.rows {
@@ -54,7 +68,7 @@ impl Page {
         }
     }
 
-    /// The page as text, with the most recent events.
+    /// Returns the page as plain text, with all nodes and the most recent events.
     pub(crate) fn text(&self) -> Text {
         let mut text = Text::default();
         text.line(self.title.trim_start());
@@ -74,12 +88,18 @@ impl Page {
         text
     }
 
-    /// The number of rows and columns for nodes.
+    /// Returns the number of lines and the number of columns in which the nodes are shown in
+    /// `area`.
     fn grid(&self, area: Rect) -> (usize, usize) {
         let summary = u16::try_from(self.summary.len()).unwrap_or(u16::MAX);
-        // The title, a blank line, the heading, another blank line, the keys.
+        // Five further lines are taken: the title, a blank line, the heading, another blank line,
+        // and the keys.
         let space = area.height.saturating_sub(summary.saturating_add(5));
-        let events = if space > 2 * EVENT_LINES { EVENT_LINES } else { 0 };
+        let events = if space > 2 * EVENT_LINES {
+            EVENT_LINES
+        } else {
+            0
+        };
         let rows = usize::from(space - events).min(self.rows.len());
         let widest = self.rows.iter().map(|row| row.short.chars().count()).max();
         let columns = usize::from(area.width) / (widest.unwrap_or(0) + 2);
@@ -87,7 +107,7 @@ impl Page {
         (rows, columns.min(needed).max(1))
     }
 
-    /// The maximum of `scroll`.
+    /// Returns the largest useful value of `scroll`, at which the last node is visible in `area`.
     pub(crate) fn last_scroll(&self, area: Rect) -> usize {
         let (rows, columns) = self.grid(area);
         self.rows.len().saturating_sub(rows * columns)
@@ -107,6 +127,7 @@ impl Widget for &Page {
         lines.extend(self.node_lines(area));
         let keys = usize::from(!self.keys.is_empty());
         let space = height.saturating_sub(lines.len() + keys);
+        // The events get the lines that are left, after a blank line.
         if space >= 2 {
             lines.push(Line::default());
             let first = self.events.len().saturating_sub(space - 1);
@@ -120,13 +141,15 @@ impl Widget for &Page {
     }
 }
 
-/// Text of exactly this width.
+/// Escapes a text, and cuts or pads it to exactly `width` characters.
 fn cell(text: &str, width: usize, style: Style) -> Span<'static> {
     let text = truncate(&escape(text), width);
     Span::styled(format!("{text:<width$}"), style)
 }
 
 impl Page {
+    /// Returns the heading and the lines of the nodes. Several columns are filled from top to
+    /// bottom.
     fn node_lines(&self, area: Rect) -> Vec<Line<'static>> {
         let width = usize::from(area.width);
         let (rows, columns) = self.grid(area);
@@ -190,7 +213,8 @@ mod tests {
 
     #[test]
     fn page_fits_terminal_of_any_size() {
-        // Drawing takes long without optimization: small heights, where parts are left out, and two large ones.
+        // Drawing is slow without optimization. So try only the small heights, at which parts of
+        // the page are left out, and two large heights.
         let heights = || (0..12).chain([24, 59]);
         for nodes in [0, 1, 32, 2000] {
             let mut page = page(nodes);

@@ -1,8 +1,18 @@
 //! Turns `LD_PRELOAD=… QUORATE_SCENARIO=… ./program` into the `quorate run` that it stands for.
 //!
-//! The preload library executes this command in place of the program. The two variables end here:
-//! otherwise a process that a cluster starts for itself, such as corosync-qdevice, would start
-//! another cluster.
+//! When the preload library finds `QUORATE_SCENARIO` in a program outside any cluster, the library
+//! executes this command in place of the program. The command then executes itself once more, with
+//! the arguments of `quorate run`:
+//!
+//! ```text
+//! QUORATE_SCENARIO=a.toml QUORATE_OPTIONS=--stop-at-end ./daemon -f
+//! quorate --preloaded /home/me/daemon ./daemon -f
+//! quorate run --scenario=a.toml -q --libraries=quorate --stop-at-end -- ./daemon -f
+//! ```
+//!
+//! The last step removes `QUORATE_SCENARIO` and `QUORATE_OPTIONS` from the environment. Otherwise a
+//! process that the cluster starts for itself, such as corosync-qdevice, would start another
+//! cluster.
 
 use std::env;
 use std::ffi::{CStr, OsStr, OsString};
@@ -18,7 +28,9 @@ use quorate_spawn::environment::{find_program, other_preloads};
 
 use crate::exit::CommandError;
 
-/// Executes this command again without the two variables, if they concern it.
+/// Executes this command again without `QUORATE_SCENARIO` and `QUORATE_OPTIONS`, if the preload
+/// library has started the command, or is loaded into a subcommand that starts programs. In all
+/// other cases, returns without doing anything.
 pub(crate) fn consume_variables() -> Result<(), CommandError> {
     let scenario = env::var_os(variable(SCENARIO));
     if scenario.is_none() && env::var_os(variable(OPTIONS)).is_none() {
@@ -26,6 +38,7 @@ pub(crate) fn consume_variables() -> Result<(), CommandError> {
     }
     let mut command = Command::new(env::current_exe().map_err(CommandError::internal)?);
     match &Vec::from_iter(env::args_os().skip(1))[..] {
+        // The preload library has executed this command in place of a program.
         [first, file, name, arguments @ ..] if first.as_bytes() == PRELOADED.to_bytes() => {
             command
                 .arg("run")
@@ -33,6 +46,7 @@ pub(crate) fn consume_variables() -> Result<(), CommandError> {
             command.arg("--").arg(program(file, name)).args(arguments);
             command.env("LD_PRELOAD", other_preloads().join(OsStr::new(" ")));
         }
+        // The user has started a subcommand such as `run` while the variables were still exported.
         all @ [first, ..]
             if is_preloaded() && STARTING_SUBCOMMANDS.iter().any(|verb| first == verb) =>
         {
@@ -50,10 +64,13 @@ fn variable(name: &CStr) -> &OsStr {
     OsStr::from_bytes(name.to_bytes())
 }
 
+/// Returns whether `LD_PRELOAD` names Quorate's preload library.
 fn is_preloaded() -> bool {
     env::var_os("LD_PRELOAD").is_some_and(|list| list.to_string_lossy().contains(LIBRARY))
 }
 
+/// Returns the options for `quorate run`: the scenario, the defaults of a preloaded program, and
+/// the words of `QUORATE_OPTIONS`.
 fn options_of_run(scenario: OsString) -> Result<Vec<OsString>, CommandError> {
     if scenario.is_empty() {
         return Err(CommandError::usage(anyhow!(
@@ -85,7 +102,8 @@ fn options_of_run(scenario: OsString) -> Result<Vec<OsString>, CommandError> {
     Ok(options)
 }
 
-/// The name by which the program was started, if that name leads to the program's file.
+/// Returns the word with which `quorate run` starts the program: the original `argv[0]` in `name`
+/// if a search in `PATH` leads from that name to the program's `file`, and otherwise `file`.
 fn program<'a>(file: &'a OsStr, name: &'a OsStr) -> &'a OsStr {
     let found = find_program(name, &env::var_os("PATH").unwrap_or("/bin:/usr/bin".into()));
     match found.and_then(std::fs::canonicalize) {

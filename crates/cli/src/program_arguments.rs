@@ -1,4 +1,20 @@
-//! The arguments by which `run` and `search` name programs and their nodes.
+//! The arguments with which `run` and `search` name the programs to test, and the nodes to run them
+//! on.
+//!
+//! The main program follows `--`. Each `--on` adds another program, and the main program then comes
+//! last:
+//!
+//! ```text
+//! --node 1 --on 2 -- ./a -x --on 3,4 -- ./b -- ./main
+//!
+//! node 1: ./main      node 2: ./a -x      nodes 3 and 4: ./b
+//! ```
+//!
+//! clap sees only the first `--on`, and passes everything after the first `--` on as a list of
+//! words. [`split_commands`] parses that list.
+//!
+//! A scenario may name programs too. The program after `--` takes the place of the scenario's
+//! `[main]`, or of a `[[program]]` that is marked as replaceable or stored in a find.
 
 use std::borrow::Cow;
 use std::ffi::OsString;
@@ -37,29 +53,34 @@ pub(crate) struct ProgramArguments {
     words: Vec<OsString>,
 }
 
-/// A program and its node.
+/// The command line of a program, and the node on which the program runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct NodeCommand {
     pub(crate) node: NodeId,
     pub(crate) words: Vec<OsString>,
 }
 
-/// The programs of the command line, with their nodes.
+/// The programs that the command line starts, with the nodes on which they run.
 pub(crate) struct Placement {
-    /// The program after `--`, or else the scenario's `[main]`; empty if there is neither.
+    /// The command line of the main program: the program after `--`, or else the scenario's
+    /// `[main]`. Empty if there is neither. A program that replaces a `[[program]]` is in the
+    /// scenario instead.
     pub(crate) words: Vec<OsString>,
-    /// What the command line says about the program after `--`, if it has one.
+    /// The program after `--` with its options `--node` and `--replace`, if the user has typed a
+    /// program.
     pub(crate) typed: Option<TypedProgram>,
-    /// The first node of that program.
+    /// The node of the main program, or the first node if `--node` names several.
     pub(crate) node: NodeId,
-    /// All its nodes, if `--node` is a list or `all`.
+    /// All nodes of the main program, if `--node` is a list or `all`.
     pub(crate) list: Option<Vec<NodeId>>,
-    /// The programs of `--on`, once for each node.
+    /// The programs of `--on`. A program that runs on several nodes has an entry for each node.
     pub(crate) others: Vec<NodeCommand>,
 }
 
 impl ProgramArguments {
-    /// `recorded` is the node of a recording that is replayed.
+    /// Decides which programs run on which nodes. If the program after `--` replaces a
+    /// `[[program]]`, this function changes that entry in `scenario`. `recorded` is the node on
+    /// which the recording of `--replay` was made, which is then the default node.
     pub(crate) fn place(
         &self,
         scenario: &mut Scenario,
@@ -89,6 +110,7 @@ impl ProgramArguments {
             scenario.programs[index].words = typed.to_vec();
             scenario.programs[index].is_replaceable = true;
         }
+        // A program that has replaced a `[[program]]` must not also run as the main program.
         let replaces = !replaced.is_empty();
         let typed = if replaces { &[] } else { typed };
         let words = match &scenario.main {
@@ -103,21 +125,25 @@ impl ProgramArguments {
         if is_list && words.is_empty() {
             bail!("--node: several nodes require a program, after --");
         }
+        // Take the node from `--node`, the recording or the scenario, in this order, or else the
+        // first node.
         let stored = scenario.main.as_ref().and_then(|main| main.node);
         let stored = stored.or(scenario.default_node);
         let node = named.first().copied().or(recorded).or(stored);
         Ok(Placement {
             words: words.to_vec(),
             typed: program,
-            // A configuration without nodes is refused when it is read.
+            // The last default is never used, because a configuration without nodes is refused when
+            // it is read.
             node: node.or(known.first().copied()).unwrap_or(NodeId(1)),
             list: is_list.then_some(named),
             others,
         })
     }
 
-    /// The indices of the `[[program]]`s whose command the program after `--` replaces. If `--node`
-    /// puts that program on other nodes, it runs beside them.
+    /// Returns the indices of the scenario's `[[program]]` entries whose command the program after
+    /// `--` replaces. If `--node` names other nodes than an entry has, the program runs in addition
+    /// to that entry.
     fn replaced(
         &self,
         scenario: &Scenario,
@@ -130,6 +156,8 @@ impl ProgramArguments {
         }
         let has_nodes = |index: &usize| nodes.is_empty() || nodes == programs[*index].nodes;
         let all = 0..programs.len();
+        // A scenario that a user has written marks its replaceable programs. In a find, or with
+        // `--replace`, `quorate-search` chooses among the stored programs.
         if scenario.found_by.is_none() && self.replace.is_none() {
             return Ok(all
                 .filter(|index| programs[*index].is_replaceable)
@@ -154,8 +182,9 @@ impl ProgramArguments {
     }
 }
 
-/// Splits the words after the first `--` into the main program's and the other commands. `on` is the node of the
-/// first one, unless that is the main program.
+/// Splits the words after the first `--` into the command line of the main program and the commands
+/// of `--on`. `on` is the value of a `--on` before that `--`. Without such an option, all words
+/// belong to the main program.
 fn split_commands<'a>(
     words: &'a [OsString],
     on: Option<&str>,

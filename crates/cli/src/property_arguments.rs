@@ -1,4 +1,5 @@
-//! The arguments that say what programs must achieve.
+//! The arguments with which `run` and `search` define properties. A property is a shell command
+//! that must succeed at certain moments of a run, and so tests whether the programs do their job.
 
 use std::path::Path;
 use std::time::Duration;
@@ -29,7 +30,7 @@ pub(crate) struct PropertyArguments {
 }
 
 impl PropertyArguments {
-    /// The properties of the options alone.
+    /// Returns the properties that the options define, without the properties of a scenario.
     pub(crate) fn given(&self) -> anyhow::Result<Properties> {
         if self.all_nodes && self.invariant.is_empty() && self.eventually.is_empty() {
             bail!("--all-nodes: requires --invariant or --eventually");
@@ -51,8 +52,8 @@ impl PropertyArguments {
         })
     }
 
-    /// Adds the properties to those of a scenario, whose commands run in `directory`. In a find,
-    /// they replace their stored versions.
+    /// Adds the properties of the options to `scenario`, whose commands run in `directory`. If the
+    /// scenario is a find of an earlier search, the new properties replace their stored versions.
     pub(crate) fn add_to(
         &self,
         scenario: &mut Scenario,

@@ -1,4 +1,5 @@
-//! `--real`: the arguments, and what is left of real daemons after a failure.
+//! Handles the option `--real`, which runs corosync itself on each node in place of the simulation,
+//! and saves the logs of these daemons after a failure.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -26,7 +27,8 @@ pub(crate) struct RealArguments {
 }
 
 impl RealArguments {
-    /// The daemon, with `--real`. Fails if the scenario needs the simulation.
+    /// Finds the corosync executable for `--real`, or returns `None` without that option. Fails if
+    /// the scenario has a key that only the simulation supports.
     pub(crate) fn corosync(&self, scenario: &Scenario) -> anyhow::Result<Option<Corosync>> {
         if !self.real {
             return Ok(None);
@@ -38,7 +40,8 @@ impl RealArguments {
         found.map(Some).context("--real")
     }
 
-    /// The options with which `quorate run` uses the same daemons, and skips time if it can.
+    /// Returns the options that make a `quorate run` use the same kind of daemons as this command.
+    /// With simulated daemons, the options also let the run skip idle time.
     pub(crate) fn run_options(&self) -> Vec<OsString> {
         match (self.real, &self.corosync) {
             (false, _) => vec!["--pace=idle".into()],
@@ -48,7 +51,8 @@ impl RealArguments {
     }
 }
 
-/// Writes logs to a new directory, and says so.
+/// Saves the logs of real daemons, given as file names and contents, in a new temporary directory,
+/// and tells the user where they are.
 pub(crate) fn keep_logs(logs: &[(String, Vec<u8>)]) {
     let save = || {
         let directory = nix::unistd::mkdtemp(&std::env::temp_dir().join("corosync-logs-XXXXXX"))?;

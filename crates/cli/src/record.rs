@@ -1,4 +1,8 @@
-//! `quorate record`: records the events of a real node.
+//! `quorate record`: writes what a node's corosync tells its clients to a file, as JSON lines.
+//!
+//! `quorate timeline` draws such a recording, and `quorate run --replay` reproduces it in a
+//! simulated cluster. corosync sends no event for some changes of votes, so the recorder also polls
+//! the state of all nodes, and writes a *view* whenever that state has changed.
 
 use std::fs::File;
 use std::io::Write as _;
@@ -12,8 +16,8 @@ use quorate_client::{Error, IpcError, Options, wait};
 use quorate_engine::NodeId;
 use quorate_scenario::log::{LogEvent, Record, View};
 
-use crate::exit::Exit;
 use crate::corosync_client::{Connections, options};
+use crate::exit::Exit;
 use crate::output::report;
 use quorate_programs::signals;
 
@@ -57,31 +61,35 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
-/// The interval of connection attempts.
+/// The pause between two attempts to connect to corosync.
 const RETRY: Duration = Duration::from_millis(100);
 
+/// The state of `quorate record`, which outlasts each connection to corosync.
 struct Recorder {
     options: Options,
     log: RecordingFile,
-    /// The time between two queries.
+    /// The time between two queries of the votes, which reveal the changes that cause no event.
     interval: Duration,
-    /// Readable while a signal to terminate is pending.
+    /// A descriptor that is readable while SIGINT, SIGTERM or SIGHUP is pending.
     termination: SignalFd,
 }
 
 impl Recorder {
-    /// Records until a signal to terminate, or until the file cannot be written.
+    /// Records, and reconnects whenever the connection is lost. Ends at a termination signal, if
+    /// corosync refuses the user, or if the file cannot be written.
     fn run(mut self) -> anyhow::Result<()> {
         let mut connected = true;
         loop {
             let Err(error) = self.record_connection(&mut connected) else {
                 return Ok(());
             };
+            // Only errors of the connection are retried.
             let error = error.downcast::<Error>()?;
             if is_refusal(&error) {
                 return Err(error).context("corosync does not admit this user");
             }
             let reason = error.to_string();
+            // Report each outage once, not each attempt.
             if std::mem::replace(&mut connected, false) {
                 report(format_args!(
                     "cannot connect to corosync: {reason}; trying again"
@@ -95,8 +103,9 @@ impl Recorder {
         }
     }
 
-    /// Records until a signal to terminate. Returns an [`Error`] if the connection fails, and another one if
-    /// the recording cannot be written.
+    /// Connects to corosync, sets `connected`, and records until a termination signal arrives. The
+    /// error is an [`Error`] if the connection fails, and has another type if the recording cannot
+    /// be written.
     fn record_connection(&mut self, connected: &mut bool) -> anyhow::Result<()> {
         let (mut connections, node) = Connections::connect(&self.options)?;
         self.log.node = Some(node);
@@ -109,6 +118,7 @@ impl Recorder {
             while let Some(event) = connections.next_event()? {
                 self.log.write(event)?;
             }
+            // A corosync that does not answer in time is recorded as paused.
             let view = match connections.view() {
                 Err(Error::Ipc(IpcError::TimedOut)) => None,
                 view => Some(view?),
@@ -120,7 +130,8 @@ impl Recorder {
                     Some(_) => LogEvent::Resumed,
                 })?;
             }
-            // A view follows all events that led to it.
+            // In the recording, a view must follow all events that led to it. If an event has
+            // arrived during the query, write the event and query again.
             if let Some(event) = connections.next_event()? {
                 self.log.write(event)?;
                 continue;
@@ -134,13 +145,15 @@ impl Recorder {
         Ok(())
     }
 
+    /// Takes a pending termination signal, and returns whether there was such a signal.
     fn is_terminated(&self) -> anyhow::Result<bool> {
         let signal = self.termination.read_signal();
         Ok(signal?.is_some())
     }
 }
 
-/// Whether corosync refused the user, so that retries are useless.
+/// Returns whether an error means that corosync refuses this user, or that the daemon is not
+/// trusted. Another attempt to connect would then be useless.
 fn is_refusal(error: &Error) -> bool {
     use std::io::ErrorKind::PermissionDenied;
     match error {
@@ -152,17 +165,17 @@ fn is_refusal(error: &Error) -> bool {
     }
 }
 
-/// A recording, with times since its creation.
+/// The file that `quorate record` writes. Each line has the time since the file was created.
 struct RecordingFile {
     file: File,
     name: String,
     began: Instant,
-    /// Known after the first connection.
+    /// The id of the recorded node, which is unknown until the first connection.
     node: Option<NodeId>,
 }
 
 impl RecordingFile {
-    /// Creates the file; an existing recording is never overwritten.
+    /// Creates the file and writes its first line. An existing recording is never overwritten.
     fn create(path: &Path) -> anyhow::Result<Self> {
         let name = path.display().to_string();
         let file = crate::files::create(path, false);
@@ -178,7 +191,8 @@ impl RecordingFile {
         Ok(log)
     }
 
-    /// Writes a line immediately, in one piece.
+    /// Appends an event as one line. The line is written immediately and in one piece, so that a
+    /// crash loses nothing.
     fn write(&mut self, event: LogEvent) -> anyhow::Result<()> {
         let record = Record {
             at: self.began.elapsed(),

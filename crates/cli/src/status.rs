@@ -1,4 +1,7 @@
-//! `quorate status`, and its snapshot of the cluster.
+//! `quorate status`: shows one node's view of its cluster, as text or JSON.
+//!
+//! A [`Snapshot`] combines the votes from votequorum, the names from cmap and the links from cfg.
+//! `quorate watch` shows the same snapshot repeatedly.
 
 use std::collections::BTreeMap;
 
@@ -9,9 +12,9 @@ use quorate_proto::{CsError, NodeState};
 use quorate_scenario::log::NodeView;
 use serde::Serialize;
 
+use crate::corosync_client::{self, QuorumState, connection_error, query};
 use crate::exit::Exit;
 use crate::locks::LockGroup;
-use crate::corosync_client::{self, QuorumState, connection_error, query};
 use crate::page::{ABSENT, BAD, GOOD, PLAIN, Page, Row, WARNING};
 use crate::{control, json};
 
@@ -66,7 +69,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
     })
 }
 
-/// The bits of `votequorum_info.flags` with the names that users know.
+/// The bits of `votequorum_info.flags`, each with the name under which `quorate status` shows it.
 const FLAGS: [(u32, &str); 11] = [
     (VOTEQUORUM_INFO_TWONODE, "two_node"),
     (VOTEQUORUM_INFO_QUORATE, "quorate"),
@@ -81,33 +84,37 @@ const FLAGS: [(u32, &str); 11] = [
     (VOTEQUORUM_INFO_QDEVICE_HAS_EXTRA_INFO, "qdevice_extra_info"),
 ];
 
+/// Returns the names of the bits that are set in a value of `votequorum_info.flags`.
 fn flags(bits: u32) -> Vec<&'static str> {
     let set = FLAGS.iter().filter(|(bit, _)| bits & bit != 0);
     set.map(|(_, name)| *name).collect()
 }
 
-/// One node's view of its cluster, with names from the configuration.
+/// One node's view of its cluster at one moment. The fields are the keys of
+/// `quorate status --json`.
 #[derive(Debug, Serialize)]
 pub(crate) struct Snapshot {
-    /// The name of the cluster, if it has one.
+    /// The `cluster_name` of corosync.conf, if the file has that key.
     cluster: Option<String>,
-    /// The local node.
+    /// The id of the local node, whose view this is.
     node: u32,
-    /// The ring's id, as corosync's tools print it.
+    /// The id of the ring (the present membership), in hexadecimal as corosync's tools print it.
     ring: String,
     quorate: bool,
     expected_votes: u32,
     highest_expected: u32,
     total_votes: u32,
-    /// The votes required for quorum.
+    /// The number of votes that the cluster needs to be quorate.
     quorum: u32,
     flags: Vec<&'static str>,
     nodes: Vec<Node>,
     qdevice: Option<Qdevice>,
+    /// The processes and locks of libncssdk, which are queried only for `--locks`.
     #[serde(skip_serializing_if = "Option::is_none")]
     ncssdk: Option<LockGroup>,
 }
 
+/// A node of the cluster, as the local node sees it.
 #[derive(Debug, Serialize)]
 struct Node {
     id: u32,
@@ -115,19 +122,20 @@ struct Node {
     #[serde(serialize_with = "serialize_state")]
     state: NodeState,
     votes: u32,
-    /// The flags of its quorum device.
+    /// The names of the flags that describe this node's quorum device, such as `qdevice_alive`.
     qdevice: Vec<&'static str>,
-    /// The local node's links to it, or `None` if corosync cannot tell.
+    /// The network links from the local node to this node, or `None` if corosync cannot tell.
     links: Option<Vec<Link>>,
 }
 
+/// A network link from the local node to a peer.
 #[derive(Debug, Serialize)]
 struct Link {
     number: usize,
     connected: bool,
-    /// The address of the local node, which only knet reports.
+    /// The local node's address on this link, which only the transport knet reports.
     source: Option<String>,
-    /// The address of the peer.
+    /// The peer's address on this link.
     destination: String,
 }
 
@@ -155,6 +163,8 @@ struct Qdevice {
 }
 
 impl Snapshot {
+    /// Queries the membership, the votes and the names of the nodes. Leaves the links and the locks
+    /// unknown.
     pub(crate) fn take(votequorum: &VoteQuorum, cmap: &Cmap) -> Result<Self, Error> {
         let mut names = node_names(cmap)?;
         let cluster = text(cmap, "totem.cluster_name")?;
@@ -206,7 +216,7 @@ impl Snapshot {
         }
     }
 
-    /// The page of `quorate status` and `quorate watch`.
+    /// Returns the snapshot as the page that `quorate status` and `quorate watch` show.
     pub(crate) fn page(&self) -> Page {
         let (style, quorate) = if self.quorate {
             (GOOD, "QUORATE")
@@ -236,6 +246,7 @@ impl Snapshot {
         }
     }
 
+    /// Returns the line of the page that describes one node.
     fn row(&self, node: &Node) -> Row {
         let name = node.name.as_deref().unwrap_or("-");
         let local = if node.id == self.node { " (local)" } else { "" };
@@ -271,6 +282,7 @@ fn serialize_state<S: serde::Serializer>(state: &NodeState, to: S) -> Result<S::
     to.serialize_str(state_name(*state))
 }
 
+/// Returns the value of a cmap key, or `None` if the key is missing or not a string.
 fn text(cmap: &Cmap, key: &str) -> Result<Option<String>, Error> {
     Ok(match cmap.get(key)? {
         Some(Value::Text(text)) => Some(text),
@@ -278,7 +290,8 @@ fn text(cmap: &Cmap, key: &str) -> Result<Option<String>, Error> {
     })
 }
 
-/// The nodes' names, or their addresses.
+/// Returns the name of each node in the nodelist, by node id. A node without a name gets its first
+/// address instead.
 fn node_names(cmap: &Cmap) -> Result<BTreeMap<u32, String>, Error> {
     let mut names = BTreeMap::new();
     for key in cmap.keys("nodelist.node.")? {

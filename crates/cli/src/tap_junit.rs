@@ -1,4 +1,5 @@
-//! Writes the result of a run as TAP or JUnit XML.
+//! Formats the verdict of a run as a test report, in TAP or in JUnit XML. Each check of the verdict
+//! becomes one test.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -7,12 +8,16 @@ use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
 use quorate_conf::escape;
 use quorate_scenario::{Check, CommandResult, Verdict};
 
-/// quick-junit drops tabs, and XML turns a line break in an attribute into a space. So each passes through it as a
-/// character that [`escape`] leaves in no text, and then becomes a character reference.
+/// For line breaks and tabs: the character, its placeholder, and its XML character reference.
+///
+/// quick-junit drops tabs, and an XML parser turns a line break in an attribute into a space. So
+/// both pass through quick-junit as placeholders, which are then replaced by the references. A
+/// placeholder cannot come from the text itself, because [`escape`] escapes these characters.
 const WHITE_SPACE: [(char, &str, &str); 2] =
     [('\n', "\u{2028}", "&#10;"), ('\t', "\u{2029}", "&#9;")];
 
-/// The output that belongs to a check: its command's, or else the programs' if it failed.
+/// Returns the output to show with a check: the output of the check's shell command if it has a
+/// command, or else the output of the programs if the check has failed.
 fn output_of<'a>(verdict: &'a Verdict, check: &'a Check) -> Option<&'a str> {
     match &check.command {
         Some(command) => Some(&command.output),
@@ -20,7 +25,8 @@ fn output_of<'a>(verdict: &'a Verdict, check: &'a Check) -> Option<&'a str> {
     }
 }
 
-/// The verdict in the Test Anything Protocol, version 13: the `prove` of Debian 12 refuses 14.
+/// Formats a verdict in the Test Anything Protocol. The version is 13, because the `prove` of
+/// Debian 12 refuses version 14.
 pub(crate) fn tap(verdict: &Verdict) -> String {
     let mut tap = format!(
         "TAP version 13\n# {}, seed {}\n1..{}\n",
@@ -46,7 +52,7 @@ pub(crate) fn tap(verdict: &Verdict) -> String {
         if check.failure.is_none() && check.command.is_none() {
             continue;
         }
-        // A JSON string is a YAML string.
+        // The details are a YAML block. A JSON string is also a valid YAML string.
         let text = |text: &str| escape(&serde_json::Value::from(text).to_string()).into_owned();
         let _ = writeln!(tap, "  ---");
         if let Some(failure) = &check.failure {
@@ -63,7 +69,8 @@ pub(crate) fn tap(verdict: &Verdict) -> String {
     tap
 }
 
-/// The verdict as a JUnit XML document. The time of a check is the virtual time since the one before.
+/// Formats a verdict as a JUnit XML document. The duration of each test case is the virtual time
+/// since the previous check.
 pub(crate) fn junit(verdict: &Verdict) -> String {
     let name = xml_text(&verdict.name);
     let mut suite = TestSuite::new(&name);
@@ -94,7 +101,8 @@ pub(crate) fn junit(verdict: &Verdict) -> String {
     document.add_test_suite(suite);
     // Writing to a String cannot fail.
     let xml = document.to_string().unwrap_or_default();
-    // Scripts grep for the counts in the order of the first releases.
+    // Scripts grep for the counts, so keep their attributes in the order that the first releases
+    // wrote.
     let xml = xml.replace(
         &format!(r#" tests="{tests}" skipped="{skipped}" errors="0" failures="{failures}""#),
         &format!(r#" tests="{tests}" failures="{failures}" errors="0" skipped="{skipped}""#),
@@ -104,6 +112,8 @@ pub(crate) fn junit(verdict: &Verdict) -> String {
     })
 }
 
+/// Escapes control characters, and replaces line breaks and tabs by the placeholders of
+/// [`WHITE_SPACE`].
 fn xml_text(text: &str) -> String {
     let [(line_break, line_mark, _), (tab, tab_mark, _)] = WHITE_SPACE;
     let lines: Vec<_> = text.split(line_break).map(escape).collect();

@@ -70,12 +70,14 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
 }
 
 impl Arguments {
+    /// Reads the log into a timeline, which can be drawn as text or SVG.
     fn timeline(&self) -> anyhow::Result<Timeline> {
         let mut builder = Builder::new(self.shown()?);
         files::read_log(&self.log, |line, _| Ok(builder.add(&line.record)?))?;
         Ok(builder.finish(&self.title()))
     }
 
+    /// Reads the log, and returns the HTML page for `--html`.
     fn page(&self) -> anyhow::Result<String> {
         let mut page = html::Page::new(self.shown()?);
         files::read_log(&self.log, |line, _| {
@@ -93,6 +95,7 @@ impl Arguments {
             .into_owned()
     }
 
+    /// Returns the period of the log that `--since` and `--until` select.
     fn shown(&self) -> anyhow::Result<RangeInclusive<Duration>> {
         let shown = self.since.unwrap_or_default()..=self.until.unwrap_or(Duration::MAX);
         if shown.is_empty() {
@@ -101,6 +104,8 @@ impl Arguments {
         Ok(shown)
     }
 
+    /// Returns how to draw on this terminal. The options override its width, its locale and its
+    /// colors.
     fn style(&self) -> Style {
         let set = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
         let locale = ["LC_ALL", "LC_CTYPE", "LANG"].into_iter().find_map(set);

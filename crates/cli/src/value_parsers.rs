@@ -1,4 +1,4 @@
-//! Files, nodes and times on the command line.
+//! Parses the values of options that several subcommands have: paths, times and shell commands.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -9,15 +9,16 @@ use quorate_scenario::find_files;
 use quorate_scenario::is_empty_command;
 use quorate_scenario::parse_time;
 
-/// The longest timeout.
+/// The longest timeout that an option accepts, in seconds.
 const MAX_SECONDS: u64 = 1_000_000_000_000;
 
-/// A file, or the directory of a find, which stands for its file with this name.
+/// Returns a parser for a path. If the path is the directory of a find (a failure that a search has
+/// stored), the parser returns the file `name` in that directory.
 pub(crate) fn file_of_find(name: &'static str) -> impl TypedValueParser<Value = PathBuf> {
     PathBufValueParser::new().map(move |path| find_files::resolve(&path, name))
 }
 
-/// A timeout: a time, or a number of seconds.
+/// Parses a timeout such as `1m30s`, which must be above zero. A plain number means seconds.
 pub(crate) fn timeout(text: &str) -> anyhow::Result<Duration> {
     let time = text
         .parse()
@@ -32,13 +33,14 @@ pub(crate) fn timeout(text: &str) -> anyhow::Result<Duration> {
         })
 }
 
-/// A time in a log: a time, or a number of seconds.
+/// Parses a point in time, counted from the start of a run or log, such as `1m30s`. A plain number
+/// means seconds, and may have a fraction.
 pub(crate) fn moment(text: &str) -> anyhow::Result<Duration> {
     let time = parse_time(text).or_else(|| parse_time(&format!("{text}s")));
     time.context("expected a time like 90, 10.5s or 1m30s")
 }
 
-/// An interval: a time, or a number of milliseconds.
+/// Parses a polling interval between 10 ms and one hour. A plain number means milliseconds.
 pub(crate) fn interval(text: &str) -> anyhow::Result<Duration> {
     let time = text
         .parse()
@@ -49,7 +51,8 @@ pub(crate) fn interval(text: &str) -> anyhow::Result<Duration> {
     time.context("expected a time like 500ms or 2s, from 10ms to 1h")
 }
 
-/// A shell command that examines something. An empty one would always hold.
+/// Parses the shell command of a check or property. An empty command is refused, because it would
+/// always succeed.
 pub(crate) fn command(text: &str) -> Result<String, &'static str> {
     if is_empty_command(text) {
         return Err("expected a shell command");

@@ -1,4 +1,7 @@
-//! `quorate check`: judges a corosync.conf, and simulates the failures of its cluster.
+//! `quorate check`: validates a corosync.conf, and simulates the failures of its cluster.
+//!
+//! The crate `quorate-check` does the analysis. This module reads the files, prints the result, and
+//! chooses the exit status.
 
 mod report;
 
@@ -107,6 +110,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     })
 }
 
+/// Reads an input file. A file that cannot be read counts as an invalid argument.
 fn read(path: &Path) -> Result<SourceFile, CommandError> {
     let name = path.display().to_string();
     match quorate_conf::input::bytes(path) {
@@ -115,7 +119,8 @@ fn read(path: &Path) -> Result<SourceFile, CommandError> {
     }
 }
 
-/// The corosync.conf of this machine. Proxmox copies its own to corosync's, and lets only root read it.
+/// Returns the path of this machine's corosync.conf. On Proxmox the original is in `/etc/pve`,
+/// where only root can read it, and other users get the copy in `/etc/corosync`.
 fn installed_file() -> Result<PathBuf, CommandError> {
     let [proxmox, plain] = ["/etc/pve/corosync.conf", "/etc/corosync/corosync.conf"];
     let found = [proxmox, plain]

@@ -1,4 +1,8 @@
-//! The text of `quorate check`, for 80 columns.
+//! Formats the result of `quorate check` as text for 80 columns.
+//!
+//! The report has these parts, in this order: whether corosync accepts the file, the steps of an
+//! edit for `--from`, a summary of the cluster, advice and notes, and a table of the simulated
+//! failures.
 
 use quorate_check::{
     Assessment, COROSYNC, EditVerdict, Effect, Procedure, ReloadEffect, Sign, Statement, seconds,
@@ -7,16 +11,19 @@ use quorate_conf::{Advice, escape};
 use quorate_timeline::text::{Text, plural, wrap};
 
 const WIDTH: usize = 80;
-/// The number of errors, pieces of advice and notes that are shown.
+/// The maximum number of items in each list of errors, changes, advice or notes. The rest is only
+/// counted.
 const SHOWN: usize = 20;
-/// The width of the columns of the table, without the blanks between them.
+/// The widths of the four columns in the table of failures, without the spaces between them.
 const COLUMNS: [usize; 4] = [35, 19, 16, 6];
 
+/// The ANSI code for green text. The following codes are yellow, bold red and bold.
 const GOOD: &str = "32";
 const WARNING: &str = "33";
 const BAD: &str = "1;31";
 const TITLE: &str = "1";
 
+/// Returns the ANSI color for the effect that a failure has on the cluster.
 fn color(effect: Effect) -> &'static str {
     match effect {
         Effect::None => GOOD,
@@ -25,13 +32,14 @@ fn color(effect: Effect) -> &'static str {
     }
 }
 
-/// Lines whose colors can be turned off.
+/// The text of `quorate check` while it is being built, with or without colors.
 struct Report {
     text: Text,
     has_colors: bool,
 }
 
 impl Report {
+    /// Appends a line that consists of parts, each with its ANSI color.
     fn line(&mut self, parts: &[(&str, String)]) {
         let parts = parts.iter().map(|(color, part)| {
             let color = if self.has_colors { *color } else { "" };
@@ -40,11 +48,13 @@ impl Report {
         self.text.colored_line(&parts.collect::<Vec<_>>());
     }
 
-    /// Text below a mark, with a hanging indent.
+    /// Appends a list item: a colored mark such as `!` or `1.`, and text that is wrapped with a
+    /// hanging indent.
     fn item(&mut self, color: &str, mark: &str, text: &str) {
         let mut mark = format!("  {mark} ");
         let indent = " ".repeat(mark.chars().count());
-        // An option stays on the line of its command. The text is escaped, so it contains no NUL.
+        // Keep an option on the line of its command, by hiding the space before the option as a
+        // NUL. The escaped text contains no other NUL.
         for line in wrap(&escape(text).replace(" -", "\0-"), WIDTH - indent.len()) {
             let line = line.replace('\0', " ");
             self.line(&[
@@ -54,12 +64,14 @@ impl Report {
         }
     }
 
+    /// Appends a blank line and the title of a section.
     fn title(&mut self, title: &str) {
         self.line(&[]);
         self.line(&[(TITLE, title.to_owned())]);
     }
 }
 
+/// Returns the whole text that `quorate check` prints for an assessment.
 pub(super) fn report(verdict: &Assessment, has_colors: bool) -> Text {
     let mut report = Report {
         text: Text::default(),
@@ -100,6 +112,8 @@ pub(super) fn report(verdict: &Assessment, has_colors: bool) -> Text {
 }
 
 impl Report {
+    /// Appends a list of statements about the cluster, each marked as good, bad, uncertain or
+    /// neutral.
     fn statements(&mut self, statements: &[Statement]) {
         for statement in statements {
             let (color, mark) = match statement.sign {
@@ -112,6 +126,8 @@ impl Report {
         }
     }
 
+    /// Appends the sections for `--from`: the changed keys, and the steps that apply the changes
+    /// safely.
     fn edit(&mut self, edit: &EditVerdict) {
         self.title(&format!("Changes from {}", edit.from));
         let is_refused = edit
@@ -158,7 +174,8 @@ impl Report {
         self.statements(&rest);
     }
 
-    /// The verdict, and the errors.
+    /// Appends the line that says whether corosync accepts the file, and then the errors in the
+    /// file.
     fn errors(&mut self, verdict: &Assessment) {
         let Assessment { file, errors, .. } = verdict;
         let (color, text) = if verdict.valid {
@@ -198,6 +215,7 @@ impl Report {
         }
     }
 
+    /// Appends the number of omitted items, if a list of this length was too long to show in full.
     fn more(&mut self, items: usize) {
         if items > SHOWN {
             self.item(
@@ -208,6 +226,7 @@ impl Report {
         }
     }
 
+    /// Appends a section with advice or notes, unless `items` is empty.
     fn advice(&mut self, title: &str, (color, mark): (&str, &str), items: &[Advice]) {
         if !items.is_empty() {
             self.title(title);
@@ -229,6 +248,8 @@ impl Report {
         self.more(items.len());
     }
 
+    /// Appends a row to the table of failures. The row takes as many lines as its longest wrapped
+    /// cell.
     fn table_line(&mut self, color: &str, cells: [&str; 4]) {
         let mut columns =
             [0, 1, 2, 3].map(|column| wrap(cells[column], COLUMNS[column]).into_iter());

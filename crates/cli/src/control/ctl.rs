@@ -1,4 +1,7 @@
 //! `quorate ctl`: controls a served cluster.
+//!
+//! Each subcommand becomes a request on the cluster's control socket. Most requests carry an
+//! [`Operation`], so they have the same effect as the corresponding step of a scenario.
 
 use std::time::Duration;
 
@@ -10,8 +13,8 @@ use quorate_scenario::{
     self as scenario, DaemonState, DeviceAction, ExpectedVotes, Key, NodeNames, Operation, Votes,
 };
 
-use super::{ALL_EVENTS, ClusterSelection, NO_EVENTS, status_page};
 use super::ctl_commands::{self, Command, Device, Switch};
+use super::{ALL_EVENTS, ClusterSelection, NO_EVENTS, status_page};
 use crate::exit::{CommandError, Exit};
 use crate::output;
 
@@ -27,7 +30,8 @@ pub(crate) struct Ctl {
     command: Command,
 }
 
-/// The default time for the reply to `stop`, which waits for the programs to end.
+/// How long `quorate ctl stop` waits for its reply, unless `QUORATE_TIMEOUT_MS` is set. The reply
+/// is slow, because the cluster first waits for its programs to end.
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 
 const HELP: &str = "\
@@ -46,7 +50,8 @@ Examples:
 
 pub(crate) fn ctl(arguments: &Ctl) -> Result<Exit, CommandError> {
     if let Command::List = arguments.command {
-        // A server that was killed has left its directory.
+        // List only the clusters that answer, because a server that was killed leaves its directory
+        // behind.
         let names = ClusterName::all()
             .into_iter()
             .filter(|name| Client::find(name, super::timeout()).is_ok());
@@ -81,7 +86,8 @@ fn stop(client: Client) -> Result<Exit, CommandError> {
     })
 }
 
-/// The command line, for error messages.
+/// Returns the words after `ctl` on the command line, without `--name`, as a prefix for error
+/// messages.
 fn command_line() -> String {
     let words = std::env::args_os().map(|word| word.to_string_lossy().into_owned());
     let mut rest = words.skip_while(|word| word != "ctl").skip(1);
@@ -97,6 +103,7 @@ fn command_line() -> String {
     words.trim_end().to_owned()
 }
 
+/// Sends the request for any subcommand but `list` and `stop`, and waits for the reply.
 fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
     let mut nodes = NodeResolver(&mut client);
     let change = |operation| Request::from(&operation);
@@ -224,6 +231,7 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
             files: Default::default(),
         },
     };
+    // `step` reports in this way that there was no event to advance to.
     match client.ask(&request)? {
         Reply::Done {
             happened: false, ..
@@ -232,10 +240,13 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
     }
 }
 
-/// Reads the nodes of arguments. It asks the cluster only for names.
+/// Converts the nodes on the command line, given as ids or names, to node ids. Asks the cluster for
+/// its node names only if an argument cannot be parsed without them.
 struct NodeResolver<'a>(&'a mut Client);
 
 impl NodeResolver<'_> {
+    /// Calls the parser `read` without node names, and if that fails, again with the cluster's
+    /// names.
     fn read<T>(
         &mut self,
         read: impl Fn(&NodeNames) -> Result<T, quorate_scenario::NodeNameError>,
@@ -246,16 +257,19 @@ impl NodeResolver<'_> {
         })
     }
 
+    /// Resolves an argument that names a single node.
     fn one(&mut self, word: &str) -> Result<NodeId, CommandError> {
         self.read(|names| names.node(word).map(NodeId))
     }
 
+    /// Resolves arguments that each name a list of nodes, such as `2,3` or `2-4`.
     fn lists(&mut self, words: &[String]) -> Result<Vec<Vec<NodeId>>, CommandError> {
         let list =
             |names: &NodeNames, word| Ok(names.list(word)?.into_iter().map(NodeId).collect());
         self.read(|names| words.iter().map(|word| list(names, word)).collect())
     }
 
+    /// Resolves all node arguments of a subcommand into one list.
     fn all(&mut self, list: &ctl_commands::Nodes) -> Result<Vec<NodeId>, CommandError> {
         Ok(self.lists(&list.nodes)?.concat())
     }

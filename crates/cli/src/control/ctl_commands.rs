@@ -1,4 +1,5 @@
-//! The subcommands of `quorate ctl`.
+//! Declares the subcommands of `quorate ctl` and their arguments. The doc comments are the help
+//! text.
 
 use std::path::PathBuf;
 
@@ -216,6 +217,7 @@ pub(super) enum Switch {
     Off,
 }
 
+/// Parses a time such as `1.5s`, and returns it in microseconds.
 fn time(text: &str) -> anyhow::Result<u64> {
     let time = quorate_scenario::parse_time(text);
     let micros = time.and_then(|time| u64::try_from(time.as_micros()).ok());

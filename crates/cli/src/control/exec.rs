@@ -1,4 +1,9 @@
-//! `quorate exec` and `quorate env`: programs on the nodes of a served cluster.
+//! `quorate exec` and `quorate env`: connect the user's programs to a node of a served cluster.
+//!
+//! A program belongs to a simulated node if its environment loads the preload library and names the
+//! node's directory. `exec` starts a program in such an environment, and inside the node's
+//! namespaces if the node has any. `env` only prints the variables, so it can neither enter
+//! namespaces nor confine programs.
 
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
@@ -59,7 +64,8 @@ pub(crate) struct Env {
     json: bool,
 }
 
-/// The directory of a node.
+/// Returns the directory that contains a node's sockets. `node` is an id or a name, and defaults to
+/// the first node of the cluster.
 fn run_dir(cluster: &ClusterSelection, node: Option<&String>) -> Result<PathBuf, CommandError> {
     let mut client = cluster.connect()?;
     let node = match node.map(|word| (word, word.parse())) {
@@ -84,9 +90,11 @@ pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
     let run_dir = run_dir(&arguments.cluster, arguments.node.as_ref())?;
     let cluster = cluster_directory(&run_dir);
     let entry = NodeEntry::new(&run_dir, arguments.libraries)?;
-    // A run has confined all its programs together, and reports on them.
+    // Inside a `quorate run`, the run has already confined all its programs together, and itself
+    // reports the programs that the preload library could not be loaded into.
     let not_preloaded = (!is_run(cluster)).then(|| {
-        // No abstract socket of the machine is in the network of a private node.
+        // A private node has its own network namespace, where no abstract socket of the machine is
+        // reachable.
         if !is_private(&run_dir) {
             arguments.confinement.apply();
         }
@@ -98,6 +106,7 @@ pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
             .map(Exit::Program)
             .map_err(|error| CommandError::not_executed(&arguments.words[0], error));
     }
+    // If the user wants Quorate's libraries, warn afterwards of programs that have used corosync's.
     let originals = match arguments
         .libraries
         .unwrap_or_else(|| libraries::chosen(cluster))
@@ -152,12 +161,13 @@ pub(crate) fn env(arguments: &Env) -> Result<Exit, CommandError> {
     }
     let lines = variables
         .map(|(name, value)| [b"export ", name.as_bytes(), b"=", &quoted(&value), b"\n"].concat());
-    // For a shell, and so not escaped.
+    // A shell reads these lines, so control characters in them must not be escaped.
     output::print_bytes(&lines.concat())?;
     Ok(Exit::Success)
 }
 
-/// Quotes a value for POSIX shells.
+/// Quotes a value for POSIX shells. Unlike shlex, this function always adds quotes, so that the
+/// lines of `quorate env` keep one form that scripts can parse.
 fn quoted(value: &OsStr) -> Vec<u8> {
     let parts: Vec<_> = value
         .as_encoded_bytes()

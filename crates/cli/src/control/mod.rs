@@ -1,4 +1,8 @@
-//! `quorate ctl`, `quorate env`, `quorate exec`: use and control of served clusters.
+//! The clients of a running test cluster: `quorate ctl`, `quorate exec` and `quorate env`.
+//!
+//! A cluster of `quorate serve` or `quorate run` has a directory with a control socket, and with a
+//! subdirectory for each node. This file finds that directory and connects to the socket, which
+//! `quorate fence` and `quorate watch` need too.
 
 mod ctl;
 mod ctl_commands;
@@ -18,11 +22,13 @@ use quorate_scenario::message::ErrorKind;
 use crate::exit::{CommandError, Exit};
 use quorate_spawn::environment::own_run_dir;
 
-/// How long a server may take to reply, unless QUORATE_TIMEOUT_MS is set.
+/// How long the command waits for a reply of a cluster, unless `QUORATE_TIMEOUT_MS` is set.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The argument of [`Client::status`] that requests all events which the cluster still has.
 pub(crate) const ALL_EVENTS: u64 = 0;
 
+/// The argument of [`Client::status`] that requests only the state, without any event.
 pub(crate) const NO_EVENTS: u64 = u64::MAX;
 
 /// Selects a served cluster.
@@ -34,11 +40,13 @@ pub(crate) struct ClusterSelection {
 }
 
 impl ClusterSelection {
-    /// Whether the command line names the cluster.
+    /// Returns whether the command line names the cluster by `--name`.
     pub(crate) fn is_named(&self) -> bool {
         self.name.is_some()
     }
 
+    /// Connects to the control socket of the cluster that `--name` names. Without that option,
+    /// connects to the cluster in which this command runs, or else to the served cluster `default`.
     pub(crate) fn connect(&self) -> Result<Client, ClientError> {
         let timeout = timeout();
         if let Some(name) = &self.name {
@@ -48,26 +56,30 @@ impl ClusterSelection {
             return Client::find(&ClusterName::default(), timeout);
         };
         let directory = cluster_directory(&run_dir);
-        // The timeout would pass in the virtual time of a run, whose end ends this command anyway.
+        // Inside a run, the timeout would expire in virtual time. The end of the run ends this
+        // command anyway.
         let timeout = if is_run(directory) { None } else { timeout };
         Client::connect(directory, timeout)
     }
 }
 
+/// Returns the directory of a cluster, given the directory of one of its nodes.
 fn cluster_directory(run_dir: &Path) -> &Path {
     run_dir.parent().unwrap_or(run_dir)
 }
 
-/// Whether this is the directory of a `quorate run`, not that of a served cluster.
+/// Returns whether a cluster's directory belongs to a `quorate run`, rather than to a
+/// `quorate serve`.
 fn is_run(directory: &Path) -> bool {
     ClusterName::of_directory(directory).is_none()
 }
 
-/// The timeout for replies of a server or of corosync.
+/// Returns how long to wait for a reply of a test cluster or of corosync.
 pub(crate) fn timeout() -> Option<Duration> {
     timeout_or(TIMEOUT)
 }
 
+/// Returns the timeout that `QUORATE_TIMEOUT_MS` sets, or else `default`.
 fn timeout_or(default: Duration) -> Option<Duration> {
     let options = Options::from_environment().ok();
     options

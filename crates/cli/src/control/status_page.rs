@@ -1,4 +1,7 @@
-//! The page of a served cluster.
+//! Builds the page with which `quorate ctl status` and `quorate watch` show a served cluster.
+//!
+//! A real corosync reveals only one node's view. A served cluster reports the state of all its
+//! nodes, so this page shows each node's own ring, votes and programs.
 
 use std::collections::BTreeMap;
 
@@ -9,10 +12,11 @@ use ratatui::style::Style;
 
 use crate::page::{ABSENT, BAD, GOOD, PLAIN, Page, Row, WARNING};
 
-/// The number of failed expectations shown.
+/// The maximum number of failed expectations that the page lists. Further failures are only
+/// counted.
 const MAX_FAILURES: usize = 3;
 
-/// The page of a cluster.
+/// Converts the status that a served cluster has reported to a page.
 pub(crate) fn page(status: &Status) -> Page {
     let mut programs: BTreeMap<u32, Vec<String>> = BTreeMap::new();
     for connection in &status.connections {
@@ -52,11 +56,13 @@ pub(crate) fn page(status: &Status) -> Page {
     }
 }
 
-/// `12.345678 s`
+/// Formats a time in microseconds as seconds, as in `12.345678 s`.
 fn seconds(time_us: u64) -> String {
     format!("{}.{:06} s", time_us / 1_000_000, time_us % 1_000_000)
 }
 
+/// Returns `NAME(PID)` for the process of a connection, or only the process id if the name is
+/// unknown.
 fn program_name(connection: &Connection) -> String {
     match connection.program.as_str() {
         "" => connection.process.to_string(),
@@ -64,6 +70,8 @@ fn program_name(connection: &Connection) -> String {
     }
 }
 
+/// Returns the lines above the nodes: the number of quorate nodes, the partitions, the remaining
+/// steps and the failures.
 fn summary(status: &Status) -> Vec<(Style, String)> {
     let up = status
         .nodes
@@ -100,6 +108,7 @@ fn summary(status: &Status) -> Vec<(Style, String)> {
     summary
 }
 
+/// Returns the row of one node. `width` is the width of the column with the node ids.
 fn row(node: &NodeStatus, width: usize, programs: &str) -> Row {
     let (id, running) = (node.id, node.running.as_str());
     if node.state() == DaemonState::Down {
@@ -123,7 +132,7 @@ fn row(node: &NodeStatus, width: usize, programs: &str) -> Row {
         Some(device) if device.casts_vote => "votes",
         Some(_) => "no vote",
     };
-    // As corosync's tools print it.
+    // corosync's tools print a ring's id in hexadecimal too.
     let ring = format!("{:x}.{:x}", node.ring.node, node.ring.seq);
     Row {
         style,

@@ -1,8 +1,9 @@
-//! Writes files into a directory that may also contain the user's files.
+//! Writes the files of an export into a directory that may also contain the user's files.
 //!
-//! An export replaces only files that still match the [`List`] of an earlier export. It checks all
-//! files first, then writes them under temporary names, and renames them last.
-//! So a conflict or a full disk changes no file, and running programs keep the libraries that they have mapped.
+//! An export replaces only files that still match the [`Manifest`] of an earlier export. It first
+//! checks all files, then writes the new contents under temporary names, and renames them last. So
+//! a conflict or a full disk changes no file, and running programs keep the libraries that they
+//! have mapped.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -14,16 +15,17 @@ use quorate_spawn::embedded::EXPORT_LIST;
 
 use super::manifest::Manifest;
 
-/// What a file is to contain.
+/// The kind and the content of a file that `quorate export` writes.
 pub(super) enum Content {
     Text(String),
     Executable(Vec<u8>),
+    /// A symbolic link to the library with this file name.
     Link(&'static str),
 }
 
-/// A file of the export.
+/// A file that `quorate export` writes: its path and its content.
 pub(super) struct Entry {
-    /// The path relative to the directory.
+    /// The path of the file, relative to the directory of the export.
     name: String,
     content: Content,
 }
@@ -40,7 +42,9 @@ impl Entry {
         Self::new(directory, file, Content::Text(text.to_owned()))
     }
 
-    /// Whether an earlier export has written this file. `cp -rL` and zip turn a link into a copy.
+    /// Returns whether `file` is unchanged since an earlier export has written it. In place of a
+    /// symbolic link, a copy of the link's target counts too, because `cp -rL` and zip turn links
+    /// into copies.
     fn is_listed(&self, manifest: &Manifest, file: &Path) -> bool {
         manifest.describes(&self.name, file)
             || matches!(self.content, Content::Link(target) if manifest.describes(&format!("lib/{target}"), file))
@@ -56,6 +60,7 @@ impl Content {
         }
     }
 
+    /// Returns whether `file` already has this content.
     fn is_in(&self, file: &Path) -> bool {
         match self {
             Self::Text(_) | Self::Executable(_) => {
@@ -67,6 +72,7 @@ impl Content {
         }
     }
 
+    /// Creates a new file or symbolic link with this content. Fails if the path exists.
     fn create(&self, file: &Path) -> io::Result<()> {
         let create = |mode| {
             File::options()
@@ -83,7 +89,8 @@ impl Content {
     }
 }
 
-/// Makes the directory `root` contain the entries.
+/// Writes the entries and a new manifest below `root`. Fails without changing any file if an entry
+/// would overwrite a file of the user.
 pub(super) fn update(root: &Path, entries: &[Entry]) -> anyhow::Result<()> {
     let manifest_file = root.join("lib").join(EXPORT_LIST);
     let earlier = Manifest::read(&manifest_file).ok_or_else(|| conflict(&manifest_file))?;
@@ -93,7 +100,8 @@ pub(super) fn update(root: &Path, entries: &[Entry]) -> anyhow::Result<()> {
     for entry in entries {
         let file = root.join(&entry.name);
         let is_ours = file.symlink_metadata().is_err() || entry.is_listed(&earlier, &file);
-        // An equal file that someone else has installed, such as the command, does not become ours.
+        // A file that someone else has installed, such as the command, stays out of the manifest
+        // even if its content is equal. A later export therefore does not replace that file.
         if is_ours {
             manifest.add(&entry.name, entry.content.bytes());
         }
@@ -113,6 +121,7 @@ pub(super) fn update(root: &Path, entries: &[Entry]) -> anyhow::Result<()> {
     staged.into_iter().try_for_each(StagedFile::publish)
 }
 
+/// Returns the error for an existing file that the export must not overwrite.
 fn conflict(file: &Path) -> anyhow::Error {
     anyhow!(
         "{} is not an unchanged file of an earlier export, so nothing was written; move that file, or choose another directory",
@@ -120,7 +129,8 @@ fn conflict(file: &Path) -> anyhow::Error {
     )
 }
 
-/// A file under a temporary name. Dropping the draft removes that file.
+/// A file that has been written under a temporary name, and is not yet renamed to its final name.
+/// Dropping the value removes the temporary file.
 struct StagedFile {
     temporary: PathBuf,
     file: PathBuf,
@@ -141,6 +151,7 @@ impl StagedFile {
         Ok(staged)
     }
 
+    /// Renames the file to its final name, which replaces an older version atomically.
     fn publish(self) -> anyhow::Result<()> {
         fs::rename(&self.temporary, &self.file).with_context(|| self.file.display().to_string())
     }
@@ -148,7 +159,7 @@ impl StagedFile {
 
 impl Drop for StagedFile {
     fn drop(&mut self) {
-        // A published draft has no temporary file.
+        // This fails harmlessly if the file has been renamed.
         let _ = fs::remove_file(&self.temporary);
     }
 }

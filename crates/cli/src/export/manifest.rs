@@ -1,7 +1,8 @@
-//! The list of an export's files, by which a later export tells them from the user's files.
+//! The manifest of an export, by which a later export tells its own files from the user's files.
 //!
-//! A line has a file's name, its size and a checksum, so it stays true in a copy of the directory.
-//! Release 0.1.1 wrote the modification time in place of the checksum.
+//! Each line has a file's name, its size and a checksum, so the manifest stays valid in a copy of
+//! the directory. Release 0.1.1 wrote the modification time in place of the checksum, and such
+//! lines are accepted too.
 
 use std::fs;
 use std::hash::Hasher as _;
@@ -11,9 +12,10 @@ use std::path::Path;
 
 use fnv::FnvHasher;
 
-/// How the list of every release begins.
+/// The text with which a manifest begins in every release.
 const SIGNATURE: &str = "# 'quorate export' wrote these files";
 
+/// The text of the file that lists what `quorate export` has written into a directory.
 pub(super) struct Manifest(String);
 
 impl Manifest {
@@ -23,7 +25,8 @@ impl Manifest {
         ))
     }
 
-    /// The list in a file, which may be missing. `None` if the file is something else.
+    /// Reads a manifest. Returns an empty manifest if the file is missing, and `None` if the file
+    /// is unreadable or is not a manifest.
     pub(super) fn read(file: &Path) -> Option<Self> {
         if file.symlink_metadata().is_err() {
             return Some(Self::new());
@@ -41,14 +44,15 @@ impl Manifest {
         self.0 += "\n";
     }
 
-    /// Whether `file` is what an export has written under this name.
+    /// Returns whether `file` is unchanged since an export has listed it under `name`.
     pub(super) fn describes(&self, name: &str, file: &Path) -> bool {
         let (Some(content), Ok(found)) = (content_of(file), file.symlink_metadata()) else {
             return false;
         };
         let by_content = line(name, &content);
         let mut by_time = format!("{name} {} {}.", found.len(), found.mtime());
-        // tar keeps only whole seconds.
+        // tar keeps only whole seconds, so a time without nanoseconds matches any fraction in the
+        // manifest.
         if found.mtime_nsec() != 0 {
             by_time += &format!("{:09}", found.mtime_nsec());
         }
@@ -58,13 +62,15 @@ impl Manifest {
     }
 }
 
+/// Returns the manifest's line for a file with this name and content.
 fn line(name: &str, content: &[u8]) -> String {
     let mut checksum = FnvHasher::default();
     checksum.write(content);
     format!("{name} {} {:016x}", content.len(), checksum.finish())
 }
 
-/// The target of a link, or the content of a regular file. Reading a FIFO could block.
+/// Returns the target of a symbolic link, or the content of a regular file. Other files give
+/// `None`, because reading a FIFO could block.
 fn content_of(file: &Path) -> Option<Vec<u8>> {
     match file.read_link() {
         Ok(target) => Some(target.into_os_string().into_vec()),

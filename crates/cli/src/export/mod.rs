@@ -1,4 +1,9 @@
-//! `quorate export`: writes the libraries that the command carries into a directory, with all that a C program needs.
+//! `quorate export`: writes the libraries that are embedded in the command into a directory,
+//! together with everything else that a C program needs.
+//!
+//! The directory gets the layout of an installation prefix: `bin`, `include`, `lib` and
+//! `share/man`. This file lists what belongs there, and `directory` writes it without harming the
+//! user's files.
 
 mod directory;
 mod manifest;
@@ -15,7 +20,7 @@ use crate::output;
 use directory::{Content, Entry};
 use prefix::Prefix;
 
-/// The newest corosync release whose API the libraries provide, as in the Makefile.
+/// The newest corosync release whose API the libraries provide. The Makefile has the same number.
 const COROSYNC_VERSION: &str = "3.1.10";
 
 /// Write Quorate's C libraries, headers and pkg-config files into a directory.
@@ -59,7 +64,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     Ok(Exit::Success)
 }
 
-/// The libraries, with the links `libNAME.so.8` and `libNAME.so` for a file `libNAME.so.8.1.0`.
+/// Returns the embedded libraries and their symbolic links. For example, `libNAME.so.8.1.0` gets
+/// the links `libNAME.so.8` and `libNAME.so`.
 fn libraries() -> Result<Vec<Entry>, CommandError> {
     let mut entries = Vec::new();
     for (file, bytes) in embedded::libraries() {
@@ -78,13 +84,15 @@ fn libraries() -> Result<Vec<Entry>, CommandError> {
     Ok(entries)
 }
 
-/// The manual pages. A page that describes several functions is included by a page for each of them.
+/// Returns the manual pages. If a page describes several functions, each further function gets a
+/// small page that includes the real one.
 fn manual() -> Vec<Entry> {
     let mut entries = Vec::new();
     for (file, text) in embedded::MANUAL {
         let (own_name, section) = file.rsplit_once('.').expect("a page has a section");
         let directory = format!("share/man/man{section}");
         entries.push(Entry::text(&directory, file, text));
+        // The line after `.SH NAME` has the form `first, second \- description`.
         let summary = text.lines().skip_while(|line| *line != ".SH NAME").nth(1);
         let (names, _) = summary
             .and_then(|line| line.split_once(" \\-"))
@@ -98,6 +106,7 @@ fn manual() -> Vec<Entry> {
     entries
 }
 
+/// Replaces the `@NAME@` placeholders in the template of a pkg-config file.
 fn fill_in(template: &str, prefix: &str) -> String {
     let log_directory = if Path::new("/etc/debian_version").exists() {
         "/var/log/corosync"

@@ -1,19 +1,24 @@
-//! The directory of an export, as pkg-config, the compiler and the dynamic linker have to name it.
+//! Validates and formats the path of an export's directory, for pkg-config, the compiler and the
+//! dynamic linker.
 //!
-//! All three skip a directory that they cannot find, and then silently take corosync's library.
+//! Each of these tools gives some characters in a path a special meaning. All three skip a
+//! directory that they cannot find, and then silently take corosync's library in place of
+//! Quorate's. So a path that cannot work is refused, and a path that works only in some cases
+//! causes a warning.
 
 use std::io;
 use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context as _, anyhow};
 
-/// One of those tools would misread a path that contains one of these characters.
+/// The characters that pkg-config, the compiler or the dynamic linker would misread in a path.
 const REFUSED: &str = ":;,$#\"'\\";
 
-/// pkg-config prints a backslash before every byte except these, and ASCII's letters and digits.
+/// The punctuation that pkg-config prints unchanged. It puts a backslash before every other byte
+/// that is not an ASCII letter or digit.
 const UNESCAPED: &str = "/._-+=@^~()";
 
-/// An absolute path without `..`.
+/// The directory of an export, as an absolute path without `..` that the build tools can use.
 pub(super) struct Prefix(String);
 
 impl Prefix {
@@ -35,11 +40,12 @@ impl Prefix {
         Path::new(&self.0)
     }
 
+    /// Returns the path as the value of `prefix` in a pkg-config file.
     pub(super) fn for_pkgconfig(&self) -> String {
         self.0.trim_end_matches('/').replace(' ', "\\ ")
     }
 
-    /// Warns of a path that works in a Makefile, but not in a shell's `$(pkg-config …)`.
+    /// Returns a warning if the path works in a Makefile, but not in a shell's `$(pkg-config …)`.
     pub(super) fn warning(&self) -> Option<String> {
         let path = &self.0;
         let escaped = path
@@ -57,15 +63,17 @@ impl Prefix {
         ))
     }
 
-    /// The command that makes a shell use the export. `man` finds the pages by `PATH`.
+    /// Returns the command that makes a shell use the export. The command needs no `MANPATH`,
+    /// because `man` finds the pages through `PATH`.
     pub(super) fn shell_line(&self) -> String {
         let path = shlex::try_quote(&self.0).expect("the path has no control characters");
         format!("export PKG_CONFIG_PATH={path}/lib/pkgconfig PATH={path}/bin:\"$PATH\"")
     }
 }
 
-/// Resolves `..`, which would stop working when the directory before it is removed. Symbolic links
-/// stay where possible, because the user may have made one to avoid a special character.
+/// Makes a path absolute and resolves each `..`, which would stop working when the directory before
+/// it is removed. Symbolic links stay where possible, because the user may have made a link to
+/// avoid a special character.
 fn without_parents(path: &Path) -> io::Result<PathBuf> {
     let mut resolved = PathBuf::new();
     for component in std::path::absolute(path)?.components() {

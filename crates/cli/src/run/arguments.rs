@@ -1,4 +1,7 @@
-//! The arguments of `quorate run`.
+//! Declares the arguments of `quorate run`, and turns them into a [`Plan`].
+//!
+//! Making the plan reads all files and finds all mistakes in the arguments, before any node or
+//! program starts.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
@@ -155,25 +158,26 @@ impl From<Pace> for quorate_schedule::Pace {
     }
 }
 
-/// What to run, after all files have been read.
+/// Everything that `quorate run` needs to start, after its files have been read and its arguments
+/// validated.
 #[derive(Debug)]
 pub(super) struct Plan {
     pub(super) scenario: Scenario,
-    /// The differences from a recording.
+    /// With `--replay`, the places in which the simulation cannot reproduce the recording.
     pub(super) deviations: Vec<Deviation>,
-    /// The main program first.
+    /// All programs to start, with the main program first.
     pub(super) programs: Vec<Spec>,
     pub(super) pace: quorate_schedule::Pace,
-    /// With `--real`.
+    /// The corosync executable for `--real`, or `None` if the nodes are simulated.
     pub(super) corosync: Option<quorate_real::Corosync>,
     pub(super) options: RunOptions,
     pub(super) debugging: Option<Debugging>,
-    /// The working directory, if it has to change.
+    /// The directory in which the programs run, if that is not the working directory.
     pub(super) directory: Option<PathBuf>,
 }
 
 impl Arguments {
-    /// Reads the files and validates the arguments.
+    /// Reads the scenario or the recording, validates the arguments, and decides what to run.
     pub(super) fn plan(&self) -> anyhow::Result<Plan> {
         let (mut scenario, mut inputs, deviations, recorded) = match &self.replay {
             None => {
@@ -197,12 +201,15 @@ impl Arguments {
         let names = NodeNames::of_config(&scenario.config);
         let placement = self.programs.place(&mut scenario, recorded)?;
         let main_node = placement.node;
+        // A program on the command line is relative to the user's working directory, which must
+        // then stay.
         let is_typed = placement.typed.is_some();
         let directory = if is_typed { None } else { directory };
         let mut foreground = distribute_programs(placement, &mut scenario);
         let stops_at_end = self.stop_at_end || scenario.main.is_some();
         if let (Some(main), false) = (foreground.first_mut(), stops_at_end) {
-            // Only the exit of the main program's first process can end such a run.
+            // Only the exit of the main program's first process can end such a run, so do not wait
+            // for processes that it leaves in the background.
             main.leftovers = Leftovers::End;
         }
         let programs = specs(&scenario, foreground)?;
@@ -221,6 +228,8 @@ impl Arguments {
         if let Some(keep) = &self.keep {
             validate_keep(keep, &scenario, self.real.real)?;
         }
+        // By default, skip idle time if there are steps to get through, or if the run needs virtual
+        // time.
         let is_virtual = scenario.schedule.is_seeded()
             || scenario.operations().any(Operation::requires_virtual_time);
         let default_pace = if (has_steps || is_virtual) && !self.real.real {
@@ -233,7 +242,7 @@ impl Arguments {
         } else {
             self.pace.unwrap_or(default_pace)
         };
-        // The same in both runs of --check-determinism.
+        // Fix the date here, so that both runs of `--check-determinism` start at the same date.
         scenario.date.get_or_insert_with(SystemTime::now);
         Ok(Plan {
             corosync: self.real.corosync(&scenario)?,
@@ -257,6 +266,7 @@ impl Arguments {
         })
     }
 
+    /// Reads the file of `--replay`, and derives a scenario that reproduces the recorded events.
     fn read_recording(&self, file: &Path) -> anyhow::Result<Replay> {
         let name = file.display().to_string();
         let lines = crate::files::read_recording(file)?;
@@ -273,6 +283,9 @@ impl Arguments {
     }
 }
 
+/// Returns the programs of the command line that run in the foreground, with the main program
+/// first. If `--node` names several nodes, adds all programs to `scenario` as `[[program]]` entries
+/// instead, and returns none.
 fn distribute_programs(placement: Placement, scenario: &mut Scenario) -> Vec<Spec> {
     let words = placement.words;
     let others = placement.others.into_iter();

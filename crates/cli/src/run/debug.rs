@@ -1,4 +1,4 @@
-//! The arguments `--debug` and `--debugger`.
+//! Parses the arguments `--debug` and `--debugger`, which attach a debugger to a program of a run.
 
 use anyhow::{Context as _, anyhow};
 use quorate_engine::NodeId;
@@ -29,6 +29,8 @@ pub(super) struct DebugArguments {
 }
 
 impl DebugArguments {
+    /// Parses `--debug NODE[:NAME][@TIME]`, and checks it against the programs of the run. Returns
+    /// `None` without that option.
     pub(super) fn debugging(
         &self,
         names: &NodeNames,
@@ -38,7 +40,8 @@ impl DebugArguments {
             return Ok(None);
         };
         let (target, time) = text.rsplit_once('@').unwrap_or((text, "0"));
-        // The name of a node may be an IPv6 address.
+        // A colon separates the program's name, unless the whole text names a node, as an IPv6
+        // address can.
         let (node, name) = match target.rsplit_once(':') {
             Some((node, name)) if !name.is_empty() && names.node(target).is_err() => {
                 (node, Some(name.to_owned()))
@@ -62,7 +65,8 @@ impl DebugArguments {
     }
 }
 
-/// Names `--debug` if the run was started in a debugger, where no breakpoint of the program is hit.
+/// Recommends `--debug` if gdb or lldb is attached to this command. The program runs in another
+/// process, so such a debugger would never hit the program's breakpoints.
 pub(super) fn advise_if_debugged(node: NodeId) {
     let own = std::process::id();
     let tracer = process::tracer(own, own)

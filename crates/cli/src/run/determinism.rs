@@ -1,7 +1,16 @@
-//! Compares two runs, and names the cause of a difference.
+//! Compares the two runs of `--check-determinism`, and guesses the cause of a difference.
 //!
-//! Virtual time is the same in every run while one program runs after another. What programs do at
-//! the same virtual time has an order only in real time.
+//! Two runs have the same events as long as only one program acts at a time. If several programs
+//! act at the same virtual time, real time decides their order, and the events can differ.
+//!
+//! The first different event often lies far from its cause. So the scheduler also records
+//! *activities*: when each program connects, waits and continues. [`cause`] tries these
+//! explanations, in this order:
+//!
+//! * A program has used real time, or has escaped the seeded order of threads.
+//! * With a seeded schedule, the threads were woken in a different order.
+//! * Up to the time of the different event, a program did something in only one of the runs.
+//! * Several programs connected at the time of the different event.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,15 +21,20 @@ use quorate_schedule::{Activity, ActivityKind, WallClockNotice};
 /// daemons.
 #[derive(Debug, Default)]
 pub(super) struct Trace {
-    /// The event log, with the virtual time of each event.
+    /// The virtual time and the JSON line of each event of the run.
     pub(super) events: Vec<(Duration, String)>,
+    /// When each program has connected to corosync, begun a wait, or continued.
     pub(super) activities: Vec<Activity>,
+    /// The warnings about programs that have used real time, or have escaped the seeded order of
+    /// threads.
     pub(super) notices: Vec<WallClockNotice>,
-    /// The logs of real daemons by file name, unless `--keep` saves them anyway.
+    /// The file name and content of each real daemon's log. Empty if `--keep` saves the logs
+    /// anyway.
     pub(super) daemon_logs: Vec<(String, Vec<u8>)>,
 }
 
-/// The first event in which two runs differ, and why they do.
+/// Compares the events of two runs. If they differ, returns two messages: the first different
+/// event, and its probable cause.
 pub(super) fn difference(mut runs: [Trace; 2]) -> Option<(String, String)> {
     let events = |run: usize, at: usize| runs[run].events.get(at);
     let longest = runs.iter().map(|run| run.events.len()).max()?;
@@ -33,7 +47,7 @@ pub(super) fn difference(mut runs: [Trace; 2]) -> Option<(String, String)> {
     Some((format!("event {number}: {first} and {second}"), cause))
 }
 
-/// Why two runs differ at this virtual time.
+/// Returns the most probable reason why the events of two runs differ at the virtual time `at`.
 fn cause(runs: &mut [Trace; 2], at: Duration) -> String {
     let mut real_time = runs.iter().flat_map(|run| &run.notices);
     if let Some(WallClockNotice { program, what }) = real_time.next() {
@@ -42,6 +56,8 @@ fn cause(runs: &mut [Trace; 2], at: Duration) -> String {
     if let Some(turn) = first_different_turn(runs) {
         return turn;
     }
+    // Sort the activities, so that their order within one virtual moment does not count as a
+    // difference.
     runs.iter_mut().for_each(|run| run.activities.sort());
     let [first, second] = &*runs;
     let longest = first.activities.len().max(second.activities.len());
@@ -57,7 +73,7 @@ fn cause(runs: &mut [Trace; 2], at: Duration) -> String {
             "at {at:?}, {program} {what} in one run only; it depends on a program or thread that runs at the same time"
         );
     }
-    // Programs that wait are woken one after another.
+    // Only connecting programs can race, because waiting programs are woken one after another.
     let is_active =
         |activity: &&Activity| activity.at == at && activity.kind == ActivityKind::Connects;
     let active = first.activities.iter().filter(is_active);
@@ -79,7 +95,8 @@ fn describe_activity(activity: &Activity) -> String {
     }
 }
 
-/// With a seeded schedule, the first wake-up in which the runs differ.
+/// Describes the first wake-up of a thread in which two runs differ. Only runs with a seeded
+/// schedule record wake-ups, so other runs give `None`.
 fn first_different_turn(runs: &[Trace; 2]) -> Option<String> {
     let is_turn = |activity: &&Activity| matches!(activity.kind, ActivityKind::Continues(_));
     let [first, second] = runs

@@ -1,4 +1,8 @@
-//! The event log of `run` and `serve`: lines on standard error, JSON in a file.
+//! Writes the event log of `quorate run` and `quorate serve`: as text on standard error, and as
+//! JSON lines in the file of `--log`.
+//!
+//! That file may be a FIFO whose reader is slow or has stopped. It is therefore written without
+//! blocking, and a termination signal ends the wait for the reader.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -12,28 +16,31 @@ use quorate_scenario::log::Record;
 
 use crate::output;
 
-/// Where events are written.
+/// The destinations of a cluster's events: standard error and an optional file.
 #[derive(Debug, Default)]
 pub(crate) struct EventLog {
+    /// Whether the events are kept off standard error.
     pub(crate) quiet: bool,
     file: Option<LogFile>,
 }
 
-/// A file, or a pipe whose reader may be slow or absent.
+/// The file of `--log`, which may be a pipe whose reader is slow or absent.
 #[derive(Debug)]
 struct LogFile {
     name: String,
     file: File,
+    /// Whether no event has been written yet. The first line also has the version of the format.
     is_empty: bool,
 }
 
 impl EventLog {
-    /// Opens the file. Opening a FIFO blocks until it has a reader, so signals must not be blocked yet.
+    /// Opens the log file, if there is a `path`. Opening a FIFO blocks until it has a reader, so
+    /// the caller must not have blocked the termination signals yet.
     pub(crate) fn open(quiet: bool, path: Option<&Path>) -> anyhow::Result<Self> {
         let file = path.map(|path| {
             let name = path.display().to_string();
             let file = crate::files::create(path, true).with_context(|| name.clone())?;
-            // The programs share the flags of standard output.
+            // Leave standard output blocking, because the programs share its flags.
             if !quorate_conf::input::is_standard(path) {
                 fcntl(&file, FcntlArg::F_SETFL(OFlag::O_NONBLOCK)).with_context(|| name.clone())?;
             }
@@ -47,7 +54,9 @@ impl EventLog {
         Ok(Self { quiet, file })
     }
 
-    /// Writes events. If the file cannot be written, that is reported once, and the run continues.
+    /// Prints the events, and appends them to the log file. If the file cannot be written, reports
+    /// and returns that error once, and does without the file afterwards so that the run can
+    /// continue.
     pub(crate) fn write(&mut self, records: &[Record]) -> io::Result<()> {
         for record in records.iter().filter(|record| !record.event.is_detail()) {
             if !self.quiet {
@@ -73,6 +82,7 @@ impl EventLog {
 }
 
 impl LogFile {
+    /// Writes all bytes, and waits whenever the pipe is full.
     fn write(&mut self, mut bytes: &[u8]) -> io::Result<()> {
         while !bytes.is_empty() {
             match self.file.write(bytes) {

@@ -1,4 +1,12 @@
-//! `quorate run`: runs programs in a simulated cluster.
+//! `quorate run`: runs programs in a test cluster.
+//!
+//! The crate `quorate-programs` carries out the run itself. This module prepares the process for
+//! it, and turns the verdict into messages, test reports and an exit status. With
+//! `--check-determinism` it runs the same plan twice and compares the events.
+//!
+//! `quorate search` starts this subcommand for each of its runs, with the hidden option
+//! `--in-search`. The verdict then goes to standard output as JSON, instead of being printed for a
+//! user.
 
 mod arguments;
 mod debug;
@@ -46,10 +54,13 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     output::relayed(|| run_plan(&arguments, &plan).map_err(CommandError::internal))
 }
 
+/// Runs the plan once, or twice for `--check-determinism`, reports the verdict, and returns the
+/// exit status.
 fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
     let reports = Reports::open(arguments)?;
     let log = EventLog::open(arguments.quiet, arguments.log.as_deref())?;
-    // Real nodes have networks of their own.
+    // A search has confined its runs already. Real nodes need no confinement, because they have
+    // their own network namespaces.
     if !arguments.in_search
         && plan.corosync.is_none()
         && (!plan.programs.is_empty() || plan.scenario.has_commands())
@@ -60,7 +71,8 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
         .in_search
         .then(verdict::take_standard_output)
         .transpose()?;
-    // Adopts the programs of a launch process that was killed.
+    // If a program's `quorate launch` is killed, the program's processes become children of this
+    // process.
     adopt_orphans().context(
         "the programs' processes cannot be followed: the kernel refuses PR_SET_CHILD_SUBREAPER, \
          as old releases of gVisor do",
@@ -84,6 +96,7 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
         .iter()
         .map(|deviation| deviation.check(&plan.scenario.file));
     verdict.checks.extend(deviations);
+    // Keep the expectations together, before the checks of exit statuses.
     verdict.checks.sort_by_key(|check| check.is_of_exit);
     match search_channel {
         Some(channel) => verdict::send_to_search(&verdict, channel)?,
@@ -100,12 +113,13 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
         }
         verdict.checks.extend(compare_runs([trace, second]));
     }
-    // Reports lead with the programs that have failed.
+    // In the test reports, the programs that have failed come first.
     verdict
         .checks
         .sort_by_key(|check| !(check.is_of_exit && check.failure.is_some()));
     reports.write(&verdict)?;
     if verdict.has_timed_out() {
+        // After a timeout, do not wait for a reader of the output that does not read.
         signals::begin_termination();
     }
     let exit = Exit::of_run(&verdict);
@@ -129,6 +143,8 @@ fn compare_runs(traces: [Trace; 2]) -> Option<Check> {
     ))
 }
 
+/// Warns if a scenario that has passed is a find of another release, whose seed means another
+/// schedule in this release.
 fn warn_of_old_find(scenario: &Scenario) {
     if let Some(release) = scenario.found_by.as_ref().filter(|it| *it != RELEASE) {
         let file = &scenario.file;
@@ -139,7 +155,8 @@ fn warn_of_old_find(scenario: &Scenario) {
     }
 }
 
-/// Runs the plan. `keep` receives the nodes' files.
+/// Starts a cluster, runs the plan's programs in it, and returns the verdict and the trace of the
+/// run. `keep` is the directory in which to save the nodes' files.
 fn run_once(
     arguments: &Arguments,
     plan: &Plan,
@@ -147,7 +164,8 @@ fn run_once(
     mut log: EventLog,
     keep: Option<&Path>,
 ) -> anyhow::Result<(Verdict, Trace)> {
-    // A search has one sweeper for all its runs.
+    // The sweeper removes the cluster's directory if this process is killed. A search has one
+    // sweeper for all its runs.
     let _sweeper = (!arguments.in_search).then(Sweeper::start).transpose()?;
     let is_compared = plan.options.has_second_run;
     let plain_output = if arguments.in_search {
@@ -174,7 +192,8 @@ fn run_once(
                 .for_each(|record| excerpt.borrow_mut().add(record));
         }
         if is_compared {
-            // With the plain schedule, the machine decides how often a loop is refused.
+            // Do not compare refused calls. Without a seeded schedule, the speed of the machine
+            // decides how often a program's retry loop is refused.
             let compared = records
                 .iter()
                 .filter(|record| !matches!(record.event, LogEvent::CallRefused { .. }));

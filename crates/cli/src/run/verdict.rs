@@ -1,4 +1,5 @@
-//! Shows the verdict of a run: as messages, as TAP or JUnit, or as JSON for a search.
+//! Outputs the verdict of a run: as messages for the user, as a TAP or JUnit report, or as JSON for
+//! a search.
 
 use std::fs::File;
 use std::io::{self, BufWriter, Write as _};
@@ -13,9 +14,12 @@ use quorate_scenario::Verdict;
 use super::arguments::Arguments;
 use crate::{files, output};
 
-/// Prints what has failed, or if nothing has, what was not examined. A limit of the simulation may
-/// explain a failure, and so is always named. Failed programs come first, because expectations
-/// fail without them.
+/// Prints the failures of a run, or if there are none, warnings about what the run could not
+/// examine.
+///
+/// A limit of the simulation may explain a failure, so such limits are printed in either case.
+/// Failed programs come before failed expectations, because a program's failure often makes
+/// expectations fail.
 pub(crate) fn print_verdict(verdict: &Verdict) {
     verdict.messages.iter().for_each(output::failure);
     output::eprint(&verdict.evidence);
@@ -38,22 +42,25 @@ pub(super) fn send_to_search(verdict: &Verdict, channel: File) -> io::Result<()>
     channel.flush()
 }
 
-/// Reserves standard output for a report, and returns it. Programs then print to standard error.
+/// Reserves standard output for a report, and returns a descriptor for it. From then on, whatever
+/// this process and its programs print to standard output goes to standard error.
 pub(super) fn take_standard_output() -> io::Result<File> {
     let reserved = io::stdout().as_fd().try_clone_to_owned()?;
     nix::unistd::dup2_stdout(io::stderr())?;
     Ok(reserved.into())
 }
 
-/// The destinations of `--tap` and `--junit`.
+/// Writes the test reports that the options `--tap` and `--junit` ask for.
 pub(super) struct Reports<'a> {
     arguments: &'a Arguments,
-    /// Standard output, if a report goes there. Programs then print to standard error, so that the
-    /// report stays valid.
+    /// The original standard output, if a report goes there. Programs then print to standard error,
+    /// so that their output does not corrupt the report.
     standard_output: Option<File>,
 }
 
 impl<'a> Reports<'a> {
+    /// Reserves standard output if a report is to go there. Files are opened only when they are
+    /// written.
     pub(super) fn open(arguments: &'a Arguments) -> io::Result<Self> {
         let mut files = arguments.tap.iter().chain(&arguments.junit);
         let is_reserved = files.any(|file| is_standard(file));
@@ -64,6 +71,8 @@ impl<'a> Reports<'a> {
         })
     }
 
+    /// Writes each requested report. A termination signal can interrupt this, because opening a
+    /// FIFO may block.
     pub(super) fn write(&self, verdict: &Verdict) -> anyhow::Result<()> {
         let write = |file: &Option<PathBuf>, text: String| {
             let Some(file) = file else { return Ok(()) };

@@ -1,4 +1,5 @@
-//! The arguments of `quorate search`.
+//! Declares the arguments of `quorate search`, and derives the search's options and kinds of steps
+//! from them.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -152,14 +153,17 @@ Examples:
   quorate search --node all --invariant ./one-leader.sh --eventually ./same-state.sh -- ./my_daemon
   quorate search --scenario service.toml --duration 8h --finds finds --confirm";
 
+/// The default of `--runs`, unless `--duration` limits the search.
 const RUNS: u64 = 1000;
 
-/// The defaults of `--timeout`.
+/// The default of `--timeout` for a simulated cluster.
 const TIMEOUT: Duration = Duration::from_secs(30);
+/// The default of `--timeout` with `--real`, where no time can be skipped.
 const REAL_TIMEOUT: Duration = Duration::from_secs(600);
 
 impl Arguments {
-    /// Fails if a result could not be written, which would show only after hours.
+    /// Fails if an output file or directory is not writable. Without this test, the user would
+    /// learn of the problem only at the end of a search, which may take hours.
     pub(super) fn ensure_writable(&self) -> anyhow::Result<()> {
         for (option, file) in [("--output", &self.output), ("--junit", &self.junit)] {
             if let Some(file) = file {
@@ -168,6 +172,8 @@ impl Arguments {
         }
         for (option, directory) in [("--keep", &self.keep), ("--finds", &self.finds)] {
             if let Some(directory) = directory {
+                // The directory may not exist yet, so try to create a file in its nearest existing
+                // ancestor.
                 let existing = directory.ancestors().find(|path| path.exists());
                 let probe = existing
                     .unwrap_or(Path::new("."))
@@ -179,7 +185,8 @@ impl Arguments {
         Ok(())
     }
 
-    /// The options of a search that begins now.
+    /// Returns the options for `quorate-search`. The time limit of `--duration` starts with this
+    /// call.
     pub(super) fn options(&self, scenario: &Scenario) -> Options {
         let mut replay_options = self.cluster.run_options();
         if self.real.real {
@@ -203,13 +210,15 @@ impl Arguments {
         }
     }
 
-    /// The kinds of steps that are possible with this scenario and these daemons.
+    /// Returns the kinds of random steps that can run with this scenario, and with real daemons if
+    /// `--real` is given.
     pub(super) fn possible_kinds(&self, scenario: &Scenario) -> Vec<StepKind> {
         let all = StepKind::ALL.into_iter();
         all.filter(|kind| self.obstacle(*kind, scenario).is_none())
             .collect()
     }
 
+    /// Returns the reason why a kind of step cannot run in this search, or `None` if it can.
     fn obstacle(&self, kind: StepKind, scenario: &Scenario) -> Option<&'static str> {
         if kind.is_simulated_only() && self.real.real {
             Some("only the simulation can do this; remove it, or --real")
@@ -218,6 +227,8 @@ impl Arguments {
         }
     }
 
+    /// Returns the kinds of random steps that `--operations` and `--faults` select. A name with a
+    /// leading `-` removes a kind, wherever that name stands in the list.
     pub(super) fn kinds(&self, scenario: &Scenario) -> anyhow::Result<Vec<StepKind>> {
         let all = self.possible_kinds(scenario);
         let mut default = all.clone();
@@ -250,7 +261,7 @@ impl Arguments {
         }
         for name in left_out {
             let unwanted = StepKind::named(&name[1..]).ok_or_else(|| unknown(name))?;
-            // Only a power cut loses writes.
+            // Only a power cut loses writes, so removing `power_off` also removes `lose_writes`.
             kinds.retain(|kind| {
                 *kind != unwanted && (unwanted, *kind) != (StepKind::PowerOff, StepKind::LoseWrites)
             });
@@ -261,22 +272,26 @@ impl Arguments {
         Ok(kinds)
     }
 
+    /// Returns the value of `--seed`, or else a new seed from the clock.
     fn seed(&self) -> u64 {
         self.cluster.seed().unwrap_or_else(|| {
             let since = std::time::SystemTime::UNIX_EPOCH
                 .elapsed()
                 .unwrap_or_default();
-            // Short enough to type.
+            // Keep the seed short enough to type.
             (since.as_micros() % 1_000_000_000) as u64
         })
     }
 
+    /// Returns the number of parallel runs: the value of `--jobs`, or else a default.
+    /// `is_in_lockstep` says whether the scenario has a seeded schedule.
     fn jobs(&self, is_in_lockstep: bool) -> usize {
-        // The command looks at files that parallel runs may share.
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         let default = match self.check {
+            // The command of `--check` looks at files that parallel runs may share.
             Some(_) => 1,
-            // The simulator and the programs of a seeded run take turns, and leave a fifth of a processor idle.
+            // The simulator and the programs of a seeded run take turns, and leave a fifth of a
+            // processor idle.
             None if is_in_lockstep => processors + processors.div_ceil(2),
             None => processors,
         };

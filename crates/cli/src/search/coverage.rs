@@ -1,14 +1,23 @@
-//! What the runs of a search have covered, as text.
+//! Formats the table of what the runs of a search have covered.
+//!
+//! A search without failures proves little if its runs never reached the interesting code. The
+//! table therefore counts the operations, calls, errors and events of all runs:
+//!
+//! ```text
+//!   operations  kill 812, partition 640, pause 97
+//!   errors      none
+//! ```
 
 use quorate_scenario::Counts;
 use quorate_search::Explored;
 use quorate_search::histories::Novelty;
 use quorate_timeline::text::{plural, wrap};
 
-/// The width of the first column.
+/// The width of the table's first column, which has the titles of the rows.
 const INDENT: usize = 14;
 
-/// A few lines for each kind of count, the most frequent first. What never happened is named too.
+/// Returns the coverage table of a search, wrapped to `width` columns. Items that never happened
+/// are listed too, with a count of 0.
 pub(super) fn text(explored: &Explored, width: usize) -> String {
     let coverage = &explored.coverage;
     let mut rows = vec![
@@ -40,6 +49,7 @@ pub(super) fn text(explored: &Explored, width: usize) -> String {
         .collect()
 }
 
+/// Formats each counter as `NAME COUNT`, with the most frequent first.
 fn items(counts: &Counts) -> Vec<String> {
     let mut counts = Vec::from_iter(&counts.0);
     counts.sort_by_key(|(_, times)| std::cmp::Reverse(**times));
@@ -49,7 +59,8 @@ fn items(counts: &Counts) -> Vec<String> {
         .collect()
 }
 
-/// An item is broken only if it is longer than a line.
+/// Formats one row of the table, with commas between its items. Lines break between items, and
+/// within an item only if the item is longer than a line.
 fn row(title: &str, items: &[String], width: usize) -> String {
     let (space, mut lines) = (width - INDENT - 1, Vec::<String>::new());
     for item in items {

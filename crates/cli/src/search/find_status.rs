@@ -1,13 +1,17 @@
-//! Puts into words what has become of a find.
+//! Describes the status of a find in words, such as "new", "still fails" or "no longer fails". The
+//! messages of a search and its HTML overview use the same words.
 
 use quorate_search::{Find, FindStatus, Passes};
 use quorate_timeline::text::plural;
 
 use crate::find_overrides;
 
+/// What is shown in place of the result of replays, for a find that was stored before it could be
+/// shrunk.
 pub(super) const NOT_SHRUNK: &str = "not shrunk yet, which the next search will do";
 
-/// The verdict on a find, and what it has run with.
+/// Returns the status of a find, followed by the ways in which its run differed from the stored
+/// version.
 pub(super) fn text(find: &Find) -> String {
     let found_by = format!("found by {}", find.description.release);
     let verdict = match &find.status {
@@ -26,7 +30,8 @@ pub(super) fn text(find: &Find) -> String {
     })
 }
 
-/// Whether the search has run this stored find, and has printed its line then.
+/// Returns whether this search has tried a find of an earlier search. The find's status was then
+/// printed at once.
 pub(super) fn was_tried(find: &Find) -> bool {
     !matches!(
         find.status,
@@ -34,6 +39,7 @@ pub(super) fn was_tried(find: &Find) -> bool {
     )
 }
 
+/// Describes how many runs of a find have passed, in this search and in earlier searches.
 fn counts(passes: Passes) -> String {
     match passes.earlier {
         0 => passed(passes.now),
@@ -44,7 +50,8 @@ fn counts(passes: Passes) -> String {
     }
 }
 
-/// How often a stored history has passed.
+/// Says that a stored history has passed with its own seed, and in this number of runs with other
+/// seeds and timings.
 pub(super) fn passed(variants: usize) -> String {
     format!(
         "it passed with its own seed, and in {} with other seeds and timings",
@@ -52,7 +59,8 @@ pub(super) fn passed(variants: usize) -> String {
     )
 }
 
-/// One line for a find.
+/// Returns the line that a search prints for a find: its directory, its status, and how reliably it
+/// fails.
 pub(super) fn line(find: &Find) -> String {
     let mut parts = vec![text(find)];
     if find.runs > 0 {

@@ -1,4 +1,6 @@
-//! The overview of a campaign, as a page for a browser.
+//! Writes the HTML page that lists all finds in the directory of `--finds`.
+//!
+//! The page is rewritten whenever the finds change, so it is useful even if the search is killed.
 
 use std::path::PathBuf;
 use std::time::SystemTime;
@@ -11,22 +13,24 @@ use quorate_timeline::html::{self, block};
 use quorate_timeline::text::plural;
 
 use super::arguments::Arguments;
-use super::find_status::{self, NOT_SHRUNK};
 use super::coverage;
+use super::find_status::{self, NOT_SHRUNK};
 
+/// The number of columns at which the page wraps the table of what the search has covered.
 const WIDTH: usize = 120;
 
-/// How far the search has come.
+/// Whether the search is still running when its overview is written, and if not, how it has ended.
 pub(super) enum Stage<'a> {
     Running,
     Ended {
+        /// The statistics of the random histories, if the search has run any.
         explored: Option<&'a Explored>,
-        /// Errors and warnings.
+        /// The errors and warnings of the search, which the page shows above the finds.
         notes: Vec<String>,
     },
 }
 
-/// Writes the page if the search has `--finds`, and returns its path.
+/// Writes the overview and returns its path. Without `--finds`, writes nothing and returns `None`.
 pub(super) fn write(
     arguments: &Arguments,
     options: &Options,
@@ -39,6 +43,7 @@ pub(super) fn write(
         .transpose()
 }
 
+/// Returns the HTML of the overview. Failing finds come first, and among them the most frequent.
 fn document(options: &Options, mut finds: Vec<&Find>, stage: &Stage<'_>) -> String {
     finds.sort_by_key(|find| (!find.fails_search(), std::cmp::Reverse(find.runs)));
     let failing = finds.iter().filter(|find| find.fails_search()).count();
@@ -57,7 +62,8 @@ fn document(options: &Options, mut finds: Vec<&Find>, stage: &Stage<'_>) -> Stri
     html::document(&title, &body)
 }
 
-/// What precedes the finds, and what follows them.
+/// Returns two pieces of HTML: the state of the search, which precedes the finds, and its coverage,
+/// which follows them.
 fn describe(stage: &Stage<'_>) -> (String, String) {
     let Stage::Ended { explored, notes } = stage else {
         return (
@@ -76,6 +82,7 @@ fn describe(stage: &Stage<'_>) -> (String, String) {
     (block(&notes.join("\n")), coverage.unwrap_or_default())
 }
 
+/// Returns the HTML that describes one find.
 fn section(options: &Options, find: &Find) -> String {
     let stored = &find.description;
     let class = if find.fails_search() { "fails" } else { "" };
@@ -112,8 +119,9 @@ fn section(options: &Options, find: &Find) -> String {
     )
 }
 
+/// Returns the HTML links to those files of a find that a user can read.
 fn links(find: &Find) -> String {
-    // A user may have renamed the directory.
+    // Percent-encode the name, because a user may have renamed the directory to anything.
     let name = find
         .directory
         .file_name()

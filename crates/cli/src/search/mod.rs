@@ -1,4 +1,12 @@
-//! `quorate search`: reads the arguments, and prints what the search of `quorate-search` finds.
+//! `quorate search`: reads the arguments, and prints what the crate `quorate-search` finds.
+//!
+//! A search runs the user's programs through *histories*, which are random sequences of failures. A
+//! history that fails is shrunk and stored as a *find*. With `--finds`, the search is part of a
+//! *campaign*: it keeps its finds in a directory, and first tries the finds of earlier searches
+//! again.
+//!
+//! `plan` turns the arguments into work. `printer` and `progress` report while the search runs, and
+//! `results` writes the files at the end.
 
 mod arguments;
 mod coverage;
@@ -79,6 +87,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
             result
         }
     };
+    // Write the results even if the search has ended with an error or was interrupted.
     let mut error = None;
     match result {
         Err(SearchError::Broken(cause)) => error = Some(CommandError::internal(cause)),
@@ -86,7 +95,8 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
         Err(reason @ (SearchError::Interrupted | SearchError::Cancelled)) => report(reason),
         Ok(()) => {}
     }
-    // Repeat the results of the stored finds only if the output of new histories has come between.
+    // List the finds. A stored find was already reported when it was tried, so repeat its line only
+    // if the output of new histories has come in between.
     let is_shown = |find: &&Find| options.explores() || !find_status::was_tried(find);
     search
         .finds()
@@ -100,6 +110,8 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     Ok(match interrupt.take_status() {
         _ if search.has_failure() => Exit::Expectation,
         Some(status) => Exit::Program(status),
+        // `--runs 0` only examines stored finds, and must not succeed if it has ignored some of
+        // them.
         None if !ignored.is_empty() && !options.explores() => Exit::Expectation,
         None => Exit::Success,
     })

@@ -1,4 +1,11 @@
-//! Reads the files of `quorate search`, and decides what it runs.
+//! Reads the files of `quorate search`, and decides what the search runs.
+//!
+//! A find must replay without the command line that has produced it. So this module merges the
+//! programs, properties and options of the command line into the TOML table of the scenario. Every
+//! random history is that *base scenario* with further steps.
+//!
+//! A stored find already has programs and properties. For such finds, the module also collects what
+//! the user has given explicitly ([`Given`]), because only that replaces the stored version.
 
 use std::path::{Path, PathBuf};
 
@@ -14,21 +21,27 @@ use crate::cluster_arguments::LoadedScenario;
 use crate::files::{named_by, validate_outputs};
 use crate::program_arguments::Placement;
 
-/// What to search, after all files have been read.
+/// Everything that `quorate search` needs to start, after its files have been read and its
+/// arguments validated.
 pub(super) struct Plan {
     pub(super) work: Work,
-    /// What the command contributes to the runs of stored finds.
+    /// The programs, properties and settings of the command line, which replace those of stored
+    /// finds.
     pub(super) given: Given,
-    /// The working directory, if it has to change.
+    /// The directory in which the programs run, if that is not the working directory.
     pub(super) directory: Option<PathBuf>,
 }
 
+/// The two modes of `quorate search`.
 pub(super) enum Work {
+    /// Run the random histories that this generator produces.
     Explore(Generator),
+    /// For `--retry`, run one given history with other seeds and timings.
     Retry(Adopted),
 }
 
 impl Work {
+    /// Returns the scenario on which all runs of the search are based.
     pub(super) fn scenario(&self) -> &Scenario {
         match self {
             Self::Explore(generator) => generator.scenario(),
@@ -37,17 +50,20 @@ impl Work {
     }
 }
 
-/// A scenario with the programs and options of the command line.
+/// A scenario into which the programs and options of the command line have been merged.
 struct Combined {
+    /// The merged scenario as TOML.
     table: Table,
     given: Given,
-    /// The node of the main program.
+    /// The node of the main program, on which the command of `--check` runs too.
     node: NodeId,
+    /// Whether the command line names a program. Its path is then relative to the user's working
+    /// directory, which must not change.
     has_typed_program: bool,
 }
 
 impl Arguments {
-    /// Reads the files and validates the arguments.
+    /// Reads the scenario, validates the arguments, and decides what to run.
     pub(super) fn plan(&self) -> anyhow::Result<Plan> {
         let file = self.cluster.scenario_file();
         let mut loaded = self.cluster.read_from(file)?;
@@ -81,7 +97,8 @@ impl Arguments {
         })
     }
 
-    /// `options` is the scenario that the command line would give without `--scenario`.
+    /// Prepares `--retry` for a stored find, by merging the command line into the find. `options`
+    /// is the scenario that the command line would describe without `--scenario`.
     fn retry_find(
         &self,
         file: &Path,
@@ -101,6 +118,8 @@ impl Arguments {
         Ok((Work::Retry(adopted), combined))
     }
 
+    /// Merges the programs and options of the command line into a scenario. `is_scenario` says
+    /// whether the scenario comes from a file, rather than from `--nodes` or `--config`.
     fn combine(&self, loaded: LoadedScenario, is_scenario: bool) -> anyhow::Result<Combined> {
         let LoadedScenario {
             mut scenario,
@@ -141,8 +160,8 @@ impl Arguments {
         })
     }
 
-    /// Removes the default cluster from a scenario's keys, and adds the options that stand for
-    /// keys.
+    /// Returns the scenario keys that the user has chosen explicitly: `keys` without the default
+    /// number of nodes, and with the options that stand for keys.
     fn explicit_keys(&self, mut keys: Table, is_scenario: bool) -> Table {
         if !is_scenario && !self.cluster.has_cluster_option() {
             if let Some(Value::Table(cluster)) = keys.get_mut("cluster") {
@@ -159,6 +178,8 @@ impl Arguments {
         keys
     }
 
+    /// Prepares the work for a scenario that is not a stored find: random histories, or with
+    /// `--retry` the scenario as it is. `name` is the scenario's name in error messages.
     fn work(&self, name: &str, combined: &Combined) -> anyhow::Result<Work> {
         let text = toml::to_string(&combined.table)?;
         let read = |name: &str| {
@@ -176,6 +197,8 @@ impl Arguments {
         self.generator(base, combined.node).map(Work::Explore)
     }
 
+    /// Returns the generator of random histories for a base scenario. `node` is where `--check`
+    /// runs.
     fn generator(&self, base: BaseScenario, node: NodeId) -> anyhow::Result<Generator> {
         let kinds = self.kinds(base.scenario())?;
         let check = self.check.clone().map(|command| HistoryCheck {
@@ -187,6 +210,8 @@ impl Arguments {
             Some(check) => base.with_check(check),
             None => base,
         };
+        // Failures of quorum devices and changes of votes can make two partitions quorate by
+        // design. Generate such histories only if `--operations` names these steps explicitly.
         let mut named = self
             .operations
             .iter()
@@ -208,6 +233,8 @@ impl Arguments {
         Ok(generator)
     }
 
+    /// Fails if the search has nothing to run, if an output would overwrite an input, or if
+    /// `--keep` or `--confirm` cannot work.
     fn validate(&self, scenario: &Scenario, mut inputs: Vec<PathBuf>) -> anyhow::Result<()> {
         let only_runs_finds = self.finds.is_some() && self.runs == Some(0);
         if scenario.main.is_none() && scenario.programs.is_empty() && !only_runs_finds {
@@ -242,9 +269,9 @@ impl Arguments {
     }
 }
 
-/// The programs of the command line as `[main]` and `[[program]]`, because a find must contain
-/// them. A scenario has no key for the further main programs that `--on` means in `run`, so several
-/// programs are each a `[[program]]`.
+/// Converts the programs of the command line to a scenario's `[main]` and `[[program]]` entries,
+/// because a find must contain its programs. A scenario has no key for the further main programs
+/// that `--on` means in `quorate run`, so each of several programs becomes a `[[program]]`.
 fn as_scenario_programs(placement: Placement, scenario: &Scenario) -> (Option<Main>, Vec<Program>) {
     let Placement {
         words,
@@ -267,6 +294,7 @@ fn as_scenario_programs(placement: Placement, scenario: &Scenario) -> (Option<Ma
             ..Program::new(words, list.unwrap_or(vec![node]))
         }),
     }
+    // `--on 2,3` has given one entry for each node. Join these entries into one program again.
     for other in others {
         match programs.last_mut() {
             Some(last) if last.words == other.words && !last.nodes.contains(&other.node) => {

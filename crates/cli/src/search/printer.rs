@@ -1,4 +1,7 @@
-//! Puts the events of a search into words.
+//! Tells the user what happens during a search.
+//!
+//! `quorate-search` prints nothing itself, but sends an [`Event`] for each result. This module
+//! prints the events, and writes the files that must survive if the search is killed.
 
 use quorate_search::histories::{Generator, StepKind};
 use quorate_search::{Event, Explored, FailedRun, Observer, Options, Progress, find_text};
@@ -12,6 +15,7 @@ use crate::output;
 
 const NOT_DETERMINISTIC: &str = "the failure is not deterministic: `quorate run --check-determinism` names the first wake-up that differs";
 
+/// The [`Observer`] that prints the events of a search on standard error.
 pub(super) struct Printer<'a> {
     pub(super) arguments: &'a Arguments,
     pub(super) options: &'a Options,
@@ -67,9 +71,15 @@ impl Observer for Printer<'_> {
                     show_cause(found);
                 }
             }
-            // The end of the search writes the page again, and reports an error.
+            // Ignore an error, because the end of the search writes the overview again and reports
+            // errors then.
             Event::Changed(finds) => {
-                _ = html_overview::write(self.arguments, self.options, finds, &html_overview::Stage::Running)
+                _ = html_overview::write(
+                    self.arguments,
+                    self.options,
+                    finds,
+                    &html_overview::Stage::Running,
+                )
             }
             Event::Shrunk { from, to, runs } => {
                 report(format_args!(
@@ -104,6 +114,7 @@ impl Observer for Printer<'_> {
 }
 
 impl Printer<'_> {
+    /// Prints how many runs the search will make, from which seed, and for how long at most.
     fn report_extent(&self) {
         let runs = self
             .options
@@ -117,10 +128,12 @@ impl Printer<'_> {
         ));
     }
 
-    /// Names the kinds of steps that the search has left out.
+    /// Prints the kinds of steps that were possible but that the search has not used, so that the
+    /// user does not overrate a search without failures.
     fn report_untried(&self, explored: &Explored, generator: &Generator) {
         let mut untried = self.arguments.possible_kinds(generator.scenario());
-        // The scenario's own steps count too, as do the steps that come with a fault.
+        // A kind also counts as tried if it has run as one of the scenario's own steps, or together
+        // with a fault.
         let counts = &explored.coverage.operations.0;
         let has_run = |kind: &StepKind| {
             counts
@@ -128,6 +141,7 @@ impl Printer<'_> {
                 .is_some_and(|times| *times > 0)
         };
         untried.retain(|kind| !generator.kinds().contains(kind) && !has_run(kind));
+        // If the scenario itself turns lost writes on, every generated power cut has tried them.
         if generator.nothing().loses_writes() && generator.kinds().contains(&StepKind::PowerOff) {
             untried.retain(|kind| *kind != StepKind::LoseWrites);
         }
@@ -139,6 +153,7 @@ impl Printer<'_> {
     }
 }
 
+/// Prints the delays and the numbered steps of a history.
 pub(super) fn show_steps(synopsis: &Synopsis) {
     synopsis.delays.iter().for_each(report);
     if !synopsis.steps.is_empty() {
@@ -148,6 +163,7 @@ pub(super) fn show_steps(synopsis: &Synopsis) {
     }
 }
 
+/// Prints the steps of a failed history, and the last lines that its programs have printed.
 fn show_synopsis(synopsis: &Synopsis) {
     show_steps(synopsis);
     if !synopsis.last_words.is_empty() {
@@ -163,7 +179,7 @@ fn show_cause(found: &FailedRun) {
     above_bars(|| output::eprint(found.cause()));
 }
 
-/// Shows the steps, and all output that leads to the failure.
+/// Prints the steps of a failed run, and all output that leads to the failure.
 fn show_output(found: &FailedRun) {
     show_steps(&found.synopsis());
     let verdict = &found.verdict;

@@ -1,4 +1,7 @@
-//! The progress of a search: a bar in a terminal, otherwise a line now and then.
+//! Shows the progress of a search: as a bar on a terminal, and otherwise as an occasional line.
+//!
+//! Several threads update bars and print messages. All of them go through this module, so that a
+//! message never lands in the middle of a bar.
 
 use std::fmt::Display;
 use std::sync::LazyLock;
@@ -11,45 +14,51 @@ use quorate_timeline::text::plural;
 
 use crate::output;
 
-/// A find is shrunk while other histories run, so there can be two bars.
+/// All progress bars on the screen. There can be two, because a find is shrunk while other
+/// histories run.
 static BARS: LazyLock<MultiProgress> = LazyLock::new(MultiProgress::new);
 
-/// Held while a bar is drawn or text is printed.
+/// The lock that a thread holds while it draws a bar or prints text, so that the two do not mix.
 static SCREEN: Mutex<()> = Mutex::new(());
 
-/// Prints in the place of the bars, which their next change draws again. `MultiProgress::suspend`
-/// would panic after the terminal has closed.
+/// Erases the progress bars, and calls `print`. The next update of a bar draws the bars again,
+/// below the new text. `MultiProgress::suspend` is not used, because it panics after the terminal
+/// has closed.
 pub(super) fn above_bars(print: impl FnOnce()) {
     let _screen = SCREEN.lock();
     let _ = BARS.clear();
     print();
 }
 
-/// Reports something above the bars.
+/// Prints a message on standard error, above the progress bars.
 pub(super) fn report(message: impl Display) {
     above_bars(|| output::report(message));
 }
 
-/// Reports a failure above the bars.
+/// Prints a failure on standard error, above the progress bars.
 pub(super) fn failure(message: impl Display) {
     above_bars(|| output::failure(message));
 }
 
-/// The first interval of the lines. It grows, so that a night's search does not fill a log.
+/// The shortest time between two progress lines when there is no terminal. The interval grows to a
+/// tenth of the elapsed time, so that a night's search does not fill a log.
 const INTERVAL: Duration = Duration::from_secs(5);
 
+/// The progress display of one activity of a search, such as exploring or shrinking. Dropping the
+/// value removes the bar from the screen.
 pub(super) struct Bar {
     bar: ProgressBar,
+    /// When the last progress line was printed in place of the bar.
     reported: Mutex<Instant>,
 }
 
 impl Bar {
-    /// For this number of random histories.
+    /// Creates a bar that is full after this number of runs.
     pub(super) fn of_runs(runs: u64) -> Self {
         Self::new(ProgressBar::new(runs), "{wide_bar} {msg}, {eta} left")
     }
 
-    /// For work whose length is unknown.
+    /// Creates a spinner, for work whose number of runs is unknown.
     pub(super) fn spinner() -> Self {
         Self::new(ProgressBar::new_spinner(), "{spinner} {msg}")
     }

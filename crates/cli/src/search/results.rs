@@ -1,4 +1,9 @@
-//! What a search leaves behind: the scenario that it has found, its warnings, and its report.
+//! Writes the results of a search: the failing scenario, the warnings, the HTML overview and the
+//! JUnit report.
+//!
+//! A search may have run for hours, so its results must not get lost. A failure is saved before it
+//! is shrunk, a scenario that cannot be written is printed instead, and an error in one output does
+//! not keep the others from being written.
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -19,28 +24,33 @@ use super::{coverage, html_overview};
 use crate::files::{create, write};
 use crate::output;
 
+/// The message for a search whose runs have passed only because nothing has happened to the
+/// programs.
 pub(super) const NOTHING_TESTED: &str = "the search has tested nothing, because no step or fault has \
     reached a living program; keep your program running, or give the search a property";
 
 /// Writes a failure to `--output` before it is shrunk, in case the search is killed.
 pub(super) fn save_early(arguments: &Arguments, options: &Options, found: &FailedRun) {
-    // The replays may yet show that this is no find.
+    // A busy machine may have caused this timeout, and the replays may yet show that there is no
+    // failure.
     if found.verdict.may_be_load() {
         return;
     }
     if let Some(file) = arguments.output.as_deref().filter(is_regular) {
-        // The end of the search writes the file again, and reports an error.
+        // Ignore an error, because the end of the search writes the file again and reports errors
+        // then.
         let _ = write(file, &find_text::of_failure(options, found, Some(file)));
     }
 }
 
-/// Whether an output is a file that can be written twice, unlike a pipe or `/dev/stdout`.
+/// Returns whether an output is a file that can be written twice, unlike a pipe or `/dev/stdout`.
 fn is_regular(file: &&Path) -> bool {
     !is_standard(file) && file.symlink_metadata().map_or(true, |meta| meta.is_file())
 }
 
-/// Writes the files, also of a search that is `broken` for this reason. A find is printed if it
-/// cannot be written.
+/// Writes all results at the end of a search, and prints its warnings. `error_text` describes the
+/// error that has ended the search early, if any. The failing scenario goes to standard output if
+/// there is no `--output`, or if that file cannot be written.
 pub(super) fn write_results(
     arguments: &Arguments,
     options: &Options,
@@ -78,6 +88,7 @@ pub(super) fn write_results(
         ));
     }
     let output = search.found.as_ref().map(FailedRun::full_output);
+    // Describe the search like a run, whose verdict yields both the warnings and the JUnit report.
     let report = Verdict {
         name: "quorate search".to_owned(),
         seed: options.seed,
@@ -111,11 +122,13 @@ pub(super) fn write_results(
         output::report(format_args!("open {} for an overview", file.display()));
     }
     let junit = arguments.junit.as_ref();
-    written
-        .and(page)
-        .and(junit.map_or(Ok(()), |file| write(file, &crate::tap_junit::junit(&report))))
+    written.and(page).and(junit.map_or(Ok(()), |file| {
+        write(file, &crate::tap_junit::junit(&report))
+    }))
 }
 
+/// Returns the test cases of a search's JUnit report: one for the runs as a whole, one for each
+/// find, and a skipped case for everything that the search has not examined.
 fn checks(
     arguments: &Arguments,
     options: &Options,
@@ -127,6 +140,7 @@ fn checks(
     let failure = failed
         .map(|failed| failed.failure.to_string())
         .or(error_text.map(str::to_owned));
+    // `--retry` has run the stored seed, and then the variants.
     let retries = search.passed.as_ref().map(|it| 1 + it.variants as u64);
     let runs = retries
         .or(explored.map(|explored| explored.runs))
@@ -161,6 +175,7 @@ fn checks(
     checks
 }
 
+/// Returns a warning if some runs have passed only because they got more time than `--timeout`.
 fn short_timeout(runs: LongRuns) -> Option<String> {
     (runs.count > 0).then(|| {
         format!(
@@ -171,6 +186,7 @@ fn short_timeout(runs: LongRuns) -> Option<String> {
     })
 }
 
+/// Returns the test case that represents a find in the JUnit report.
 fn check_of(find: &Find) -> Check {
     let name = find.directory.display().to_string();
     let failure = match &find.status {
@@ -190,7 +206,8 @@ fn check_of(find: &Find) -> Check {
     Check::new(name, Duration::ZERO, failure)
 }
 
-/// A find that passes with another property says nothing about its stored property.
+/// Returns a skipped check for each stored property of a passing find that the command line has
+/// replaced by a different command. The pass says nothing about the stored property.
 fn rewritten_properties(find: &Find) -> impl Iterator<Item = Check> {
     find.remarks
         .iter()
@@ -204,7 +221,7 @@ fn rewritten_properties(find: &Find) -> impl Iterator<Item = Check> {
         })
 }
 
-/// What the runs have not examined, as skipped checks.
+/// Returns a skipped check for everything that some runs of the search could not examine.
 fn unexamined(explored: &Explored) -> Vec<Check> {
     let runs = plural(explored.runs, "run");
     let skipped = explored.skipped.iter();
@@ -213,8 +230,9 @@ fn unexamined(explored: &Explored) -> Vec<Check> {
         .collect()
 }
 
-/// Warns of a history that has exceeded the timeout beside others and passed alone, and keeps its
-/// scenario: beside `--output`, or else among the temporary files.
+/// Warns of a history that has exceeded the timeout in parallel with other runs, but has passed
+/// alone. Saves its scenario next to the file of `--output`, or else in the directory for temporary
+/// files.
 pub(super) fn keep_slow(arguments: &Arguments, options: &Options, origin: &str, history: &History) {
     let seed = history.seed();
     let why = format!("{origin} exceeded --timeout, and passed when it ran again alone");
@@ -225,6 +243,7 @@ pub(super) fn keep_slow(arguments: &Arguments, options: &Options, origin: &str, 
         .map(Path::to_owned);
     let beside = beside.unwrap_or_else(|| std::env::temp_dir().join("quorate"));
     let stem = beside.file_stem().unwrap_or_default().to_string_lossy();
+    // Take the first name that is free: `STEM-slow-SEED.toml`, `STEM-slow-SEED-2.toml`, and so on.
     let numbers = [String::new()]
         .into_iter()
         .chain((2..).map(|number| format!("-{number}")));

@@ -1,4 +1,9 @@
-//! `quorate serve --detach`: the server in a background process.
+//! Moves the server of `quorate serve --detach` into a background process.
+//!
+//! The command must return only when the cluster is ready, and must still show an error of the
+//! start. So it executes itself again with the hidden option `--detached`, and reads that server's
+//! standard output and standard error through pipes. The server prints its introduction and closes
+//! both pipes when it is ready. If the pipes close without an introduction, the server has failed.
 
 use std::io::Read as _;
 use std::process::{Command, Stdio};
@@ -9,22 +14,21 @@ use nix::unistd::{Pid, dup2_stderr, dup2_stdin, dup2_stdout, getppid};
 
 use crate::exit::Exit;
 
-/// Starts the server and returns when it is ready or has failed. It holds none of the starter's
-/// descriptors, and is not its child.
+/// Starts the server in the background, and returns when the server is ready or has failed. A ready
+/// server holds none of the standard streams of this command's caller, and is not that caller's
+/// child. `owner` is the value of `--owner`.
 pub(super) fn start(owner: Option<i32>) -> anyhow::Result<Exit> {
-    let words = std::env::args_os()
-        .skip(1)
-        .map(|word| match word.to_str() {
-            Some("--detach") => "--detached".into(),
-            _ => word,
-        });
+    let words = std::env::args_os().skip(1).map(|word| match word.to_str() {
+        Some("--detach") => "--detached".into(),
+        _ => word,
+    });
     let mut child = Command::new("/proc/self/exe")
         .args(words)
         .stdin(Stdio::inherit())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()?;
-    // The server closes both when it is ready.
+    // The server closes both pipes when it is ready.
     let (mut output, mut errors) = (Vec::new(), Vec::new());
     if let Some(mut stdout) = child.stdout.take() {
         stdout.read_to_end(&mut output)?;
@@ -38,7 +42,8 @@ pub(super) fn start(owner: Option<i32>) -> anyhow::Result<Exit> {
         let code = status.code().and_then(|code| u8::try_from(code).ok());
         return Ok(code.map_or(Exit::Internal, Exit::Program));
     }
-    // As the owner is still this process's parent, the server has found the right one.
+    // The server already watches the owner's process id. If the owner is still this process's
+    // parent, that id cannot have been reused, so the server watches the right process.
     if owner.is_some_and(|owner| getppid().as_raw() != owner) {
         kill(Pid::from_raw(child.id() as i32), Signal::SIGTERM)?;
         child.wait()?;
@@ -49,7 +54,8 @@ pub(super) fn start(owner: Option<i32>) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
-/// Redirects the standard streams to `/dev/null`.
+/// Redirects the standard streams to `/dev/null`, which tells the waiting `--detach` that the
+/// server is ready.
 pub(super) fn close_standard_streams() -> anyhow::Result<()> {
     let null = std::fs::OpenOptions::new()
         .read(true)

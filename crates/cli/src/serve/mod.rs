@@ -1,4 +1,8 @@
-//! `quorate serve`: serves a simulated cluster to programs in other terminals.
+//! `quorate serve`: runs a test cluster until it is stopped, for programs in other terminals.
+//!
+//! The cluster has a name, by which `quorate exec`, `env`, `ctl` and `watch` find its control
+//! socket. Test libraries start this command too. They pass their own process id as `--owner`, so
+//! that the cluster ends with the test even if the test is killed.
 
 mod background;
 
@@ -99,6 +103,7 @@ enum Pace {
     Manual,
 }
 
+/// Parses the factor of `--speed`.
 fn speed(text: &str) -> Result<f64, &'static str> {
     let speed = text.parse().ok();
     let speed = speed.filter(|speed| (0.001..=1000.0).contains(speed));
@@ -126,7 +131,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
         }
         let programs = specs(&scenario, Vec::new()).map_err(CommandError::usage)?;
         if let (Some(files), Some(_)) = (&arguments.owners_files, scenario.simulated_only()) {
-            // If real daemons refuse the scenario, this tells the owner why. The message has the same.
+            // If `--real` refuses the scenario below, this marker file tells the owner why. The
+            // error message says the same, so a failure to write the file does not matter.
             let _ = std::fs::write(files.join("needs-simulation"), "");
         }
         let corosync = arguments
@@ -135,6 +141,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
             .map_err(CommandError::usage)?;
         serve(arguments, &scenario, &programs, corosync.as_ref())
     };
+    // If the owner is no longer the parent, it has exited without removing its temporary files.
     if let Some(files) = &arguments.owners_files {
         if arguments.owner != Some(getppid().as_raw()) {
             // No process is left to read an error.
@@ -144,6 +151,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     result.map_err(CommandError::internal)
 }
 
+/// Starts the cluster, serves it until it is stopped, and prints its verdict.
 fn serve(
     arguments: &Arguments,
     scenario: &Scenario,
@@ -179,11 +187,11 @@ fn serve(
     let directory = events.testbed.directory();
     start_connector(directory)?;
     if let Ok(library) = preload::lasting_library() {
-        // For `quorate_use_node`, which reports if it is missing.
+        // `quorate_use_node` needs this link, and reports an error itself if the link is missing.
         std::os::unix::fs::symlink(library, directory.join(LIBRARY))?;
     }
     if let Ok(library) = libraries::file_of(NCSSDK) {
-        // For a Python test that loads the library into its own process.
+        // A Python test uses this link to load libncssdk into its own process.
         std::os::unix::fs::symlink(library, directory.join(NCSSDK))?;
     }
     // Standard output may be closed.
@@ -209,6 +217,7 @@ fn serve(
     Ok(Exit::of_run(&verdict))
 }
 
+/// Explains a failed start: if the cluster's directory exists, another server has taken the name.
 fn name_error(name: &ClusterName, error: DriverError) -> anyhow::Error {
     if name.directory().exists() {
         anyhow!("--name {name}: a cluster of this name is already served")
@@ -217,6 +226,7 @@ fn name_error(name: &ClusterName, error: DriverError) -> anyhow::Error {
     }
 }
 
+/// Returns the text that tells the user that the cluster is ready, and which commands use it.
 fn introduction(name: &ClusterName, scenario: &Scenario) -> String {
     const MAX_LISTED: usize = 16;
     let nodes = scenario.config.nodes();
@@ -243,11 +253,12 @@ fn introduction(name: &ClusterName, scenario: &Scenario) -> String {
     text
 }
 
-/// A descriptor that is readable once the owner has exited.
+/// Returns a descriptor that becomes readable when the process of `--owner` exits.
 fn watch_owner(owner: i32, detached: bool) -> anyhow::Result<OwnedFd> {
     let exit = exit_descriptor(owner).with_context(|| format!("--owner {owner}"))?;
-    // If the owner has exited, its process id may have been reused. A detached server's parent is the
-    // process that checks this.
+    // If the owner has already exited, its process id may have been reused. So check, after opening
+    // the descriptor, that the owner is still the parent. For a detached server,
+    // `background::start` does that.
     if !detached && getppid().as_raw() != owner {
         bail!("--owner {owner}: is not the parent of this process");
     }

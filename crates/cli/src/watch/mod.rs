@@ -1,4 +1,8 @@
 //! `quorate watch`: shows the state of a cluster while it changes.
+//!
+//! A query can block for seconds if the daemon is stopped, and the keys must work meanwhile. So a
+//! second thread polls the cluster and sends finished pages to the main thread, which draws them
+//! and reads the keyboard.
 
 mod terminal;
 
@@ -12,11 +16,11 @@ use quorate_client::{Error, Options};
 use quorate_control_protocol::Client;
 use quorate_scenario::log::LogEvent;
 
-use crate::exit::Exit;
-use crate::corosync_client::{self, Connections, connection_error};
 use crate::control::{ALL_EVENTS, ClusterSelection, status_page};
-use crate::status::Snapshot;
+use crate::corosync_client::{self, Connections, connection_error};
+use crate::exit::Exit;
 use crate::page::{self, Page};
+use crate::status::Snapshot;
 use quorate_programs::signals;
 
 /// Show a served cluster or the local corosync, continuously.
@@ -44,19 +48,24 @@ Keys:
 
 Exit status: 0; 1 with --once if there is nothing to show.";
 
-/// The refresh interval.
+/// The pause between two queries of the cluster's state.
 const INTERVAL: Duration = Duration::from_millis(200);
 
-/// The number of events of corosync that are kept.
+/// The maximum number of corosync's events that the page keeps. Older events are dropped.
 const MAX_EVENTS: usize = 256;
 
-/// What is shown. Reconnects after errors.
+/// The cluster that `quorate watch` shows. Each variant has what is needed to connect, and the
+/// present connection, which is `None` after an error until the next update has reconnected.
 enum Source {
+    /// A test cluster, which reports all its nodes through its control socket.
     Served(ClusterSelection, Option<Box<Client>>),
+    /// The local corosync, which reports only its own view.
     Corosync(Options, Option<Box<Connections>>),
 }
 
 impl Source {
+    /// Chooses the served cluster if it answers, and otherwise the local corosync. If `corosync` is
+    /// true, chooses corosync in any case. A cluster that `--name` names must answer.
     fn new(cluster: &ClusterSelection, corosync: bool) -> anyhow::Result<Self> {
         if !corosync {
             match cluster.connect() {
@@ -68,7 +77,8 @@ impl Source {
         Ok(Source::Corosync(corosync_client::options()?, None))
     }
 
-    /// Updates the page, or marks it as outdated and returns the error.
+    /// Fills the page with the present state of the cluster. If that fails, marks the page as
+    /// outdated and returns the error.
     fn update(&mut self, page: &mut Page) -> anyhow::Result<()> {
         let updated = match self {
             Source::Served(cluster, client) => {
@@ -93,6 +103,8 @@ impl Source {
     }
 }
 
+/// Connects to corosync if necessary, adds its new events to the page, and replaces the rest of the
+/// page with a new snapshot.
 fn update_from_corosync(
     options: &Options,
     connections: &mut Option<Box<Connections>>,
@@ -109,7 +121,7 @@ fn update_from_corosync(
     };
     while let Some(event) = connections.next_event()? {
         match event {
-            // votequorum sends the same as the quorum service.
+            // Skip the events of the quorum service, because votequorum reports the same changes.
             LogEvent::ServiceEvent { .. } => {}
             LogEvent::Notification { notification, .. } => add_event(page, &notification),
             event => add_event(page, &event.to_string()),
@@ -123,6 +135,7 @@ fn update_from_corosync(
     Ok(())
 }
 
+/// Appends an event to the page, with the present time of day in UTC.
 fn add_event(page: &mut Page, text: &str) {
     let now = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
     let time = now.split_once('T').map_or(now.as_str(), |(_, time)| time);
@@ -143,15 +156,15 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
         crate::output::print_text(&page.text())?;
         return Ok(Exit::Success);
     }
-    // Before any thread is started.
+    // Block the signals before any thread is started, so that all threads inherit the mask.
     let termination = signals::block(&signals::termination())?;
     terminal::exit_on_hangup();
     let first = page.clone();
-    // At most one page is queued.
+    // Queue at most one page, so that pages do not pile up while the terminal is slow.
     let (sender, pages) = sync_channel(1);
     thread::spawn(move || {
         loop {
-            // The page says what failed.
+            // The page itself shows the error.
             let _ = source.update(&mut page);
             if sender.send(page.clone()).is_err() {
                 return;

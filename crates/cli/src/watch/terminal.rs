@@ -1,4 +1,4 @@
-//! Shows pages on a terminal and handles its keys.
+//! Draws the pages of `quorate watch` on the whole terminal, and handles the user's keys.
 
 use std::io::{self, IsTerminal as _, stdin, stdout};
 use std::os::fd::AsFd as _;
@@ -16,14 +16,16 @@ use ratatui::layout::Rect;
 
 use crate::page::Page;
 
-/// The polling interval for keys, pages and signals.
+/// How long the loop waits for a key before it looks for new pages and signals again.
 const TICK: Duration = Duration::from_millis(50);
 
+/// The number of nodes by which Page Up and Page Down scroll.
 const PAGE_ROWS: usize = 10;
 
 const KEYS: &str = " q quits   arrows, Page Up, Page Down: more nodes";
 
-/// Exits when the terminal hangs up, because crossterm would busy-loop on its end of file.
+/// Starts a thread that ends the process when the terminal hangs up. crossterm would otherwise read
+/// the end of the file in a busy loop.
 pub(super) fn exit_on_hangup() {
     thread::spawn(|| {
         let (input, output) = (stdin(), stdout());
@@ -32,14 +34,15 @@ pub(super) fn exit_on_hangup() {
         } else {
             output.as_fd()
         };
-        // POLLHUP is always reported.
+        // poll(2) always reports POLLHUP, so no event needs to be requested.
         let mut hangup = [PollFd::new(terminal, PollFlags::empty())];
         while poll(&mut hangup, PollTimeout::NONE) == Err(Errno::EINTR) {}
         std::process::exit(0)
     });
 }
 
-/// Shows pages until the user quits.
+/// Shows `first`, and then each page from `pages`, until the user quits or a termination signal
+/// arrives. Restores the terminal afterwards.
 pub(super) fn show(
     first: Page,
     pages: &Receiver<Page>,
@@ -62,6 +65,7 @@ fn run(
     page.keys = KEYS;
     loop {
         terminal.draw(|frame| frame.render_widget(&page, frame.area()))?;
+        // Wait for a reason to draw again: a new page, a key, or a new size of the terminal.
         loop {
             if let Ok(Some(_)) = termination.read_signal() {
                 return Ok(());
@@ -96,6 +100,7 @@ fn is_quit(key: KeyEvent) -> bool {
     matches!(key.code, KeyCode::Char('q') | KeyCode::Esc) || (key.code, key.modifiers) == control_c
 }
 
+/// Changes the page's scroll position as a key asks for. `area` is the size of the screen.
 fn scroll(page: &mut Page, key: KeyCode, area: Rect) {
     let last = page.last_scroll(area);
     let now = page.scroll.min(last);
