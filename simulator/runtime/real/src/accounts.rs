@@ -1,14 +1,19 @@
-//! `/etc/passwd` and `/etc/group` of a node.
+//! Generates `/etc/passwd` and `/etc/group` for a node.
 //!
-//! The user namespace of an ordinary user has one user and one group. Accounts that programs switch to become further
-//! names of root.
+//! Daemons often switch to an account of their own, such as `hacluster`. But the user namespace of
+//! an ordinary user has only one user id and one group id, so such a switch would fail. The node's
+//! files therefore make these accounts aliases of root, with the id 0.
 
-/// The two files, from the machine's. An account is `USER` or `USER:GROUP`; the default is the user's group on the
-/// machine, or one of the same name.
+/// Returns the texts of a node's `/etc/passwd` and `/etc/group`: the host's texts, with each of the
+/// `accounts` as an alias of root.
+///
+/// An account is `USER` or `USER:GROUP`. The default group is the user's group on the host, or else
+/// a group with the user's name.
 pub(crate) fn as_root(passwd: &str, group: &str, accounts: &[String]) -> [String; 2] {
     let (mut users, mut groups) = (Vec::new(), Vec::new());
     for account in accounts {
         let (user, given) = account.split_once(':').unwrap_or((account, ""));
+        // The fields of passwd(5) are name, password, user id, group id, comment, home and shell.
         let known = entry(passwd, 0, user).unwrap_or_default();
         let own = known.get(3).and_then(|id| entry(group, 2, id));
         let name = match given {
@@ -23,13 +28,16 @@ pub(crate) fn as_root(passwd: &str, group: &str, accounts: &[String]) -> [String
     [replaced(passwd, &users), replaced(group, &groups)]
 }
 
-/// The fields of the first line that has this value in a field.
+/// Returns the fields of the first line of a passwd or group file whose field number `field` is
+/// `value`.
 fn entry<'a>(file: &'a str, field: usize, value: &str) -> Option<Vec<&'a str>> {
     let mut entries = file.lines().map(|line| Vec::from_iter(line.split(':')));
     entries.find(|fields| fields.get(field) == Some(&value))
 }
 
-/// The new lines come last, so that id 0 keeps the name root.
+/// Returns a passwd or group file in which the `new` lines, each given with its name, replace the
+/// lines of the same names. The new lines come last, so that a lookup of the id 0 still finds the
+/// name root.
 fn replaced(file: &str, new: &[(&str, String)]) -> String {
     let new = new.iter().filter(|(name, _)| *name != "root");
     let is_kept = |line: &&str| {

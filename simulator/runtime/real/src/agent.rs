@@ -1,4 +1,8 @@
-//! What the agent on a real node says. It is a client of the node's corosync, which only a process inside can be.
+//! Receives the state of a real node from the node's agent.
+//!
+//! Only a process inside a node's namespaces can connect to its corosync. The cluster therefore
+//! runs `quorate agent` on each node. The agent prints a line of JSON whenever the node's state
+//! changes, and this module reads these lines.
 
 use std::io::{self, Read as _};
 use std::os::unix::net::UnixStream;
@@ -6,24 +10,27 @@ use std::os::unix::net::UnixStream;
 use quorate_scenario::message::NodeStatus;
 use serde::{Deserialize, Serialize};
 
-/// The state of a node, as a line of JSON on the agent's standard output whenever it changes.
+/// The state of a real node. The node's agent prints this state as a line of JSON whenever it
+/// changes.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Observation {
-    /// What votequorum says.
+    /// The node's ring, members and votes, as its votequorum reports them.
     pub status: NodeStatus,
-    /// Whether the node has finished the synchronization of its ring.
+    /// Whether corosync has finished synchronizing its services after the last membership change.
     pub is_synchronized: bool,
 }
 
-/// The reading end of an agent's output.
+/// The socket from which the cluster reads the observations that a node's agent prints.
 #[derive(Debug)]
 pub(crate) struct Observations {
     socket: UnixStream,
+    /// The beginning of a line whose end has not arrived yet.
     unread: Vec<u8>,
 }
 
 impl Observations {
-    /// Returns the writing end too.
+    /// Creates a pair of sockets. Returns the reader, and the socket that becomes the agent's
+    /// standard output.
     pub(crate) fn new() -> io::Result<(Self, UnixStream)> {
         let (socket, writer) = UnixStream::pair()?;
         socket.set_nonblocking(true)?;
@@ -31,9 +38,10 @@ impl Observations {
         Ok((Self { socket, unread }, writer))
     }
 
-    /// Those that have arrived since the last call.
+    /// Returns the observations that have arrived since the last call, without blocking.
     pub(crate) fn take(&mut self) -> Vec<Observation> {
-        // It ends when nothing more has arrived.
+        // The read ends with `WouldBlock` when nothing more has arrived, and keeps the bytes so
+        // far.
         let _ = self.socket.read_to_end(&mut self.unread);
         let complete = self
             .unread

@@ -1,4 +1,8 @@
-//! Child processes that [`std::process::Command`] has not forked itself.
+//! Waits for and signals child processes that [`std::process::Command`] has not forked itself.
+//!
+//! A program on a node is forked by an intermediate process, so the standard library has no
+//! [`std::process::Child`] for it. Both the caller and the node's namespaces may also have to reap
+//! the program, which a process id allows only once.
 
 use std::io;
 use std::os::unix::process::ExitStatusExt as _;
@@ -11,7 +15,8 @@ use parking_lot::Mutex;
 
 use crate::sys;
 
-/// A child process. Its clones share the exit status.
+/// A handle to a child process. All clones of a handle share the exit status, so any of them may
+/// reap the process.
 #[derive(Clone, Debug)]
 pub struct Child {
     id: Pid,
@@ -24,22 +29,25 @@ impl Child {
         Self { id, status }
     }
 
-    /// The process id, in the PID namespace of this process.
+    /// Returns the child's process id, as this process sees it.
     #[must_use]
     pub fn id(&self) -> u32 {
         self.id.as_raw().unsigned_abs()
     }
 
+    /// Sends a signal to the child. The child must not have been reaped, or its id may belong to
+    /// another process.
     pub(crate) fn signal(&self, signal: Signal) -> nix::Result<()> {
         kill(self.id, signal)
     }
 
-    /// The process id in its own PID namespace.
+    /// Returns the process id that the child has in its own PID namespace, or `None` if the child
+    /// is gone.
     pub(crate) fn inner_id(&self) -> Option<u32> {
         id_on_node(self.id())
     }
 
-    /// The exit status, if the process has ended.
+    /// Returns the child's exit status if the child has ended, without blocking.
     ///
     /// # Errors
     ///
@@ -48,11 +56,11 @@ impl Child {
         self.reap(false)
     }
 
-    /// Waits for the process to end.
+    /// Waits for the child to end, and returns its exit status.
     ///
     /// # Errors
     ///
-    /// As for [`Self::try_wait`].
+    /// If other code has reaped the process.
     pub fn wait(&mut self) -> io::Result<ExitStatus> {
         self.reap(true).map(Option::unwrap_or_default)
     }
@@ -66,18 +74,21 @@ impl Child {
     }
 }
 
-/// For a child that has not been waited for. Its pipes are closed.
+/// Takes over a child of the standard library, which must not have been waited for. The pipes to
+/// the child are closed.
 impl From<std::process::Child> for Child {
     fn from(child: std::process::Child) -> Self {
         Self::new(Pid::from_raw(child.id() as i32))
     }
 }
 
-/// The id that a process of this machine has in its own PID namespace.
+/// Translates the id of a process on the host to the id that the process has in its own PID
+/// namespace. Returns `None` if the process does not exist.
 #[must_use]
 pub fn id_on_node(process: u32) -> Option<u32> {
     let status = std::fs::read(format!("/proc/{process}/status")).ok()?;
-    // The kernel cuts a process's name after 15 bytes, even within a character.
+    // The file need not be valid UTF-8: the kernel cuts a process's name after 15 bytes, even
+    // within a character.
     let status = String::from_utf8_lossy(&status);
     let ids = status
         .lines()

@@ -1,12 +1,15 @@
-//! The corosync.conf and the hosts of a node with namespaces.
+//! Generates corosync.conf, the authkey and `/etc/hosts` for a node that has its own namespaces.
 //!
-//! The file is written from the keys of the user's, so that a scenario's settings apply too. It differs only where a daemon
-//! would otherwise need or change something outside its namespaces:
+//! The node's corosync.conf is written from the parsed keys of the user's file, so that the
+//! settings of a scenario apply too. It differs from the user's file only where a daemon would
+//! otherwise need or change something outside its namespaces:
 //!
-//! * It logs to standard error, takes no priority, stays in its cgroup, and has no watchdog and no nozzle device.
+//! * corosync logs to standard error, takes no real-time priority, stays in its cgroup, and has no
+//!   watchdog and no nozzle device.
 //! * The cluster has a key of its own, and the quorum device uses no TLS.
-//! * A link-local address has no interface after it, since the node has others than the machine.
-//! * The device's heuristics pass unless a step says otherwise.
+//! * A link-local address loses its `%interface`, because the node has other interfaces than the
+//!   host.
+//! * The heuristics of the quorum device pass unless a step says otherwise.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -17,13 +20,14 @@ pub(crate) const CONFIG: &str = "/etc/corosync/corosync.conf";
 pub(crate) const KEY: &str = "/etc/corosync/authkey";
 pub(crate) const HOSTS: &str = "/etc/hosts";
 
-/// The heuristics of a node fail while this file exists.
+/// The marker file by which a step controls the heuristics of a node's quorum device. The
+/// heuristics fail while this file exists.
 pub(crate) const HEURISTICS_FAIL: &str = "/etc/corosync/heuristics-fail";
 
 const HEURISTICS: &str = "quorum.device.heuristics.exec_";
 const TLS: &str = "quorum.device.net.tls";
 
-/// The beginnings of the keys that are left out.
+/// The prefixes of the keys that are not copied from the user's corosync.conf to a node's.
 const LEFT_OUT: [&str; 7] = [
     "logging.",
     "resources.",
@@ -34,6 +38,8 @@ const LEFT_OUT: [&str; 7] = [
     HEURISTICS,
 ];
 
+/// The keys and values that every node's corosync.conf has, so that corosync runs without
+/// privileges and leaves the host alone.
 const SETTINGS: [(&str, &str); 8] = [
     ("logging.to_stderr", "yes"),
     ("logging.to_syslog", "no"),
@@ -45,12 +51,15 @@ const SETTINGS: [(&str, &str); 8] = [
     ("resources.watchdog_device", "off"),
 ];
 
-/// The address of a server that the file only names, by the family of the nodes'.
+/// The address of a corosync-qnetd whose host name has no known address, if all nodes use IPv6.
 const SERVER_ADDRESS_V6: IpAddr = IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 0xfe));
+/// The address of a corosync-qnetd whose host name has no known address, if any node uses IPv4.
 const SERVER_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 51, 100, 254));
 
-/// The text of corosync.conf.
+/// Returns the text of a node's corosync.conf, given the keys of the user's file.
 pub(crate) fn config(keys: &Keys) -> String {
+    // Turn TLS off if the file turns it on or has the default. Any other value stays, so that
+    // corosync-qdevice still refuses an invalid value.
     let has_valid_tls = keys
         .str(TLS)
         .is_none_or(|tls| ["on", "yes", "1", "required"].contains(&tls));
@@ -80,7 +89,8 @@ pub(crate) fn config(keys: &Keys) -> String {
     file_text(kept.chain(own.clone()))
 }
 
-/// The text of `/etc/hosts`, in which each name has the address that it had when the file was read.
+/// Returns the text of a node's `/etc/hosts`. Each host name of corosync.conf gets the address that
+/// the name had when the user's file was read.
 pub(crate) fn hosts(config: &ClusterConfig) -> String {
     let mut names = Vec::new();
     for node in config.nodes() {
@@ -106,7 +116,9 @@ pub(crate) fn hosts(config: &ClusterConfig) -> String {
     text
 }
 
-/// The key of a node: the cluster's, and another one for each other `keyfile`.
+/// Returns the content of a node's authkey. That is the cluster's secret, mixed with the name of a
+/// non-default `totem.keyfile`, so that nodes with different key files do not understand each
+/// other.
 pub(crate) fn key(cluster: &[u8], keys: &Keys) -> Vec<u8> {
     let mut key = cluster.to_vec();
     let name = keys.str("totem.keyfile").filter(|name| *name != KEY);
@@ -116,12 +128,14 @@ pub(crate) fn key(cluster: &[u8], keys: &Keys) -> Vec<u8> {
     key
 }
 
+/// Returns the addresses of all links of all nodes in a configuration.
 pub(crate) fn addresses(config: &ClusterConfig) -> impl Iterator<Item = IpAddr> {
     let links = config.nodes().iter().flat_map(|node| node.links());
     links.map(|(_, address)| address)
 }
 
-/// The length of the IPv4 networks' prefix, which the file does not say. No machine's address may be a broadcast address.
+/// Chooses the prefix length of the IPv4 networks, which corosync.conf does not state. The length
+/// is 24, unless that would make the address of a machine, such as 10.0.0.255, a broadcast address.
 pub(crate) fn prefix(config: &ClusterConfig) -> u8 {
     let all = addresses(config).chain(server(config).map(|server| server.address));
     let last_ones = all.map(|address| match address {
@@ -135,27 +149,33 @@ pub(crate) fn prefix(config: &ClusterConfig) -> u8 {
     }
 }
 
-/// The server of a quorum device of model net.
+/// The machine that runs corosync-qnetd, the server for quorum devices of the model `net`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Server<'a> {
+    /// The host name or address by which corosync.conf names the server.
     name: &'a str,
     pub(crate) address: IpAddr,
-    /// The node that has this address, if it is not a machine of its own.
+    /// The cluster node that also runs corosync-qnetd, or `None` if the server is a separate
+    /// machine.
     pub(crate) node: Option<NodeId>,
 }
 
-/// Where the server listens: its address, and its port unless that is the default.
+/// Returns the address at which corosync-qnetd listens, and the port if corosync.conf sets one.
 pub(crate) fn server_socket(config: &ClusterConfig) -> Option<(IpAddr, Option<String>)> {
     let port = config.keys().get("quorum.device.net.port");
     Some((server(config)?.address, port.map(ToString::to_string)))
 }
 
+/// Returns where corosync-qnetd runs, or `None` if the configuration has no quorum device of the
+/// model `net`.
 pub(crate) fn server(config: &ClusterConfig) -> Option<Server<'_>> {
     let keys = config.keys();
     if keys.str("quorum.device.model") != Some("net") {
         return None;
     }
     let name = keys.str("quorum.device.net.host")?;
+    // The server's name may be that of a node, or have a known address. Otherwise make an address
+    // up.
     let named = config.nodes().iter().find_map(|node| {
         let mut links = node.links();
         let is_named = |link| {

@@ -1,4 +1,10 @@
-//! The private paths and accounts of a node.
+//! Stores the files of a node that differ from the host's: its private directories and its
+//! accounts.
+//!
+//! Programs on different nodes write to the same paths, such as `/var/lib/x`, and each node must
+//! see only its own version. A [`Disk`] keeps these versions in an ordinary directory of the host,
+//! and lists the bind mounts that put them in place at each boot. So the files survive when the
+//! node's namespaces end, and the simulator can write them while the node is down.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
@@ -10,25 +16,29 @@ use crate::accounts;
 use crate::error::Error;
 use crate::mounts::{Mount, resolve};
 
-/// The directory whose contents a machine loses with its power, as it does those of [`SHARED_MEMORY`].
+/// The directory whose contents a node loses when its power is cut.
 const RUN: &str = "/run";
+/// The directory for POSIX shared memory, which is new and empty at each boot of a node.
 const SHARED_MEMORY: &str = "/dev/shm";
 
-/// The private paths of a node, stored in a directory of the machine: `/var/lib/x` is `DIRECTORY/var/lib/x`.
+/// The private directories and files of a node. They are stored in one directory of the host, where
+/// the node's `/var/lib/x` is `DIRECTORY/var/lib/x`.
 #[derive(Debug)]
 pub struct Disk {
     directory: PathBuf,
-    /// Without symbolic links, and sorted.
+    /// The node's private directories, as sorted absolute paths without symbolic links.
     paths: Vec<PathBuf>,
+    /// The bind mounts of single files, which follow the mounts of the private directories.
     files: Vec<Mount>,
 }
 
 impl Disk {
-    /// Describes these absolute paths. They start empty.
+    /// Creates a disk in `directory`, on which each of the absolute `paths` is a private directory.
+    /// These directories start empty.
     ///
     /// # Errors
     ///
-    /// If one of them is a file on the machine, or its directory cannot be created.
+    /// If one of the paths is a file on the host, or a directory cannot be created.
     pub fn new(directory: &Path, paths: &[PathBuf]) -> Result<Self, Error> {
         if let Some(file) = paths.iter().find(|path| path.exists() && !path.is_dir()) {
             return Err(Error::new(
@@ -44,17 +54,19 @@ impl Disk {
             paths,
             files: Vec::new(),
         };
-        // Their directories are older than any write that a power cut can lose.
+        // Create the directories now, so that they are older than any write that a power cut can
+        // lose.
         disk.mounts()?;
         Ok(disk)
     }
 
-    /// Gives the node its own version of a file, or changes that. Below a private path it is an ordinary file, which programs may
-    /// replace.
+    /// Gives the node its own version of a file, or changes that version. Below a private
+    /// directory, the file is an ordinary file that programs may replace. Elsewhere it is a bind
+    /// mount.
     ///
     /// # Errors
     ///
-    /// If it cannot be written.
+    /// If the file cannot be written.
     pub fn add_file(&mut self, path: &Path, content: &[u8], mode: u32) -> Result<(), Error> {
         self.write(&resolve_directory(path), content, mode)?;
         if !self
@@ -67,7 +79,7 @@ impl Disk {
         Ok(())
     }
 
-    /// Shows a file of the machine at another path on the node.
+    /// Makes the host's file `source` appear at `path` on the node, from the next boot on.
     pub fn share(&mut self, source: PathBuf, path: &Path) {
         let mount = Mount::Bind {
             source,
@@ -78,11 +90,12 @@ impl Disk {
         }
     }
 
-    /// Makes accounts, `USER` or `USER:GROUP`, further names of root on the node. The machine need not have them.
+    /// Adds accounts, given as `USER` or `USER:GROUP`, to the node's `/etc/passwd` and `/etc/group`
+    /// as aliases of root. The accounts need not exist on the host.
     ///
     /// # Errors
     ///
-    /// If the machine's files cannot be read, or the node's written.
+    /// If the host's files cannot be read, or the node's files cannot be written.
     pub fn add_accounts(&mut self, accounts: &[String]) -> Result<(), Error> {
         if accounts.is_empty() {
             return Ok(());
@@ -97,7 +110,8 @@ impl Disk {
         files.try_for_each(|(path, text)| self.add_file(path, text.as_bytes(), 0o644))
     }
 
-    /// Prepares a boot, and returns its mounts. They include a `/dev/shm`.
+    /// Creates the private directories that are missing, and returns the mounts for a boot of the
+    /// node. The mounts always include a new `/dev/shm`.
     ///
     /// # Errors
     ///
@@ -113,11 +127,12 @@ impl Disk {
         Ok(mounts)
     }
 
-    /// Removes what is in `/run` and `/dev/shm`, after the node's processes have ended.
+    /// Removes the private directories in `/run` and `/dev/shm`, as a power cut would. The node's
+    /// processes must have ended.
     ///
     /// # Errors
     ///
-    /// If it cannot be removed.
+    /// If a directory cannot be removed.
     pub fn lose_power(&self) -> Result<(), Error> {
         let volatile = [RUN, SHARED_MEMORY].map(|path| resolve(path.as_ref()));
         let is_volatile = |path: &&PathBuf| volatile.iter().any(|above| path.starts_with(above));
@@ -126,10 +141,12 @@ impl Disk {
         stored.try_for_each(|path| remove_tree(&path).map_err(Error::at(&path)))
     }
 
-    /// Writes a file below a private path, or one that was added.
+    /// Writes the stored version of the node's file `path`, without adding a mount. The node sees
+    /// the file only if it is below a private directory, or if [`Self::add_file`] has added it.
     pub(crate) fn write(&self, path: &Path, content: &[u8], mode: u32) -> Result<(), Error> {
         let source = self.stored(path);
-        // A program may have left a link, which would lead to a file of the machine from here.
+        // A program may have left a symbolic link. Outside the node's namespaces, following that
+        // link would overwrite a file of the host.
         for part in source
             .ancestors()
             .take_while(|part| *part != self.directory)
@@ -151,12 +168,14 @@ impl Disk {
         &self.directory
     }
 
+    /// Returns the path on the host at which the node's `path` is stored.
     pub(crate) fn stored(&self, path: &Path) -> PathBuf {
         self.directory.join(path.strip_prefix("/").unwrap_or(path))
     }
 }
 
-/// A file's path without the machine's links in its directory. A private path hides the link that the file itself may be.
+/// Resolves the host's symbolic links in the directory of a file, but not the file itself. The file
+/// may be a link on the host, but a private directory hides that link on the node.
 fn resolve_directory(path: &Path) -> PathBuf {
     resolve(path.parent().unwrap_or(path)).join(path.file_name().unwrap_or_default())
 }

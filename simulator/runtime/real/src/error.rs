@@ -1,11 +1,16 @@
-//! Errors, with the setting that makes the kernel refuse namespaces.
+//! Explains why a node could not be set up, and what the user can do about it.
+//!
+//! Distributions and container runtimes restrict user namespaces in many ways, and most of these
+//! ways give the same "Operation not permitted". So this module looks at the step that has failed
+//! and at the host's settings, and names the sysctl or the option that would permit the step.
 
 use std::path::Path;
 use std::{fmt, fs, io};
 
 use nix::errno::Errno;
 
-/// A node could not be set up. The message says what failed, and names the setting if the kernel refused.
+/// The error for a node that could not be set up. The message says what has failed. If the kernel
+/// has refused a step, the message also names the setting that would permit the step.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct Error(String);
@@ -15,12 +20,13 @@ impl Error {
         Self(format!("{subject}: {reason}"))
     }
 
-    /// Converts the error of an operation on a file.
+    /// Returns a function that converts an I/O error, and puts `path` before its message.
     pub(crate) fn at(path: &Path) -> impl Fn(io::Error) -> Self {
         move |error| Self::new(path.display(), error)
     }
 
-    /// An operation that requires privileges in the new namespaces has failed.
+    /// Returns the error for a step that the kernel has refused while setting up namespaces, with a
+    /// remedy if the host's settings suggest one. `action` completes the words "cannot ...".
     pub(crate) fn refused(stage: Stage, action: impl fmt::Display, errno: Errno) -> Self {
         let read = |path: &str| fs::read_to_string(path).ok();
         let remedy = remedy(stage, errno, read).map(|remedy| format!("; {remedy}"));
@@ -35,22 +41,25 @@ impl From<Error> for io::Error {
     }
 }
 
-/// What the kernel has refused.
+/// The step in the setup of namespaces that the kernel has refused. The step narrows down which
+/// setting is to blame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
-    /// The namespaces themselves.
+    /// The creation of the namespaces.
     Create,
-    /// The first use of their privileges.
+    /// The first use of the privileges that a new user namespace should grant.
     Privileges,
-    /// A new `/proc`.
+    /// Mounting a new `/proc`, which container runtimes prevent by masking parts of their own.
     Proc,
-    /// Anything else, which no setting explains.
+    /// Any other step. No setting of the host explains such a failure.
     Other,
 }
 
-/// The limits of `/proc/sys/user` that apply to a node.
+/// The kinds of namespaces that a node needs, as the sysctls `user.max_KIND_namespaces` name them.
 const LIMITS: [&str; 6] = ["user", "mnt", "net", "pid", "ipc", "uts"];
 
+/// Returns advice on the setting that has probably caused `errno` at this stage. `read` reads a
+/// file of `/proc`, and is a parameter so that tests can imitate other hosts.
 fn remedy(stage: Stage, errno: Errno, read: impl Fn(&str) -> Option<String>) -> Option<String> {
     let is = |name: &str, value: &str| {
         let text = read(&format!("/proc/sys/{}", name.replace('.', "/")));
@@ -62,6 +71,7 @@ fn remedy(stage: Stage, errno: Errno, read: impl Fn(&str) -> Option<String>) -> 
         "kernel.unprivileged_userns_clone",
     );
     let has_filter = read("/proc/self/status").is_some_and(|text| text.contains("Seccomp:\t2"));
+    // The first matching arm wins. A setting that is known to apply precedes the general guesses.
     Some(match (stage, errno) {
         (Stage::Create, Errno::ENOSPC | Errno::EUSERS) => {
             let names = LIMITS.map(|kind| format!("user.max_{kind}_namespaces"));

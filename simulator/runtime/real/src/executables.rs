@@ -1,4 +1,4 @@
-//! Finds the installed programs that a real cluster consists of.
+//! Finds the installed programs that a real cluster needs, such as corosync and ip(8).
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -6,10 +6,11 @@ use std::process::Command;
 
 use quorate_scenario::search_path::{files_in_path, find_in_path};
 
-/// The directories of daemons, which the PATH of ordinary users lacks.
+/// The directories in which daemons are installed, and which the `PATH` of ordinary users lacks.
 const SYSTEM: &str = "/usr/local/sbin:/usr/sbin:/sbin";
 
-/// The file of a program. The error names the package that has it.
+/// Returns the absolute path of a program in `PATH` or in the directories for daemons. If the
+/// program is missing, the error tells the user to install `package`.
 pub(crate) fn find_program(name: &str, package: &str) -> io::Result<PathBuf> {
     let found = find_in_path(name).or_else(|| files_in_path(name.as_ref(), SYSTEM.as_ref()).next());
     let missing = || {
@@ -20,20 +21,21 @@ pub(crate) fn find_program(name: &str, package: &str) -> io::Result<PathBuf> {
     std::path::absolute(found.ok_or_else(missing)?)
 }
 
-/// A build of corosync.
+/// The corosync executable that the nodes of a real cluster run.
 #[derive(Clone, Debug)]
 pub struct Corosync {
     pub(crate) file: PathBuf,
-    /// Corosync 2 has no option for its configuration file.
+    /// Whether the daemon accepts `-c FILE`. Corosync 2 has no option for its configuration file.
     pub(crate) has_option_c: bool,
 }
 
 impl Corosync {
-    /// The daemon in this file, or else the installed one.
+    /// Uses the corosync in `file`, or else finds the installed corosync, and asks it for its
+    /// version.
     ///
     /// # Errors
     ///
-    /// If there is none, or it is another program.
+    /// If the executable is missing or cannot run, or if it is not corosync.
     pub fn find(file: Option<&Path>) -> io::Result<Self> {
         let named = |file: &Path, reason: &dyn std::fmt::Display| {
             io::Error::other(format!("{}: {reason}", file.display()))
@@ -54,11 +56,12 @@ impl Corosync {
         Ok(Self { file, has_option_c })
     }
 
-    /// The directories that it writes to, of which each node needs its own.
+    /// Returns the directories that this corosync writes to, of which each node needs its own copy.
     #[must_use]
     pub fn private_paths(&self) -> Vec<PathBuf> {
         let mut paths =
             Vec::from(["/run", "/etc/corosync", "/var/lib/corosync"].map(PathBuf::from));
+        // A build in `PREFIX/sbin/corosync` may keep its state below its own prefix.
         let prefix = self
             .file
             .ancestors()
@@ -72,7 +75,7 @@ impl Corosync {
         paths
     }
 
-    /// Its file.
+    /// Returns the absolute path of the executable.
     #[must_use]
     pub fn file(&self) -> &Path {
         &self.file

@@ -2,8 +2,16 @@
 //!
 //! Internal to Quorate: any release may change its interface.
 //!
-//! [`Namespaces`] are one boot of a node: they need no privileges, and end with their owner, also if that is killed.
-//! A [`Disk`] holds the node's private paths from one boot to the next. A [`RealCluster`] runs corosync on each [`Machine`].
+//! A node that runs real daemons, or whose programs use fixed paths, needs its own file system,
+//! network and processes. This crate provides them without root privileges, in three layers:
+//!
+//! * [`Namespaces`] are one boot of a node. They end with the process that has created them, even
+//!   if that process is killed.
+//! * A [`Machine`] is a node through all its boots. Its [`Disk`] keeps the node's private paths
+//!   from one boot to the next.
+//! * A [`RealCluster`] runs corosync on each machine, and connects the machines by a [`Network`].
+//!
+//! In this crate, the *host* is the computer on which the tests run, as opposed to the nodes.
 #![deny(unsafe_code)]
 
 mod accounts;
@@ -36,10 +44,10 @@ pub use child::{Child, id_on_node};
 pub use cluster::RealCluster;
 pub use disk::Disk;
 pub use error::Error;
+pub use executables::Corosync;
 pub use gated_spawn::spawn_gated;
 pub use machine::Machine;
 pub use mounts::Mount;
 pub use namespaces::{Namespaces, Setup};
 pub use network::{Network, Rules};
 pub use nsenter::{Kind, OpenNamespaces};
-pub use executables::Corosync;

@@ -1,4 +1,8 @@
-//! The machine of one node, through its boots.
+//! Boots and powers off the machine of one node, which consists of a disk and of
+//! namespaces.
+//!
+//! The disk lasts as long as the cluster. The namespaces are created when the first process starts
+//! on the node, and end when the node loses power or one of its processes calls reboot(2).
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -7,25 +11,32 @@ use std::{fs, io};
 use quorate_conf::ClusterConfig;
 
 use crate::child::Child;
-use crate::disk::Disk;
 use crate::config_files;
+use crate::disk::Disk;
 use crate::mounts::Mount;
 use crate::namespaces::{Namespaces, Setup};
 
-/// A node's disk, and its namespaces while it has power. Errors of its functions say what the kernel has refused.
+/// The disk of a node, and the node's namespaces while it has power. If the kernel refuses
+/// namespaces, the errors of the methods say what it has refused.
 #[derive(Debug)]
 pub struct Machine {
     hostname: String,
     pub(crate) disk: Disk,
-    /// What stays visible below private paths.
+    /// The paths of the host that stay visible on the node, even if they are below a private
+    /// directory.
     kept: Vec<PathBuf>,
+    /// The file from which other processes learn how to enter the node's namespaces. The file is
+    /// empty after the node has lost power.
     address: PathBuf,
-    /// From the first program or check until the node loses power.
+    /// The namespaces of the present boot. They exist from the start of the first program or check
+    /// until the node loses power.
     namespaces: Option<Namespaces>,
 }
 
 impl Machine {
-    /// `kept` stays visible below private paths. The file `address` gets the [address](Namespaces::address) of each boot.
+    /// Creates a machine that has not booted yet. The host's paths in `kept` stay visible on the
+    /// node, even below private directories. Each boot writes its [address](Namespaces::address) to
+    /// the file `address`.
     #[must_use]
     pub fn new(hostname: String, disk: Disk, kept: Vec<PathBuf>, address: PathBuf) -> Self {
         Self {
@@ -37,7 +48,8 @@ impl Machine {
         }
     }
 
-    /// Gives the node this corosync.conf, and a hosts file with its names. The first call precedes the first boot.
+    /// Gives the node this corosync.conf, and an `/etc/hosts` with the host names in it. The first
+    /// call must precede the first boot, because only a boot mounts new files.
     pub fn install(&mut self, config: &ClusterConfig) -> io::Result<()> {
         let texts = [
             (config_files::CONFIG, config_files::config(config.keys())),
@@ -49,23 +61,25 @@ impl Machine {
         Ok(())
     }
 
-    /// Its root directory, as this process reaches it.
+    /// Returns the path under which this process can reach the node's root directory, or `None` if
+    /// the node has not booted.
     pub(crate) fn root(&self) -> Option<PathBuf> {
         Some(format!("/proc/{}/root", self.namespaces.as_ref()?.id()).into())
     }
 
-    /// Starts a command on the node, which boots if necessary.
+    /// Starts a command on the node, and boots the node first if necessary.
     pub fn spawn(&mut self, command: Command) -> io::Result<Child> {
         self.booted()?.spawn(command)
     }
 
-    /// `None` while the machine has no power.
+    /// Returns the node's namespaces, or `None` while the node has no power.
     pub(crate) fn namespaces(&self) -> Option<&Namespaces> {
         self.namespaces
             .as_ref()
             .filter(|namespaces| !namespaces.have_ended())
     }
 
+    /// Returns the node's namespaces, and boots the node first if it has none or they have ended.
     pub(crate) fn booted(&mut self) -> io::Result<&Namespaces> {
         let namespaces = match self.namespaces.take().filter(|old| !old.have_ended()) {
             Some(namespaces) => namespaces,
@@ -86,7 +100,7 @@ impl Machine {
         Ok(namespaces)
     }
 
-    /// Stops all processes at one instant, and empties `/run`.
+    /// Cuts the node's power: stops all its processes at one instant, and empties its `/run`.
     pub fn power_off(&mut self) -> io::Result<()> {
         if self.namespaces.take().is_some() {
             fs::write(&self.address, "")?;
@@ -94,7 +108,9 @@ impl Machine {
         Ok(self.disk.lose_power()?)
     }
 
-    /// If a process has ended the node by reboot(2): whether it is to start again.
+    /// Finds out whether a process has shut the node down by reboot(2), and if so, discards the
+    /// namespaces. Returns `Some(true)` if the process has asked for a restart, `Some(false)` if
+    /// the node is to stay off, and `None` if nothing has happened.
     pub fn take_reset(&mut self) -> io::Result<Option<bool>> {
         let Some(ended) = self
             .namespaces

@@ -1,11 +1,24 @@
-//! Plans the file system of a node.
+//! Plans the system calls that build the file system of a node.
 //!
-//! A copy of the machine's mounts is mounted on `/`. The first process still has the old root, and reaches the new one
-//! as `/..`. So no mount hides the source of a later one.
+//! A node sees the host's file system, except for some [`Mount`]s. The node's first process makes
+//! the calls, but must not allocate memory, so its parent plans them here. Two problems shape the
+//! plan.
 //!
-//! A mount point that the machine lacks is not created there. Its nearest existing ancestor becomes a tmpfs in which
-//! each entry of the machine's directory is mounted again. Unlike an overlay, this works for `/` and for directories
-//! with mounts below them.
+//! First, a mount could hide the source of a later mount. So the node's tree is built in a copy of
+//! the host's mounts, which is mounted on top of `/`. The first process still has the old root,
+//! where all sources stay visible, and reaches the new root as `/..`. It changes its root last.
+//!
+//! Second, a mount point may not exist on the host, and must not be created there. The nearest
+//! existing ancestor is then *rebuilt*: it becomes a tmpfs, in which each entry of the host's
+//! directory is mounted again. Unlike an overlay, this also works for `/` and for directories with
+//! mounts below them. For a private `/srv/new` on a host that has only `/srv/old`:
+//!
+//! ```text
+//! mount a tmpfs on /../srv
+//! mkdir /../srv/old, and bind /srv/old to it
+//! mkdir /../srv/new, and bind the node's own directory to it
+//! chroot /..
+//! ```
 
 use std::collections::BTreeSet;
 use std::ffi::{CStr, CString};
@@ -19,25 +32,30 @@ use libc::{MS_BIND, MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_PRIVATE, MS_REC, c_ulong}
 use crate::error::Error;
 use crate::sys::Call;
 
-/// The node's root during its setup.
+/// The path by which a node's first process reaches the node's future root directory during the
+/// setup.
 pub(crate) const NEW_ROOT: &str = "/..";
 
-/// Some programs reset the machine when they lose quorum. reboot(2) only ends their PID namespace.
+/// The files through which a program could reset the host, as some programs do when they lose
+/// quorum. A node has `/dev/null` in their place. reboot(2) needs no such measure, because it ends
+/// only the node's PID namespace.
 const MASKED: [&str; 2] = ["/proc/sysrq-trigger", "/proc/sys/kernel/sysrq"];
 
-/// A part of a node's file system that differs from the machine's. Its path is absolute, and need not exist.
+/// A part of a node's file system that differs from the host's. The path on the node is absolute,
+/// and need not exist on the host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Mount {
-    /// An empty directory in memory.
+    /// An empty directory in memory (a tmpfs) at this path.
     Memory(PathBuf),
-    /// A file or directory of the machine at another path.
+    /// A file or directory of the host that appears at another path on the node.
     Bind {
-        /// The path on the machine.
+        /// The path of the file or directory on the host.
         source: PathBuf,
-        /// The path on the node.
+        /// The path at which the node sees the file or directory.
         path: PathBuf,
     },
-    /// A file or directory that stays the machine's, even if it is below another mount.
+    /// A file or directory of the host that stays visible at its own path, even below another
+    /// mount.
     Keep(PathBuf),
 }
 
@@ -48,16 +66,20 @@ impl Mount {
     }
 }
 
-/// The calls that build the file system.
+/// Returns the system calls that build a node's file system with these mounts, and make it the
+/// root.
 pub(crate) fn plan(mounts: &[Mount]) -> Result<Vec<Call>, Error> {
     let mut mounted: Vec<(PathBuf, &Mount)> = Vec::new();
     let mut rebuilt = BTreeSet::new();
     let mut own = Calls::default();
     let mut mounts = Vec::from_iter(mounts.iter().map(|mount| (resolve(mount.path()), mount)));
+    // Sorting puts each directory before the paths below it.
     mounts.sort_by_key(|(path, mount)| (path.clone(), matches!(mount, Mount::Keep(_))));
     for (path, mount) in mounts {
         let mut above = mounted.iter().rev();
         let above = above.find(|(other, _)| path.starts_with(other));
+        // `base` is the directory below which the mount point must be created. A `Keep` is needed
+        // only if a mount above its path hides the host's file.
         let base = match (above, mount) {
             (None | Some((_, Mount::Keep(_))), Mount::Keep(_)) => continue,
             (Some((other, _)), Mount::Keep(_)) if *other == path => continue,
@@ -85,6 +107,8 @@ pub(crate) fn plan(mounts: &[Mount]) -> Result<Vec<Call>, Error> {
         mounted.push((path, mount));
     }
 
+    // The requested mounts come last. Before them, keep all mounts from propagating to the host,
+    // copy the host's tree, and rebuild the directories that need new mount points.
     let mut calls = Calls::default();
     let root = Path::new("/");
     calls.mount(root, root, c"", MS_REC | MS_PRIVATE, c"")?;
@@ -96,6 +120,7 @@ pub(crate) fn plan(mounts: &[Mount]) -> Result<Vec<Call>, Error> {
     }
     let flags = MS_NOSUID | MS_NODEV | MS_NOEXEC;
     calls.mount("proc".as_ref(), "/proc".as_ref(), c"proc", flags, c"")?;
+    // Hide the watchdog devices and the other files that could reset the host.
     let devices = fs::read_dir("/dev").into_iter().flatten().flatten();
     let watchdogs = devices.filter(|entry| entry.file_name().as_bytes().starts_with(b"watchdog"));
     let masked = watchdogs.map(|entry| entry.path());
@@ -109,11 +134,13 @@ pub(crate) fn plan(mounts: &[Mount]) -> Result<Vec<Call>, Error> {
     Ok(calls.0)
 }
 
+/// Returns the path itself if it exists on the host, or else its nearest ancestor that does.
 fn existing_ancestor(path: &Path) -> &Path {
     path.ancestors().find(|path| path.exists()).unwrap_or(path)
 }
 
-/// An absolute path without symbolic links, whether it exists or not: `/var/run/x` is `/run/x`.
+/// Resolves the symbolic links in an absolute path, which need not exist. For example, `/var/run/x`
+/// becomes `/run/x`.
 pub(crate) fn resolve(path: &Path) -> PathBuf {
     let existing = existing_ancestor(path);
     let mut resolved = existing.canonicalize().unwrap_or_else(|_| existing.into());
@@ -121,16 +148,20 @@ pub(crate) fn resolve(path: &Path) -> PathBuf {
     resolved
 }
 
+/// Converts a path for a system call. Fails if the path contains a NUL.
 pub(crate) fn c_string(path: &Path) -> Result<CString, Error> {
     CString::new(path.as_os_str().as_bytes())
         .map_err(|_| Error::new(format_args!("{path:?}"), "it contains a NUL"))
 }
 
-/// A path of the node as the first process reaches it.
+/// Returns the path by which the node's first process reaches a path of the node, before it changes
+/// its root.
 fn in_new_root(path: &Path) -> Result<CString, Error> {
     c_string(&Path::new(NEW_ROOT).join(path.strip_prefix("/").unwrap_or(path)))
 }
 
+/// A list of planned system calls. The methods only append to the list, and mount nothing
+/// themselves.
 #[derive(Default)]
 struct Calls(Vec<Call>);
 
@@ -157,13 +188,16 @@ impl Calls {
         self.mount(source, path, c"", MS_BIND | MS_REC, c"")
     }
 
+    /// Plans a tmpfs at `path`. All users may write to it if they may write to the host's
+    /// directory.
     fn memory(&mut self, path: &Path) -> Result<(), Error> {
         let is_public = path.metadata().is_ok_and(|meta| meta.mode() & 0o002 != 0);
         let options = if is_public { c"mode=1777" } else { c"mode=755" };
         self.mount("tmpfs".as_ref(), path, c"tmpfs", 0, options)
     }
 
-    /// Creates `path` and its ancestors below `base`.
+    /// Plans the creation of `path`, as a directory or an empty file, and of its ancestors below
+    /// `base`.
     fn mount_point(&mut self, base: &Path, path: &Path, is_directory: bool) -> Result<(), Error> {
         let missing: Vec<_> = path.ancestors().take_while(|part| *part != base).collect();
         for part in missing.into_iter().rev() {
@@ -176,7 +210,9 @@ impl Calls {
         Ok(())
     }
 
-    /// Replaces a directory with a tmpfs that has the same entries, but for those that are `mounted` later.
+    /// Plans to replace a directory with a tmpfs that has the same entries, so that mount points
+    /// can be added to it. A symbolic link is left out if a later mount in `mounted` takes its
+    /// place.
     fn rebuild(&mut self, directory: &Path, mounted: &[(PathBuf, &Mount)]) -> Result<(), Error> {
         self.memory(directory)?;
         for entry in fs::read_dir(directory).map_err(Error::at(directory))? {
@@ -187,7 +223,8 @@ impl Calls {
                 self.mount_point(directory, &path, true)?;
                 self.mount("devpts".as_ref(), &path, c"devpts", 0, c"ptmxmode=666")?;
             } else if path == Path::new("/dev/ptmx") {
-                // The device finds no terminals if it is mounted by itself.
+                // Use a link, because the device `ptmx` finds no terminals if it is bind-mounted by
+                // itself.
                 let (content, path) = (c"pts/ptmx".to_owned(), in_new_root(&path)?);
                 self.0.push(Call::Symlink { content, path });
             } else if let Ok(content) = fs::read_link(&path) {

@@ -1,11 +1,16 @@
-//! The namespaces of a node, and the processes in them.
+//! Creates the namespaces of a node, and ends all processes in them.
 //!
-//! **Context.** A node's processes must all stop at one instant, and none may outlive a command that is killed.
+//! At a power cut, all processes of a node must stop at one instant, so that none of them can react
+//! to the death of another. And no process may outlive the command that owns the cluster, even if
+//! that command is killed.
 //!
-//! **Decision.** The first process of the PID namespace is a fork of the owner that holds one end of a socket. When the
-//! other end is closed, it stops and then kills all processes. The kernel removes mounts and interfaces with the last one.
+//! The *first process* of the node's PID namespace, its init, ensures both. It is a fork of the
+//! owner, so no helper program is required, and it holds one end of a control socket. When the
+//! owner closes the other end, or dies, the first process stops all processes and then kills them.
+//! The kernel removes the node's mounts and interfaces along with the last process.
 //!
-//! **Consequence.** No helper program is required. Programs are children of the owner, not of the first process.
+//! The node's programs are children of the owner, not of the first process, so the owner gets their
+//! exit statuses.
 
 use std::ffi::CString;
 use std::fs;
@@ -26,37 +31,44 @@ use crate::mounts::{self, Mount, NEW_ROOT};
 use crate::nsenter::{Kind, OpenNamespaces, pid_namespace, read_number};
 use crate::sys::{self, Call};
 
-/// How long the end of the processes is awaited. It takes longer only if one hangs in the kernel, or is a child that
-/// its parent outside has not reaped.
+/// How long to wait for the killed processes of a node to end. They take longer only if a process
+/// hangs in the kernel, or has a parent outside the node that has not reaped it.
 const END_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What new namespaces contain. The network has only the loopback interface.
+/// The settings for the new [`Namespaces`] of a node. Their network starts with only the loopback
+/// interface.
 #[derive(Clone, Debug, Default)]
 pub struct Setup {
-    /// Creates no user namespace: processes keep the privileges of the caller, who must be root.
+    /// Whether to do without a user namespace. The node's processes then keep the privileges of the
+    /// caller, who must be root.
     pub privileged: bool,
-    /// The host name; by default the machine's.
+    /// The node's host name, or `None` to keep the name of the host.
     pub hostname: Option<String>,
-    /// The mounts. `/proc` is always the node's own.
+    /// The parts of the node's file system that differ from the host's. The node always gets its
+    /// own `/proc` in addition.
     pub mounts: Vec<Mount>,
 }
 
-/// One namespace of each [`Kind`]. Dropping them stops all their processes at one instant, and waits for their end.
+/// The namespaces of one boot of a node, with one namespace of each [`Kind`]. Dropping the value
+/// stops all their processes at one instant, and waits for the processes to end.
 #[derive(Debug)]
 pub struct Namespaces {
+    /// The process with the id 1 in the PID namespace.
     first: Child,
+    /// The socket to the first process. Closing the socket makes that process kill all the others.
     control: UnixStream,
     pub(crate) opened: OpenNamespaces,
-    /// The first process ends only after these are reaped.
+    /// The processes that were started in the namespaces and may still run. They must be reaped,
+    /// because the first process cannot end before that.
     children: Mutex<Vec<Child>>,
 }
 
 impl Namespaces {
-    /// Creates the namespaces. The caller's user is root in them.
+    /// Creates namespaces, in which the caller's user is root, and builds their file system.
     ///
     /// # Errors
     ///
-    /// If the kernel refuses them or one of the mounts.
+    /// If the kernel refuses the namespaces or one of the mounts.
     pub fn new(setup: &Setup) -> Result<Self, Error> {
         let mut calls = mounts::plan(&setup.mounts)?;
         calls.push(Call::LoopbackUp);
@@ -83,6 +95,8 @@ impl Namespaces {
                 Error::refused(Stage::Privileges, "map the user in a namespace", errno)
             })?;
         }
+        // The first process has waited for its user id. Let it make the calls, and read which call
+        // has failed and with which errno, where 0 means that all have succeeded.
         namespaces.control.write_all(&[0]).map_err(lost)?;
         let call = read_number(&namespaces.control).map_err(lost)?;
         match read_number(&namespaces.control).map_err(lost)? {
@@ -93,25 +107,29 @@ impl Namespaces {
         Ok(namespaces)
     }
 
-    /// The id of the first process.
+    /// Returns the host's process id of the first process (the init) of the namespaces.
     #[must_use]
     pub fn id(&self) -> u32 {
         self.first.id()
     }
 
-    /// The text by which another process [opens](OpenNamespaces::open) them.
+    /// Returns the text with which another process can [open](OpenNamespaces::open) these
+    /// namespaces. The text has the id of their first process and the identity of their PID
+    /// namespace.
     #[must_use]
     pub fn address(&self) -> String {
         let id = self.id().to_string();
         format!("{id} {}", pid_namespace(&id).unwrap_or_default())
     }
 
-    /// As [`OpenNamespaces::enter`].
+    /// Makes a command enter the namespaces of the given `kinds`, as [`OpenNamespaces::enter`]
+    /// does.
     pub fn enter(&self, command: &mut Command, kinds: &[Kind]) {
         self.opened.enter(command, kinds);
     }
 
-    /// As [`OpenNamespaces::spawn`].
+    /// Starts a command in the namespaces, as [`OpenNamespaces::spawn`] does, and remembers the
+    /// process in order to reap it at the end.
     ///
     /// # Errors
     ///
@@ -124,21 +142,24 @@ impl Namespaces {
         Ok(child)
     }
 
-    /// Whether one of their processes has called reboot(2), which ends them all.
+    /// Returns whether a process in the namespaces has called reboot(2), which ends all their
+    /// processes.
     #[must_use]
     pub fn have_ended(&self) -> bool {
-        // The first process answers unless SIGKILL is pending.
+        // The first process echoes the byte, unless reboot(2) has sent it SIGKILL.
         let mut control = &self.control;
         let asked = control.write_all(&[0]);
         asked.and_then(|()| control.read_exact(&mut [0])).is_err()
     }
 
-    /// Ends them as dropping does. Returns whether reboot(2) had asked for a restart.
+    /// Ends the namespaces, as dropping them does. Returns whether a process had asked reboot(2)
+    /// for a restart.
     #[must_use]
     pub fn end(self) -> bool {
         let mut first = self.first.clone();
         drop(self);
         let status = first.try_wait().ok().flatten();
+        // The kernel reports a restart as if SIGHUP had killed the first process.
         status.is_some_and(|status| status.signal() == Some(libc::SIGHUP))
     }
 }
@@ -146,7 +167,7 @@ impl Namespaces {
 impl Drop for Namespaces {
     fn drop(&mut self) {
         let _ = self.control.shutdown(Shutdown::Write);
-        // It closes its end after it has killed the others.
+        // The first process closes its end of the socket after it has killed the other processes.
         let _ = self.control.set_read_timeout(Some(END_TIMEOUT));
         let _ = self.control.read_to_end(&mut Vec::new());
         let children = self.children.get_mut();
@@ -159,7 +180,9 @@ impl Drop for Namespaces {
     }
 }
 
-/// Makes the caller root in the user namespace of a process. Root keeps all other ids, and so its access to their files.
+/// Maps the caller's user and group to root in the user namespace of a process. If the caller is
+/// root, maps all ids to themselves where possible, so that root keeps its access to other users'
+/// files.
 fn map_ids(process: Pid) -> io::Result<()> {
     let write = |file: &str, text: &str| fs::write(format!("/proc/{process}/{file}"), text);
     let keep_all = |file: &str| {
@@ -182,13 +205,14 @@ fn map_ids(process: Pid) -> io::Result<()> {
     Ok(())
 }
 
-/// The error of a call of the first process.
+/// Returns the error for the first process's call number `at`, which has failed with `errno`.
 fn failure(calls: &[Call], at: usize, errno: Errno) -> Error {
     let shown = |path: &CString| {
         let path = path.to_string_lossy();
         path.strip_prefix(NEW_ROOT).unwrap_or(&path).to_owned()
     };
     let (stage, action) = match &calls[at] {
+        // The first call is the first to need privileges, so a security policy shows here.
         _ if at == 0 => (Stage::Privileges, "mount in a namespace".into()),
         Call::Mount { kind, .. } if *kind == c"proc" => (Stage::Proc, "mount /proc".into()),
         Call::Mount { target, .. } | Call::BindIfPresent { target, .. } => {

@@ -1,4 +1,8 @@
-//! One real node: its corosync, its corosync-qdevice, and the agent that observes them.
+//! Starts, signals and observes the daemons of one real node.
+//!
+//! A node runs up to four processes for the cluster: corosync, the agent that reports corosync's
+//! state, corosync-qdevice, and corosync-qnetd. This module does what systemd would do for them. In
+//! particular, corosync-qdevice starts only once corosync answers, and ends when corosync ends.
 
 use std::cell::RefCell;
 use std::ffi::{OsStr, OsString};
@@ -19,43 +23,51 @@ use quorate_scenario::{DaemonState, NodeId};
 use crate::agent::{Observation, Observations};
 use crate::child::Child;
 use crate::config_files;
-use crate::machine::Machine;
 use crate::executables::{Corosync, find_program};
+use crate::machine::Machine;
 use crate::sys;
 
-/// The lines of a daemon's log that explain its exit.
+/// The maximum number of error lines that are quoted from a daemon's log to explain why it has
+/// exited.
 const LAST_LINES: usize = 3;
 
-/// A node, or the machine of the quorum device's server.
+/// The daemons of one real node. The separate machine of corosync-qnetd is a `Node` too, but never
+/// runs corosync.
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(crate) machine: Rc<RefCell<Machine>>,
-    /// The cluster's.
+    /// The secret from which this node's authkey is derived. All nodes of a cluster have the same
+    /// secret.
     key: Vec<u8>,
-    /// Whether it has power, and so a network.
+    /// Whether the node has power, and is therefore attached to the network.
     pub(crate) is_on: bool,
     pub(crate) state: DaemonState,
-    /// Its corosync.conf.
+    /// The corosync.conf that is installed on this node, which may differ from that of other nodes.
     pub(crate) config: ClusterConfig,
-    /// The last observation since corosync was started.
+    /// The last state that the node's agent has reported, or `None` if corosync has not answered
+    /// since its start.
     pub(crate) observed: Option<Observation>,
     corosync: Option<Child>,
     agent: Option<(Child, Observations)>,
     qdevice: Option<Child>,
+    /// Whether a step has stopped corosync-qdevice by SIGSTOP.
     is_qdevice_frozen: bool,
+    /// Whether corosync-qdevice starts along with corosync, like an enabled service of systemd.
     is_qdevice_enabled: bool,
-    /// Whether corosync has started without a quorum device.
+    /// Whether corosync has begun to answer, and corosync-qdevice has not been started for it yet.
     is_qdevice_due: bool,
     pub(crate) qnetd: Option<Child>,
 }
 
 impl Node {
+    /// Installs the configuration and the key on a machine. The node is down until it is started.
     pub(crate) fn new(
         machine: Rc<RefCell<Machine>>,
         config: &ClusterConfig,
         key: &[u8],
     ) -> io::Result<Self> {
-        // The machine's name servers would be silent. Without any, a lookup fails at once.
+        // The host's name servers are unreachable, so each lookup would wait for a timeout. With an
+        // empty file, a lookup fails at once.
         let resolver = Path::new("/etc/resolv.conf");
         if resolver.symlink_metadata().is_ok_and(|file| file.is_file()) {
             machine.borrow_mut().disk.add_file(resolver, b"", 0o644)?;
@@ -79,15 +91,19 @@ impl Node {
         Ok(node)
     }
 
-    /// Replaces its corosync.conf.
+    /// Replaces the node's corosync.conf, authkey and `/etc/hosts`. A running corosync is not told
+    /// to reload.
     pub(crate) fn install(&mut self, config: &ClusterConfig) -> io::Result<()> {
         self.config = config.clone();
         let machine = &mut *self.machine.borrow_mut();
         let key = config_files::key(&self.key, config.keys());
-        machine.disk.write(config_files::KEY.as_ref(), &key, 0o600)?;
+        machine
+            .disk
+            .write(config_files::KEY.as_ref(), &key, 0o600)?;
         machine.install(config)
     }
 
+    /// Starts corosync, and the agent that observes it. `agent` is the agent's command line.
     pub(crate) fn start(&mut self, corosync: &Corosync, agent: &[OsString]) -> io::Result<()> {
         let mut daemon = self.daemon(&corosync.file, "corosync")?;
         daemon
@@ -102,7 +118,8 @@ impl Node {
         self.is_qdevice_due = false;
         let (observations, writer) = Observations::new()?;
         let mut command = agent_command(agent);
-        // `serve --detach` waits until no process has the command's standard error.
+        // The agent must not inherit this process's standard error, because `serve --detach` waits
+        // until no process has that descriptor open.
         command
             .stdout(OwnedFd::from(writer))
             .stderr(self.open_log("corosync")?);
@@ -110,7 +127,8 @@ impl Node {
         Ok(())
     }
 
-    /// A daemon that logs to `NAME.log` in the node's directory.
+    /// Returns the command for a daemon whose output is appended to `NAME.log` in the node's
+    /// directory.
     pub(crate) fn daemon(&self, file: &Path, name: &str) -> io::Result<Command> {
         let log = self.open_log(name)?;
         let mut command = isolated_command(file.as_os_str());
@@ -133,7 +151,8 @@ impl Node {
             .join(format!("{name}.log"))
     }
 
-    /// The end of a daemon's log, in one line.
+    /// Returns the last errors in the log of the daemon `name`, joined into one line. If the end of
+    /// the log has no error, returns its last line.
     pub(crate) fn last_errors(&self, name: &str) -> String {
         let log = fs::read(self.log_file(name)).unwrap_or_default();
         let log = String::from_utf8_lossy(&log);
@@ -147,6 +166,7 @@ impl Node {
         if lines.is_empty() {
             lines.extend(log.lines().last());
         }
+        // Drop the time and the subsystem, as in `[TOTEM ] `, from the beginning of a line.
         let text = |line: &&str| {
             line.split_once("] ")
                 .map_or(*line, |(_, text)| text)
@@ -156,7 +176,8 @@ impl Node {
         Vec::from_iter(lines.iter().rev().map(text)).join("; ")
     }
 
-    /// The new observations. corosync-qdevice starts after the first.
+    /// Returns the states that the agent has reported since the last call. The first report shows
+    /// that corosync answers, so this function then starts corosync-qdevice.
     pub(crate) fn observe(&mut self) -> io::Result<Vec<Observation>> {
         let new = self
             .agent
@@ -170,7 +191,8 @@ impl Node {
         Ok(new)
     }
 
-    /// Starts corosync-qdevice if corosync.conf has a device, once for each start of corosync.
+    /// Starts corosync-qdevice if corosync.conf has a quorum device, and the daemon is enabled and
+    /// due. So the daemon starts once for each start of corosync.
     pub(crate) fn start_qdevice(&mut self) -> io::Result<()> {
         let has_device = self.config.keys().str("quorum.device.model").is_some();
         if !(has_device && self.is_qdevice_enabled && self.is_qdevice_due) {
@@ -202,11 +224,12 @@ impl Node {
         Ok(())
     }
 
-    /// Whether corosync-qdevice runs.
+    /// Returns whether corosync-qdevice is running, and not stopped by SIGSTOP.
     pub(crate) fn has_qdevice(&self) -> bool {
         self.qdevice.is_some() && !self.is_qdevice_frozen
     }
 
+    /// Sends a signal to corosync-qdevice. After SIGKILL, also waits for the daemon's end.
     pub(crate) fn signal_qdevice(&mut self, signal: Signal) -> io::Result<()> {
         let missing = || io::Error::other("no quorum device runs");
         self.qdevice.as_ref().ok_or_else(missing)?.signal(signal)?;
@@ -217,14 +240,15 @@ impl Node {
         Ok(())
     }
 
-    /// Whether corosync-qdevice has ended since the last call.
+    /// Returns whether corosync-qdevice has exited since the last call.
     pub(crate) fn take_qdevice_exit(&mut self) -> bool {
         self.qdevice
             .take_if(|child| !matches!(child.try_wait(), Ok(None)))
             .is_some()
     }
 
-    /// The exit status of corosync, if it has ended since the last call.
+    /// Returns the exit status of corosync if it has exited since the last call. In that case, also
+    /// kills the agent and corosync-qdevice.
     pub(crate) fn take_exit(&mut self) -> io::Result<Option<ExitStatus>> {
         let status = self.corosync.as_mut().map_or(Ok(None), Child::try_wait)?;
         if status.is_some() {
@@ -234,15 +258,17 @@ impl Node {
         Ok(status)
     }
 
+    /// Sends a signal to corosync if it is running, and records the `state` into which the signal
+    /// puts it.
     pub(crate) fn signal(&mut self, signal: Signal, state: DaemonState) {
         if let Some(corosync) = &self.corosync {
-            // It is a child that has not been reaped.
+            // This cannot fail, because corosync is a child that has not been reaped.
             let _ = corosync.signal(signal);
             self.state = state;
         }
     }
 
-    /// Kills corosync, and what depends on it.
+    /// Kills corosync, and also corosync-qdevice and the agent, which depend on corosync.
     pub(crate) fn kill(&mut self) {
         let agent = self.agent.take().map(|(agent, _)| agent);
         [self.corosync.take(), self.qdevice.take(), agent]
@@ -253,6 +279,7 @@ impl Node {
         self.observed = None;
     }
 
+    /// Cuts the node's power, which ends all its processes at one instant, and reaps the daemons.
     pub(crate) fn power_off(&mut self) -> io::Result<()> {
         self.machine.borrow_mut().power_off()?;
         self.is_on = false;
@@ -261,7 +288,9 @@ impl Node {
         Ok(())
     }
 
-    /// Has an agent send a request to corosync. Returns the number of the `cs_error_t`, or else what the agent says.
+    /// Runs a new agent that sends one operation to corosync as a request, and returns the number
+    /// of the resulting `cs_error_t`. If the agent prints anything else, that text becomes the
+    /// error.
     pub(crate) fn request(&mut self, agent: &[OsString], operation: &str) -> io::Result<u32> {
         let mut output = File::from(memfd_create("agent", MFdFlags::MFD_CLOEXEC)?);
         let mut command = agent_command(agent);
@@ -279,7 +308,9 @@ impl Node {
             .map_err(|_| io::Error::other(text.trim().to_owned()))
     }
 
-    /// The service, the process id on the node and the name of each client of corosync, but for the cluster's own.
+    /// Returns the connections of programs to this node's corosync, with the process ids that the
+    /// programs have on the node. The agent and corosync-qdevice are left out. `id` is the id of
+    /// this node.
     pub(crate) fn connections(&self, id: NodeId) -> Vec<Connection> {
         if self.state == DaemonState::Down {
             return Vec::new();
@@ -293,8 +324,10 @@ impl Node {
             self.corosync.as_ref(),
         ];
         let [agent, qdevice, corosync] = own.map(|child| child.and_then(Child::inner_id));
-        // Quorate's libraries unlink the files of a connection, but corosync has them mapped. libqb names them
-        // qb-SERVER-CLIENT-…/qb-request-SERVICE-header, or with sockets …/qb-control-SERVICE.
+        // Find the connections in corosync's memory mappings, because Quorate's libraries unlink
+        // the files of a connection. libqb names these files
+        // `qb-SERVER-CLIENT-…/qb-request-SERVICE-header`, or with the socket transport
+        // `qb-SERVER-CLIENT-…/qb-control-SERVICE`.
         let maps = fs::read_to_string(root.join(format!("proc/{}/maps", corosync.unwrap_or(0))));
         let maps = maps.unwrap_or_default();
         let client = |line: &str| {
@@ -305,7 +338,7 @@ impl Node {
                 .and_then(|rest| rest.strip_suffix("-header"));
             let service = request.or(file.strip_prefix("qb-control-"))?;
             let process = directory.split('-').nth(1)?.parse().ok()?;
-            // The process may have left its connection to a child, as with daemon(3).
+            // The process may be gone and have left its connection to a child, as with daemon(3).
             let name = fs::read(root.join(format!("proc/{process}/comm"))).unwrap_or_default();
             let name = String::from_utf8_lossy(&name);
             let is_program = ![agent, qdevice].contains(&Some(process));
@@ -320,7 +353,7 @@ impl Node {
     }
 }
 
-/// Asks a daemon to end, and kills it if it does not.
+/// Asks a daemon to end by SIGTERM, and kills the daemon if it is still running after ten seconds.
 fn terminate(mut child: Child) {
     const GRACE_PERIOD: Duration = Duration::from_secs(10);
     const INTERVAL: Duration = Duration::from_millis(10);
@@ -337,7 +370,7 @@ fn terminate(mut child: Child) {
     kill_and_reap(child);
 }
 
-/// Kills a daemon and waits for its end.
+/// Kills a daemon with SIGKILL unless it has already exited, and waits for its end.
 pub(crate) fn kill_and_reap(mut child: Child) {
     if let Ok(None) = child.try_wait() {
         let _ = child.signal(Signal::SIGKILL);
@@ -351,7 +384,8 @@ fn agent_command(words: &[OsString]) -> Command {
     command
 }
 
-/// A process of the cluster itself. It is not led to a simulated cluster in which this one may run.
+/// Returns the command for a daemon or an agent. The real cluster may itself run inside a simulated
+/// cluster, so the command drops the variables that would redirect its connections there.
 fn isolated_command(file: &OsStr) -> Command {
     let mut command = Command::new(file);
     command

@@ -1,4 +1,9 @@
-//! Starts processes in the namespaces of a node.
+//! Starts processes in the existing namespaces of a node, as nsenter(1) does.
+//!
+//! setns(2) does not move the caller into a PID namespace, but only its later children. So a
+//! program starts in two steps. An intermediate child enters the namespaces, forks the program with
+//! `CLONE_PARENT`, reports the program's process id, and exits. The program is thus inside the
+//! node, and yet a direct child of this process, which can wait for it.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _};
@@ -14,25 +19,27 @@ use crate::child::Child;
 use crate::error::Error;
 use crate::{mounts, sys};
 
-/// A kind of namespace.
+/// A kind of Linux namespace. A node has one namespace of each kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// Users and privileges.
+    /// The user namespace, which isolates user ids and privileges.
     User,
-    /// System V IPC and message queues.
+    /// The IPC namespace, which isolates System V IPC and message queues.
     Ipc,
-    /// The host name.
+    /// The UTS namespace, which isolates the host name.
     Uts,
-    /// Interfaces and abstract sockets.
+    /// The network namespace, which isolates interfaces and abstract sockets.
     Network,
-    /// The file system.
+    /// The mount namespace, which isolates the tree of file systems.
     Mount,
-    /// Process ids. Only the children of a process enter it.
+    /// The PID namespace, which isolates process ids. A process cannot enter it itself; only its
+    /// later children do.
     Pid,
 }
 
 impl Kind {
-    /// With their names in `/proc`. The user namespace is first, because it grants the right to enter the others.
+    /// Each kind of namespace, with its name in `/proc/PID/ns` and its flag for clone(2). The user
+    /// namespace is first, because entering it grants the right to enter the others.
     pub(crate) const ALL: [(Self, &'static str, CloneFlags); 6] = [
         (Self::User, "user", CloneFlags::CLONE_NEWUSER),
         (Self::Ipc, "ipc", CloneFlags::CLONE_NEWIPC),
@@ -43,11 +50,12 @@ impl Kind {
     ];
 }
 
-/// The open namespaces of a process.
+/// Open descriptors for the namespaces of a node, through which new processes can enter the node.
 #[derive(Debug, Default)]
 pub struct OpenNamespaces(Vec<(Kind, Arc<File>)>);
 
 impl OpenNamespaces {
+    /// Opens those namespaces of a process whose flags are in `kinds`.
     pub(crate) fn of(process: u32, kinds: CloneFlags) -> Result<Self, Error> {
         let kinds = Kind::ALL.iter().filter(|(.., flag)| kinds.contains(*flag));
         let files = kinds.map(|(kind, name, _)| {
@@ -58,14 +66,17 @@ impl OpenNamespaces {
         files.collect::<Result<_, _>>().map(Self)
     }
 
-    /// Opens the namespaces of another process's node, by their [address](crate::Namespaces::address). Returns `None`
-    /// if this process is in them.
+    /// Opens the namespaces of a node that another process has created, given their
+    /// [address](crate::Namespaces::address). Returns `None` if this process is already inside
+    /// them.
     ///
     /// # Errors
     ///
-    /// If they have ended, or this process is in those of another node.
+    /// If the namespaces have ended, or this process is in the namespaces of another node.
     pub fn open(address: &str) -> Result<Option<Self>, Error> {
         let (process, identity) = address.split_once(' ').unwrap_or_default();
+        // The process id alone could have been reused, so compare the identity of the PID namespace
+        // too.
         let is_member = |process| pid_namespace(process).is_some_and(|its| its == identity);
         match process.parse() {
             _ if is_member("self") => Ok(None),
@@ -77,14 +88,16 @@ impl OpenNamespaces {
         }
     }
 
-    /// Makes a command enter these of the namespaces. A mount namespace sets its working directory to `/`.
+    /// Makes a command enter the namespaces of the given `kinds`, and the user namespace, before it
+    /// executes. Entering a mount namespace changes the command's working directory to `/`.
     pub fn enter(&self, command: &mut Command, kinds: &[Kind]) {
         let files = self.0.iter();
         let files = files.filter(|(kind, _)| *kind == Kind::User || kinds.contains(kind));
         sys::enter(command, files.map(|(_, file)| file.clone()).collect(), None);
     }
 
-    /// A socket that reads and writes the frames of an interface in the network namespace.
+    /// Opens a socket that reads and writes the Ethernet frames of the node's interface with this
+    /// index.
     pub(crate) fn packet_socket(&self, interface: i32) -> io::Result<std::os::fd::OwnedFd> {
         let files = self
             .0
@@ -96,20 +109,27 @@ impl OpenNamespaces {
         )
     }
 
-    /// Starts a command in all namespaces, as a child of this process. Its parent process id is 0. The caller creates
-    /// any pipes.
+    /// Starts a command in all the namespaces, as a child of this process. The command sees 0 as
+    /// its parent's process id. If the command needs pipes, the caller must create them, because
+    /// the returned handle has none.
     ///
     /// # Errors
     ///
-    /// If it cannot be started.
+    /// If the command cannot be started.
     pub fn spawn(&self, mut command: Command) -> io::Result<Child> {
         let here = std::env::current_dir().unwrap_or_default();
         let directory = here.join(command.get_current_dir().unwrap_or(Path::new("")));
         let files = self.0.iter().map(|(_, file)| file.clone());
-        sys::enter(&mut command, files.collect(), mounts::c_string(&directory).ok());
+        sys::enter(
+            &mut command,
+            files.collect(),
+            mounts::c_string(&directory).ok(),
+        );
         let (report, other_end) = UnixStream::pair()?;
         report.set_nonblocking(true)?;
         sys::execute_in_sibling(&mut command, other_end);
+        // `Command` knows only the intermediate child, which exits at once, but still reports a
+        // failed `exec` of the program. In that case the program's process must be reaped too.
         let started = command.spawn().and_then(|mut forked| forked.wait());
         let mut child = read_number(&report).map(|id| Child::new(Pid::from_raw(id)));
         if let (Err(_), Ok(child)) = (&started, &mut child) {
@@ -119,12 +139,14 @@ impl OpenNamespaces {
     }
 }
 
-/// What identifies the PID namespace of a process.
+/// Returns the identity of a process's PID namespace, such as `pid:[4026531836]`. `process` is an
+/// id or `self`.
 pub(crate) fn pid_namespace(process: &str) -> Option<String> {
     let link = fs::read_link(format!("/proc/{process}/ns/pid")).ok()?;
     link.into_os_string().into_string().ok()
 }
 
+/// Reads one `i32` in native byte order, which a forked child has written to the socket.
 pub(crate) fn read_number(mut socket: &UnixStream) -> io::Result<i32> {
     let mut bytes = [0; 4];
     socket.read_exact(&mut bytes)?;

@@ -1,13 +1,14 @@
-//! The actions of signals, for crates that forbid unsafe code.
+//! Safe wrappers that read and reset the action of a signal, for crates that forbid unsafe code.
 
 use std::ptr;
 
 use nix::sys::signal::Signal;
 
-/// Whether this process ignores a signal.
+/// Returns whether this process ignores a signal.
 #[must_use]
 pub fn is_ignored(signal: Signal) -> bool {
-    // SAFETY: the structure is plain data and writable, and the action is only read.
+    // SAFETY: all zeros are a valid `sigaction`, and the call may write to that local variable. The
+    // new action is null, so the call changes nothing.
     unsafe {
         let mut action: libc::sigaction = std::mem::zeroed();
         libc::sigaction(signal as i32, ptr::null(), &mut action);
@@ -15,8 +16,8 @@ pub fn is_ignored(signal: Signal) -> bool {
     }
 }
 
-/// Gives a signal its default action.
+/// Resets the action of a signal in this process to the default.
 pub fn restore_default(signal: Signal) {
-    // SAFETY: the default action is no handler.
+    // SAFETY: `SIG_DFL` installs no handler, so no code of this process runs in a signal's context.
     unsafe { libc::signal(signal as i32, libc::SIG_DFL) };
 }

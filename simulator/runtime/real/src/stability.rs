@@ -1,44 +1,70 @@
-//! Decides when a real cluster has finished reacting to a step.
+//! Decides when a real cluster has finished reacting to a step, so that the next step can run.
 //!
-//! No daemon says that. So the cluster counts as idle when its nodes have not changed for a while: briefly if their rings
-//! are those that the network allows, and otherwise for longer than any timeout that may still change them.
+//! The simulation knows when nothing is left to happen, but no real daemon says so. A real cluster
+//! therefore counts as idle when no node has changed for a while. That wait is short if the rings
+//! (the memberships) are those that the network allows. Otherwise the wait is longer than any
+//! timeout that may still change them.
+//!
+//! For example, with a token timeout of 3 s and a consensus timeout of 3.6 s:
+//!
+//! ```text
+//!  0.0 s  a step kills node 3; nodes 1 and 2 still list it     Mismatched: wait up to 16.2 s
+//!  6.6 s  nodes 1 and 2 form a new ring, and synchronize       Changing: never idle
+//!  6.7 s  both nodes report the new ring                       Matching: wait 0.4 s
+//!  7.1 s  the cluster is idle
+//! ```
+//!
+//! A cluster may also never stop changing, for example under packet loss. It then counts as idle
+//! after [`ROUNDS`] times the longest wait, so that the scenario continues.
 
 use std::time::Duration;
 
 use quorate_conf::ClusterConfig;
 
-/// The time without a change after which rings that fit the network are final.
+/// The time without a change after which the rings count as final, if they match the network.
 const QUIET_TIME: Duration = Duration::from_millis(400);
 
-/// What knet needs to find a link working, beyond totem's timeouts.
+/// The time that knet needs to notice that a link works, in addition to totem's timeouts.
 const LINK_UP: Duration = Duration::from_secs(3);
 
-/// How many of the longest waits a cluster gets to stop changing.
+/// The time that a cluster gets to stop changing after a step, as a multiple of [`longest_wait`].
 const ROUNDS: u32 = 5;
 
-/// What the nodes look like.
+/// How the rings (memberships) that the nodes report compare with the rings that the network
+/// allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RingState {
     /// A node is starting, stopping or synchronizing.
     Changing,
-    /// Nodes that reach each other are in different rings, or the reverse.
+    /// Nodes that reach each other are in different rings, a ring has nodes that cannot reach each
+    /// other, or a quorum device has not cast the vote that it should.
     Mismatched,
-    /// The rings fit, but some packets pass between them, after which a node may be forming the next one unseen.
+    /// The rings match the network, but cuts or packet loss let only some packets pass. A node may
+    /// therefore be forming the next ring without having reported anything yet.
     Lossy,
+    /// Each ring consists of exactly the nodes that reach each other.
     Matching,
 }
 
-/// The times, since the start, that matter.
+/// Tracks when a real cluster last had a step or a change, to decide whether the cluster is idle.
+/// All times count from the start of the cluster.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Stability {
+    /// The time of the last step.
     step_at: Duration,
-    /// Whether the step may have effects that show only after a timeout.
+    /// Whether the last step may have effects that show only after one of corosync's timeouts.
     has_timeouts: bool,
+    /// The time of the last step, or of the last change of a node if that was later.
     changed_at: Duration,
+    /// Whether the cluster has been without changes for long enough at some time since the last
+    /// step.
     was_quiet: bool,
 }
 
 impl Stability {
+    /// Records that a step runs now. `has_timeouts` says whether the step's effects may show only
+    /// after a timeout. Unless the cluster `was_idle`, the timeouts of the previous step may still
+    /// be running too.
     pub(crate) fn step(&mut self, now: Duration, has_timeouts: bool, was_idle: bool) {
         let has_timeouts = has_timeouts || (self.has_timeouts && !was_idle);
         *self = Self {
@@ -49,41 +75,52 @@ impl Stability {
         };
     }
 
+    /// Records that the state of a node has changed now.
     pub(crate) fn changed(&mut self, now: Duration) {
         self.changed_at = now;
     }
 
-    /// Gives a cluster that changes after it was idle its time anew.
+    /// Records whether the cluster is quiet now. If the cluster changes again after it was quiet,
+    /// its time to stop changing starts anew.
     pub(crate) fn observe(&mut self, now: Duration, rings: RingState, config: &ClusterConfig) {
         if self.is_quiet(now, rings, config) {
             self.was_quiet = true;
         } else if self.was_quiet {
-            // It changes by itself, or because a program has made it.
+            // The cluster changes by itself, or because of a program. Treat that like a step.
             self.step(now, false, true);
         }
     }
 
-    /// The last step or change.
+    /// Returns the time of the last step or change of a node.
     pub(crate) fn changed_at(&self) -> Duration {
         self.changed_at
     }
 
+    /// Returns whether the next step may run: the cluster has stopped changing, or its time to do
+    /// so is over.
     pub(crate) fn is_idle(&self, now: Duration, rings: RingState, config: &ClusterConfig) -> bool {
         self.is_quiet(now, rings, config) || self.is_overdue(now, config)
     }
 
-    /// Whether it counts as idle only because its time is over.
-    pub(crate) fn has_given_up(&self, now: Duration, rings: RingState, config: &ClusterConfig) -> bool {
+    /// Returns whether the cluster still changes, and counts as idle only because its time is over.
+    pub(crate) fn has_given_up(
+        &self,
+        now: Duration,
+        rings: RingState,
+        config: &ClusterConfig,
+    ) -> bool {
         self.is_overdue(now, config) && !self.is_quiet(now, rings, config)
     }
 
+    /// Returns whether the nodes have been unchanged for as long as the state of their rings
+    /// requires.
     fn is_quiet(&self, now: Duration, rings: RingState, config: &ClusterConfig) -> bool {
         let quiet = match rings {
             RingState::Changing => Duration::MAX,
             RingState::Mismatched => longest_wait(config),
             RingState::Lossy => detection_time(config) + QUIET_TIME + vote_delay(config),
             RingState::Matching if !self.has_timeouts => QUIET_TIME,
-            // The loss of a token has not shown yet.
+            // No node has changed since the step, but the loss of a token may not have shown yet.
             RingState::Matching if self.changed_at == self.step_at => {
                 detection_time(config) + QUIET_TIME + vote_delay(config)
             }
@@ -92,18 +129,20 @@ impl Stability {
         now.saturating_sub(self.changed_at) >= quiet
     }
 
-    /// Whether the cluster has had all the time that it gets after a step.
+    /// Returns whether the cluster has used up its time after a step without ever being quiet.
     fn is_overdue(&self, now: Duration, config: &ClusterConfig) -> bool {
         let end = self.step_at + ROUNDS * longest_wait(config);
         now >= end && !self.was_quiet
     }
 }
 
+/// Returns the time that corosync needs to notice a lost node and to form a ring without that node.
 fn detection_time(config: &ClusterConfig) -> Duration {
     config.timing().token + config.timing().consensus
 }
 
-/// The time for which votes may still change in a stable ring.
+/// Returns the time for which votes may still change in a stable ring, because of a quorum device
+/// or `last_man_standing`.
 fn vote_delay(config: &ClusterConfig) -> Duration {
     let keys = config.keys();
     let milliseconds =
@@ -111,10 +150,13 @@ fn vote_delay(config: &ClusterConfig) -> Duration {
     let has_device = keys.str("quorum.device.model").is_some();
     let device = has_device.then(|| config.heartbeat().device_timeout());
     let window = keys.u8("quorum.last_man_standing").filter(|on| *on != 0);
-    let window = window.map(|_| milliseconds("quorum.last_man_standing_window", 10_000) + QUIET_TIME);
+    let window =
+        window.map(|_| milliseconds("quorum.last_man_standing_window", 10_000) + QUIET_TIME);
     device.max(window).unwrap_or_default()
 }
 
+/// Returns a time without changes that outlasts every timeout which could still change a ring or a
+/// vote.
 fn longest_wait(config: &ClusterConfig) -> Duration {
     2 * detection_time(config) + LINK_UP + vote_delay(config)
 }

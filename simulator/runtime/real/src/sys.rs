@@ -1,6 +1,8 @@
-//! The code that runs between `clone` and `exec`.
+//! The unsafe code of the namespaces, most of which runs in a child between `clone` and `exec`.
 //!
-//! The parent may have threads, so this code only makes system calls, with arguments that the parent has prepared.
+//! The parent may have threads, and one of them may hold a lock, such as the allocator's, at the
+//! moment of the fork. So a child must not allocate or lock. It only makes system calls, with
+//! arguments that the parent has prepared.
 
 use std::ffi::{CStr, CString};
 use std::fs::File;
@@ -19,7 +21,8 @@ use nix::sys::resource::{Resource, setrlimit};
 use nix::sys::signal::SigSet;
 use nix::unistd::{Pid, chdir};
 
-/// A system call of the first process.
+/// A system call with which the first process of new namespaces sets up the node. The parent
+/// prepares the arguments, because that process must not allocate memory.
 #[derive(Debug)]
 pub(crate) enum Call {
     Mount {
@@ -29,7 +32,8 @@ pub(crate) enum Call {
         flags: c_ulong,
         options: &'static CStr,
     },
-    /// A bind mount of a file that another process may have removed meanwhile.
+    /// A bind mount that is skipped if another process has removed the source since the call was
+    /// planned.
     BindIfPresent {
         source: CString,
         target: CString,
@@ -48,8 +52,10 @@ pub(crate) enum Call {
 }
 
 impl Call {
+    /// Makes the system call. It is no error if a file to be created already exists.
     fn make(&self) -> Result<(), Errno> {
-        // SAFETY: all strings are terminated, and the calls only read them.
+        // SAFETY: every pointer is null where the call permits that, or points to a NUL-terminated
+        // string that outlives the call. The calls only read these strings.
         let result = unsafe {
             match self {
                 Self::Mount {
@@ -88,8 +94,10 @@ impl Call {
     }
 }
 
+/// Brings up the interface `lo`. Returns -1 and sets errno on failure, like a system call.
 fn loopback_up() -> c_int {
-    // SAFETY: ifreq is plain data, and the ioctl reads one. The socket is closed with the other descriptors.
+    // SAFETY: all zeros are a valid `ifreq`, and the ioctl reads exactly one such structure. The
+    // socket is not closed here, because the first process later closes all its descriptors.
     unsafe {
         let mut request: libc::ifreq = std::mem::zeroed();
         (request.ifr_name[0], request.ifr_name[1]) = (b'l' as _, b'o' as _);
@@ -101,29 +109,33 @@ fn loopback_up() -> c_int {
     }
 }
 
-/// `fork` with flags of `clone`. Returns 0 in the child.
+/// Forks with additional flags of clone(2). Returns the child's id in the parent, and 0 in the
+/// child.
 ///
 /// # Safety
 ///
 /// The child may only call async-signal-safe functions.
 unsafe fn fork_with(flags: CloneFlags) -> Result<libc::pid_t, Errno> {
     let flags = (flags.bits() | libc::SIGCHLD) as c_ulong;
+    // On s390x, clone(2) takes the stack before the flags.
     let (first, second) = if cfg!(target_arch = "s390x") {
         (0, flags)
     } else {
         (flags, 0)
     };
     let none = null::<()>();
-    // SAFETY: without a stack, the child continues on a copy of this one.
+    // SAFETY: with a null stack, the child continues on a copy of this stack, as after fork(2). The
+    // caller ensures that the child calls only async-signal-safe functions.
     let id = unsafe { libc::syscall(libc::SYS_clone, first, second, none, none, none) };
     Errno::result(id as libc::pid_t)
 }
 
-/// Starts the first process of new namespaces, which include a PID namespace.
+/// Starts the first process (the init) of new namespaces, which always include a PID namespace.
 ///
-/// It waits for a byte on `lifeline`, makes the calls, and answers with two `u32`: the number of the call that failed,
-/// and its errno or 0. Then it echoes bytes. It ends all processes of the namespaces when the other end of `lifeline` is
-/// shut down or closed.
+/// The process waits for a byte on `control`, and then makes the `calls`. It answers with two
+/// `u32`: the index of the call that has failed and its errno, or zeros. From then on it echoes
+/// each byte, which shows that it is alive. When the other end of `control` is shut down or closed,
+/// it ends all processes of the namespaces.
 pub(crate) fn start_first_process(
     flags: CloneFlags,
     calls: &[Call],
@@ -136,14 +148,18 @@ pub(crate) fn start_first_process(
     }
 }
 
+/// Runs the first process of new namespaces, whose protocol [`start_first_process`] describes.
 fn first_process(calls: &[Call], control: RawFd) -> ! {
     let _ = SigSet::all().thread_block();
     let mut byte = 0_u8;
-    // SAFETY: the buffers have the given lengths. No code that owns one of the closed descriptors runs again.
+    // SAFETY: each buffer is a local variable of the given length. This function never returns, so
+    // no code that owns one of the closed descriptors runs again.
     unsafe {
-        // The kernel then reaps the orphans.
+        // With SIGCHLD ignored, the kernel reaps the orphans that this process inherits.
         libc::signal(libc::SIGCHLD, libc::SIG_IGN);
         libc::prctl(libc::PR_SET_NAME, c"quorate-init".as_ptr());
+        // Close all other descriptors. A copy of the owner's end of a control socket would hide the
+        // owner's death.
         libc::dup2(control, 0);
         close_from(1);
         if libc::read(0, (&raw mut byte).cast(), 1) == 1 {
@@ -157,8 +173,8 @@ fn first_process(calls: &[Call], control: RawFd) -> ! {
                 libc::write(0, (&raw const byte).cast(), 1);
             }
         }
-        // -1 stands for the other processes of this PID namespace. No process can fork during such a call, and once
-        // all are stopped, none sees another one die.
+        // For the first process, -1 means all other processes of its PID namespace. No process can
+        // fork during such a call. Stop them all first, so that no process sees another one die.
         if libc::getpid() == 1 {
             libc::kill(-1, libc::SIGSTOP);
             libc::kill(-1, libc::SIGKILL);
@@ -167,15 +183,16 @@ fn first_process(calls: &[Call], control: RawFd) -> ! {
     }
 }
 
-/// Closes all descriptors from `first` on.
+/// Closes all descriptors with the number `first` or higher.
 ///
 /// # Safety
 ///
-/// Their owners do not use them again.
+/// The code that owns these descriptors must never use or close them again.
 unsafe fn close_from(first: c_int) {
-    // SAFETY: by the contract. getrlimit writes to a local variable.
+    // SAFETY: the caller guarantees that nothing uses the closed descriptors again. All zeros are a
+    // valid `rlimit`, and getrlimit(2) writes only to that local variable.
     unsafe {
-        // Linux 5.9.
+        // close_range(2) requires Linux 5.9. On older kernels, close each possible descriptor.
         if libc::syscall(libc::SYS_close_range, first, c_int::MAX, 0) != 0 {
             let mut limit: libc::rlimit = std::mem::zeroed();
             libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit);
@@ -186,27 +203,31 @@ unsafe fn close_from(first: c_int) {
     }
 }
 
-/// Makes the command's process enter these namespaces, and then this directory if it can.
+/// Makes a command's process enter the `namespaces` before `exec`, and then change to `directory`
+/// if it can.
 pub(crate) fn enter(command: &mut Command, namespaces: Vec<Arc<File>>, directory: Option<CString>) {
     let enter = move || {
         for namespace in &namespaces {
             setns(namespace, CloneFlags::empty())?;
         }
         if let Some(directory) = &directory {
-            // A process can have a working directory that it may not enter.
+            // Ignore an error, because a process can have a working directory that it may not
+            // enter.
             let _ = chdir(directory.as_c_str());
         }
         Ok(())
     };
-    // SAFETY: the closure only makes system calls.
+    // SAFETY: the closure only makes system calls, and neither allocates nor locks.
     unsafe { command.pre_exec(enter) };
 }
 
-/// Makes the command's process fork a sibling that executes the program, write its id to `report`, and exit. Only new
-/// processes enter a PID namespace.
+/// Makes a command's process fork a sibling, which executes the program in its place. The process
+/// writes the sibling's id to `report`, and exits. This detour is needed because only new processes
+/// enter a PID namespace.
 pub(crate) fn execute_in_sibling(command: &mut Command, report: UnixStream) {
     let fork = move || -> io::Result<()> {
-        // SAFETY: the sibling continues between fork and exec, as this process would have. The id has the given length.
+        // SAFETY: the sibling only runs the code between fork and exec that this process would have
+        // run. The write reads exactly the bytes of the local variable `sibling`.
         unsafe {
             let sibling = fork_with(CloneFlags::CLONE_PARENT)?;
             if sibling != 0 {
@@ -217,12 +238,13 @@ pub(crate) fn execute_in_sibling(command: &mut Command, report: UnixStream) {
         }
         Ok(())
     };
-    // SAFETY: the closure only makes system calls.
+    // SAFETY: the closure only makes system calls, and neither allocates nor locks.
     unsafe { command.pre_exec(fork) };
 }
 
-/// Detaches the command's process from this one's terminal and signal mask. It can neither lock memory, which the limit of
-/// an ordinary user would exhaust, nor take real-time priority.
+/// Detaches a command's process from this process's terminal and signal mask. The process also can
+/// neither take real-time priority nor lock its memory, which would exhaust the limit of an
+/// ordinary user.
 pub(crate) fn as_daemon(command: &mut Command) {
     let detach = || {
         SigSet::empty().thread_set_mask()?;
@@ -230,23 +252,28 @@ pub(crate) fn as_daemon(command: &mut Command) {
         setrlimit(Resource::RLIMIT_MEMLOCK, 0, 0)?;
         Ok(setrlimit(Resource::RLIMIT_RTPRIO, 0, 0)?)
     };
-    // SAFETY: the closure only makes system calls.
+    // SAFETY: the closure only makes system calls, and neither allocates nor locks.
     unsafe { command.pre_exec(detach) };
 }
 
-/// Opens a packet socket on an interface of other namespaces, whose frames have a `struct virtio_net_hdr` before them.
-/// A child enters them; it shares this process's descriptors.
+/// Opens a packet socket on an interface in other namespaces. Each frame on the socket is preceded
+/// by a `struct virtio_net_hdr`.
+///
+/// A process with threads cannot enter a user namespace. So a short-lived child enters the
+/// namespaces and opens the socket. The child shares this process's table of descriptors, where the
+/// socket remains.
 pub(crate) fn packet_socket(namespaces: &[Arc<File>], interface: c_int) -> io::Result<OwnedFd> {
     const PACKET_VNET_HDR: c_int = 15;
     const BUFFER: c_int = 4 << 20;
     let protocol = (libc::ETH_P_ALL as u16).to_be();
-    // The child replaces this descriptor.
+    // Reserve a descriptor number, which the child replaces with the socket.
     let socket = OwnedFd::from(File::open("/dev/null")?);
     let open = || -> Result<(), Errno> {
         for namespace in namespaces {
             setns(namespace, CloneFlags::empty())?;
         }
-        // SAFETY: the descriptor is new, and the addresses are those of local variables with the given sizes.
+        // SAFETY: `new` is a descriptor that was just opened and has no other owner. All zeros are
+        // a valid `sockaddr_ll`, and each pointer refers to a local variable of the given size.
         unsafe {
             let new = libc::socket(libc::AF_PACKET, libc::SOCK_RAW | libc::SOCK_CLOEXEC, 0);
             let new = OwnedFd::from_raw_fd(Errno::result(new)?);
@@ -283,7 +310,8 @@ pub(crate) fn packet_socket(namespaces: &[Arc<File>], interface: c_int) -> io::R
     };
     // SAFETY: the child only makes system calls, and exits.
     let child = match unsafe { fork_with(CloneFlags::CLONE_FILES) }? {
-        // SAFETY: no destructor has to run.
+        // SAFETY: `_exit` ends only the child, and skips the destructors that would close shared
+        // descriptors.
         0 => unsafe { libc::_exit(open().map_or_else(|errno| errno as c_int, |()| 0)) },
         id => Pid::from_raw(id),
     };
@@ -296,12 +324,13 @@ pub(crate) fn packet_socket(namespaces: &[Arc<File>], interface: c_int) -> io::R
     }
 }
 
-/// The wait status of a child, once it has ended.
+/// Reaps a child and returns its wait status. If `blocks` is false and the child still runs,
+/// returns `None`.
 pub(crate) fn wait(child: Pid, blocks: bool) -> Result<Option<c_int>, Errno> {
     let mut status = 0;
     let flags = if blocks { 0 } else { libc::WNOHANG };
     loop {
-        // SAFETY: the status is written to a local variable.
+        // SAFETY: the pointer refers to the local variable `status`, to which the call may write.
         match Errno::result(unsafe { libc::waitpid(child.as_raw(), &raw mut status, flags) }) {
             Err(Errno::EINTR) => {}
             result => return result.map(|id| (id != 0).then_some(status)),

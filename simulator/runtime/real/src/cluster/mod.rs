@@ -1,4 +1,14 @@
-//! A cluster of real daemons, and what they report.
+//! Runs a scenario's cluster on real corosync daemons, for the option `--real`.
+//!
+//! [`RealCluster`] implements the same trait [`Nodes`] as the simulated cluster, so the same
+//! scenarios run on both. But real daemons act by themselves, in real time. The event loop
+//! therefore calls [`RealCluster::poll`] regularly. That function collects what the agent on each
+//! node has reported, and derives from the reports what the simulation would simply know: the
+//! events of the log, whether the cluster is idle, and whether two partitions are quorate.
+//!
+//! Two quorate partitions can be a normal transition, because nodes notice a failure at different
+//! times. Such a period is an *overlap*, and causes only a warning. It becomes a *violation* if it
+//! still lasts when the cluster is idle.
 
 mod network_faults;
 mod operations;
@@ -21,42 +31,59 @@ use quorate_scenario::{
 
 use crate::agent::Observation;
 use crate::config_files;
+use crate::executables::{Corosync, find_program};
 use crate::machine::Machine;
 use crate::network::{Network, Rules, SERVER};
 use crate::node::Node;
-use crate::executables::{Corosync, find_program};
 use crate::stability::{RingState, Stability};
 
-/// Private corosync daemons, each on a [`Machine`] of its own.
+/// A cluster of real corosync daemons, each on its own [`Machine`], connected by a private network.
 #[derive(Debug)]
 pub struct RealCluster {
     corosync: Corosync,
-    /// The command line of the agent.
+    /// The command line of the agent, which runs on a node to query its corosync and to send it
+    /// requests.
     agent: Vec<OsString>,
+    /// The corosync.conf of the scenario or of the last reload. A single node may have a different
+    /// file.
     config: ClusterConfig,
     nodes: BTreeMap<NodeId, Node>,
-    /// The machine of the quorum device's server.
+    /// The separate machine for corosync-qnetd, the server of the quorum devices.
     server: Node,
+    /// Whether corosync-qnetd should run. The step `qnetd_down` makes this false.
     is_server_up: bool,
     network: Network,
+    /// The real time from the start of the cluster to the last poll.
     now: Duration,
     stability: Stability,
-    /// The rings that the log has.
+    /// The ids of the rings that have been logged, so that each ring is logged once, although all
+    /// its members report it.
     rings: BTreeSet<String>,
-    /// When each node's corosync last began to answer.
+    /// For each node, the time at which its corosync first answered after its latest start.
     up_since: BTreeMap<NodeId, Duration>,
+    /// A message for each time that two partitions were still quorate when the cluster was idle.
     violations: Vec<String>,
+    /// Whether two partitions were quorate when the cluster was last idle.
     is_violating: bool,
+    /// A message for each period in which two partitions were quorate, and which ended before the
+    /// cluster was idle.
     overlaps: Vec<String>,
+    /// The time since which two partitions have been quorate, if they are now.
     overlap_since: Option<Duration>,
+    /// Whether the log has a warning, since the last step, that the cluster does not reach the
+    /// expected state.
     has_warned: bool,
+    /// The events that the event loop has not taken yet.
     log: Vec<Record>,
+    /// What steps have asked to be done to the user's programs, until the event loop takes these
+    /// requests.
     actions: Vec<(Target, ProgramAction)>,
 }
 
 impl RealCluster {
-    /// A cluster whose nodes are down. `machines` has one for each node of the scenario, and that of the quorum device's
-    /// server as node 0.
+    /// Creates a cluster whose nodes are all down. `machines` has a machine for each node of the
+    /// scenario, and the machine for corosync-qnetd as node 0. `agent` is the command line of
+    /// `quorate agent`.
     ///
     /// # Errors
     ///
@@ -100,6 +127,7 @@ impl RealCluster {
         })
     }
 
+    /// Returns the node with this id, or the machine of corosync-qnetd for [`SERVER`].
     fn node(&mut self, id: NodeId) -> io::Result<&mut Node> {
         let unknown = || {
             io::Error::other(format!(
@@ -112,6 +140,7 @@ impl RealCluster {
         }
     }
 
+    /// Stores a state that a node's agent has reported, and logs a new ring or a change of quorum.
     fn record_observation(&mut self, id: NodeId, observation: Observation) -> io::Result<()> {
         let before = self.node(id)?.observed.replace(observation.clone());
         self.stability.changed(self.now);
@@ -124,6 +153,8 @@ impl RealCluster {
             let members = status.members.clone();
             self.record(None, LogEvent::Ring { ring, members });
         }
+        // Log a node's quorum only once the node has synchronized, and only if the ring or the
+        // votes have changed.
         let quorum = |observation: &Observation| {
             let status = &observation.status;
             let event = LogEvent::Quorum {
@@ -143,7 +174,8 @@ impl RealCluster {
         Ok(())
     }
 
-    /// The members of the quorate rings, if two of those have no node in common.
+    /// Returns the members of each quorate ring if two of these rings have no node in common, which
+    /// is a split brain. Otherwise returns an empty list.
     fn quorate_sides(&self) -> Vec<Vec<u32>> {
         let observed = self
             .running()
@@ -162,9 +194,12 @@ impl RealCluster {
         }
     }
 
-    /// Takes note of two quorate sides that end before the cluster is idle, and so are no violation.
+    /// Measures for how long two partitions are quorate, given the result of
+    /// [`Self::quorate_sides`]. Logs a warning when such a period ends before the cluster is idle,
+    /// and so has not become a violation.
     fn track_overlap(&mut self, sides: &[Vec<u32>]) {
-        /// The reports of two nodes may arrive this far apart.
+        /// The reports of two nodes about the same change may arrive this far apart, so a shorter
+        /// overlap proves nothing.
         const SHORTEST: Duration = Duration::from_millis(200);
 
         if !sides.is_empty() {
@@ -181,9 +216,11 @@ impl RealCluster {
         }
     }
 
-    /// Reports two quorate rings that last, and a cluster that does not come to rest.
+    /// Updates whether the cluster is idle. If it is, reports a violation for two quorate
+    /// partitions, and warns if the cluster has not reached the expected state.
     fn check_health(&mut self) {
-        self.stability.observe(self.now, self.ring_state(), &self.config);
+        self.stability
+            .observe(self.now, self.ring_state(), &self.config);
         let sides = self.quorate_sides();
         let is_violating = !sides.is_empty();
         self.track_overlap(&sides);
@@ -199,6 +236,8 @@ impl RealCluster {
         self.warn_of_instability();
     }
 
+    /// Warns, at most once for each step, if the nodes form no common ring on an intact network, or
+    /// if they never stop changing.
     fn warn_of_instability(&mut self) {
         if self.has_warned {
             return;
@@ -217,12 +256,16 @@ impl RealCluster {
         self.record_warning(None, text.to_owned());
     }
 
+    /// Returns the nodes whose corosync can answer other nodes, because it is neither down nor
+    /// paused.
     fn running(&self) -> impl Iterator<Item = (&NodeId, &Node)> {
         self.nodes
             .iter()
             .filter(|(_, node)| node.state.is_reachable())
     }
 
+    /// Compares the ring that each running node reports with the nodes that the network lets it
+    /// reach.
     fn ring_state(&self) -> RingState {
         let rules = self.network.rules();
         let mut ring_state = if rules.cuts.is_empty() && rules.loss.is_empty() {
@@ -247,6 +290,7 @@ impl RealCluster {
                         .as_ref()
                         .is_some_and(|seen| seen.status.ring == status.ring)
             };
+            // On an intact network, a running quorum device will cast its vote sooner or later.
             let lacks_vote = node.has_qdevice()
                 && is_whole
                 && status
@@ -261,6 +305,7 @@ impl RealCluster {
         ring_state
     }
 
+    /// Returns whether two nodes have a link on which packets pass in both directions.
     fn reach_each_other(&self, rules: &Rules, one: NodeId, other: NodeId) -> bool {
         let mut links = self
             .config
@@ -288,7 +333,8 @@ impl RealCluster {
 }
 
 impl RealCluster {
-    /// Takes note of the time, and of what the daemons have done.
+    /// Advances the cluster's time to `now`, and logs what the daemons have done since the last
+    /// call: changes of rings and quorum, and exits.
     ///
     /// # Errors
     ///
@@ -323,13 +369,13 @@ impl RealCluster {
         Ok(())
     }
 
-    /// Whether the nodes have quorum devices of model net.
+    /// Returns whether the nodes have quorum devices of the model `net`, which need corosync-qnetd.
     #[must_use]
     pub fn has_devices(&self) -> bool {
         config_files::server(&self.config).is_some()
     }
 
-    /// Starts the quorum devices of all nodes, or keeps them from running.
+    /// Enables and starts corosync-qdevice on all nodes, or stops it and keeps it from starting.
     ///
     /// # Errors
     ///
@@ -341,7 +387,8 @@ impl RealCluster {
             .try_for_each(|node| node.set_qdevice_enabled(is_enabled))
     }
 
-    /// The last errors of a node's corosync.
+    /// Returns the last errors in the log of a node's corosync, as one line that explains why the
+    /// daemon has exited.
     #[must_use]
     pub fn last_words(&self, node: NodeId) -> String {
         self.nodes
@@ -350,7 +397,8 @@ impl RealCluster {
             .unwrap_or_default()
     }
 
-    /// The logs of the daemons that have run, with names such as `node1-corosync.log`.
+    /// Returns a file name, such as `node1-corosync.log`, and the log's content for each daemon
+    /// that has run.
     #[must_use]
     pub fn logs(&self) -> Vec<(String, Vec<u8>)> {
         let mut logs = Vec::new();
@@ -363,7 +411,8 @@ impl RealCluster {
         logs
     }
 
-    /// Since when a node's corosync has been up and answering, if it is.
+    /// Returns the time since which a node's corosync has answered clients, or `None` if the daemon
+    /// is not up or has not answered yet.
     #[must_use]
     pub fn serves_since(&self, id: NodeId) -> Option<Duration> {
         let node = self
@@ -373,20 +422,22 @@ impl RealCluster {
         node?.observed.as_ref().and(self.up_since.get(&id).copied())
     }
 
-    /// When the last step ran, or a node last changed.
+    /// Returns the time of the last step, or of the last change of a node if that was later.
     #[must_use]
     pub fn changed_at(&self) -> Duration {
         self.stability.changed_at()
     }
 
-    /// The connections of programs, with the process ids that they have on their nodes.
+    /// Returns the connections of the user's programs to corosync, with the process ids that the
+    /// programs have on their nodes.
     #[must_use]
     pub fn connections(&self) -> Vec<Connection> {
         let of_node = |(id, node): (&NodeId, &Node)| node.connections(*id);
         self.nodes.iter().flat_map(of_node).collect()
     }
 
-    /// The directory of a connection's process in the `/proc` of its node.
+    /// Returns the `/proc/PID` directory of the process that holds a connection, as a path that
+    /// works from outside the node.
     #[must_use]
     pub fn process_directory(&self, connection: &Connection) -> Option<std::path::PathBuf> {
         let node = self.nodes.get(&NodeId(connection.node))?;
@@ -405,6 +456,8 @@ impl Nodes for RealCluster {
     }
 
     fn ids(&self) -> Vec<NodeId> {
+        // A node that joins by a later reload already has a machine, but does not count until a
+        // file lists it.
         let exists = |(id, node): &(&NodeId, &Node)| {
             node.state != DaemonState::Down || node.config.node(**id).is_some()
         };
@@ -441,7 +494,8 @@ impl Nodes for RealCluster {
     }
 
     fn is_idle(&self) -> bool {
-        self.stability.is_idle(self.now, self.ring_state(), &self.config)
+        self.stability
+            .is_idle(self.now, self.ring_state(), &self.config)
     }
 
     fn overlaps(&self) -> Vec<String> {
@@ -476,6 +530,8 @@ impl Nodes for RealCluster {
     }
 
     fn apply(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
+        // Refuse the operation before anything changes, if one of its nodes is unknown or in the
+        // wrong state.
         let transition = operation.transition();
         for node in transition.nodes.into_iter().filter(|node| *node != SERVER) {
             match self.daemon_state(node) {
@@ -513,6 +569,7 @@ impl Nodes for RealCluster {
     }
 
     fn reach(&mut self, _: Duration) -> bool {
+        // Real time cannot be skipped or stopped, so a step is never too late.
         true
     }
 }

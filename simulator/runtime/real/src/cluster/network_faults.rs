@@ -1,4 +1,5 @@
-//! Breaks and repairs the private network between real daemons.
+//! Carries out the steps that break and repair the private network between real daemons. Each step
+//! only changes the [`Rules`] of the network, and the daemons notice that by themselves.
 
 use quorate_scenario::log::LogEvent;
 use quorate_scenario::{Cut, KNET_BACKOFF, NodeId, Nodes as _, PacketLoss};
@@ -7,6 +8,7 @@ use super::RealCluster;
 use crate::network::{Rules, SERVER};
 
 impl RealCluster {
+    /// Splits the network into these groups, which replace an earlier partition.
     pub(super) fn partition(&mut self, groups: &[Vec<NodeId>]) {
         self.network.change(|rules| rules.groups = groups.to_vec());
         let ids = |group: &Vec<NodeId>| {
@@ -28,6 +30,8 @@ impl RealCluster {
         self.record(None, LogEvent::Healed);
     }
 
+    /// Drops all packets from the nodes `cut.from` to the nodes `cut.to`, and optionally in the
+    /// other direction.
     pub(super) fn cut(&mut self, cut: &Cut) {
         self.network.change(|rules| {
             for &from in &cut.from {
@@ -46,6 +50,8 @@ impl RealCluster {
             .change(|rules| rules.loss.insert(loss.node, loss.percent));
     }
 
+    /// Cuts one link of a node. Warns if a daemon has started so recently that knet will be slow to
+    /// notice.
     pub(super) fn link_down(&mut self, node: NodeId, link: u8) {
         self.network
             .change(|rules| rules.links_down.insert((node, link.into())));

@@ -1,4 +1,8 @@
-//! Carries out an [`Operation`] on real daemons.
+//! Carries out an [`Operation`], such as `kill` or `reload`, on real daemons.
+//!
+//! An operation becomes a signal to a daemon, a change of the network's rules, a new file on a
+//! node, or a request that an agent sends to corosync. The functions do not wait for the cluster to
+//! react. They write the same events to the log as the simulation does.
 
 use std::io;
 
@@ -13,11 +17,12 @@ use quorate_scenario::{
 
 use super::RealCluster;
 use crate::config_files;
+use crate::executables::find_program;
 use crate::network::SERVER;
 use crate::node::{Node, kill_and_reap};
-use crate::executables::find_program;
 
-/// Whether the effect of an operation may show only after a timeout.
+/// Returns whether the effect of an operation may show only after one of corosync's timeouts has
+/// expired.
 pub(super) fn has_timeouts(operation: &Operation) -> bool {
     use Operation::*;
     !matches!(
@@ -68,7 +73,8 @@ impl RealCluster {
         Ok(CsError::CS_OK)
     }
 
-    /// Carries out an operation that has no event of its own in the log, and logs it as a fault.
+    /// Carries out an operation that has no kind of event of its own, and logs the operation as a
+    /// fault.
     fn inject_fault(&mut self, operation: &Operation) -> io::Result<()> {
         match operation {
             Operation::Cut(cut) => self.cut(cut),
@@ -97,13 +103,18 @@ impl RealCluster {
         Ok(())
     }
 
-    /// Stops corosync-qnetd, or starts it afresh together with the quorum devices of running nodes.
+    /// Kills corosync-qnetd. If `is_up` is true, then starts it again, together with those quorum
+    /// devices of running nodes that are still due to start.
     fn switch_server(&mut self, is_up: bool) -> io::Result<()> {
         let host = self
             .server_host()
             .ok_or_else(|| io::Error::other("the cluster has no quorum device of model net"))?;
         self.is_server_up = is_up;
-        self.node(host)?.qnetd.take().into_iter().for_each(kill_and_reap);
+        self.node(host)?
+            .qnetd
+            .take()
+            .into_iter()
+            .for_each(kill_and_reap);
         self.start_server()?;
         if is_up {
             let mut running = self
@@ -115,6 +126,7 @@ impl RealCluster {
         Ok(())
     }
 
+    /// Freezes, continues or kills the corosync-qdevice of a node.
     fn signal_device(&mut self, device: &Device) -> io::Result<()> {
         let signal = match device.action {
             DeviceAction::Hang(true) => Signal::SIGSTOP,
@@ -126,7 +138,8 @@ impl RealCluster {
         })
     }
 
-    /// Makes a node's heuristics pass or fail. Their command fails while a certain file exists.
+    /// Makes the heuristics of a node's quorum device pass or fail, by removing or creating the
+    /// marker file that their command tests.
     fn set_heuristics(&mut self, result: &Heuristics) -> io::Result<()> {
         let machine = self.node(result.node)?.machine.borrow();
         let file = machine.disk.stored(config_files::HEURISTICS_FAIL.as_ref());
@@ -145,7 +158,8 @@ impl RealCluster {
         for listed in config.nodes() {
             self.node(listed.id)?;
         }
-        let has_moved = config_files::server_socket(config) != config_files::server_socket(&self.config);
+        let has_moved =
+            config_files::server_socket(config) != config_files::server_socket(&self.config);
         let obsolete_server = if has_moved { self.server_host() } else { None };
         self.config = (**config).clone();
         for id in Vec::from_iter(self.nodes.keys().copied()) {
@@ -157,12 +171,19 @@ impl RealCluster {
         }
         // Stop the old server only now, because the cluster may need its vote until the reload.
         if let Some(host) = obsolete_server {
-            self.node(host)?.qnetd.take().into_iter().for_each(kill_and_reap);
+            self.node(host)?
+                .qnetd
+                .take()
+                .into_iter()
+                .for_each(kill_and_reap);
+            // This makes `start_server` attach the server's machine again, with its new address.
             self.node(SERVER)?.is_on = false;
         }
         self.start_server()
     }
 
+    /// Sets or deletes a cmap key on a node, and logs the change. `request` is the operation that
+    /// contains `change`.
     fn set_key(&mut self, change: &Key, request: &Operation) -> io::Result<()> {
         let (node, key, value) = change.typed().map_err(io::Error::other)?;
         self.require(node, request)?;
@@ -174,6 +195,8 @@ impl RealCluster {
         Ok(())
     }
 
+    /// Applies `change` to one node after another. Stops at the first error, and adds the node to
+    /// its message.
     fn on_each(
         &mut self,
         nodes: &[NodeId],
@@ -185,6 +208,8 @@ impl RealCluster {
             .try_for_each(|&id| change(self, id).map_err(|error| named(id, error)))
     }
 
+    /// Starts corosync on a node. First boots the node's machine, and starts corosync-qnetd, if
+    /// necessary.
     fn up(&mut self, id: NodeId) -> io::Result<()> {
         for other in Vec::from_iter(self.nodes.keys().copied()) {
             self.withdraw_foreign_addresses(other)?;
@@ -197,7 +222,8 @@ impl RealCluster {
         Ok(())
     }
 
-    /// Gives a machine power and its network.
+    /// Gives a node's machine power and attaches it to the network, unless the machine is already
+    /// on.
     fn boot(&mut self, id: NodeId) -> io::Result<()> {
         let node = self.node(id)?;
         if node.is_on {
@@ -207,6 +233,8 @@ impl RealCluster {
         self.attach(id)
     }
 
+    /// Connects a node to the network with the addresses of its own corosync.conf, or adds new
+    /// addresses to a node that is connected.
     fn attach(&mut self, id: NodeId) -> io::Result<()> {
         let server = config_files::server(&self.config).map(|server| (0, server.address));
         let prefix = config_files::prefix(&self.config);
@@ -218,12 +246,15 @@ impl RealCluster {
             .flat_map(|node| node.links());
         let addresses = own.chain(server.filter(|_| id == SERVER)).collect();
         let own_server = config_files::server(&node.config).map(|server| server.address);
-        let peers = config_files::addresses(&node.config).chain(own_server).collect();
+        let peers = config_files::addresses(&node.config)
+            .chain(own_server)
+            .collect();
         let machine = std::rc::Rc::clone(&node.machine);
         self.network
             .attach(id, machine.borrow_mut().booted()?, addresses, prefix, peers)
     }
 
+    /// Gives a node a new corosync.conf, and adapts the addresses of its interface to that file.
     fn install(&mut self, id: NodeId, config: &ClusterConfig) -> io::Result<()> {
         let node = self.node(id)?;
         node.install(config)?;
@@ -233,8 +264,9 @@ impl RealCluster {
         self.withdraw_foreign_addresses(id)
     }
 
-    /// A machine gives up the addresses that its file now gives to other nodes. Otherwise it would
-    /// answer their packets by ICMP errors, at each of which knet takes the link down.
+    /// Removes from a node the addresses that its corosync.conf now gives to other nodes. Otherwise
+    /// the node would answer packets for these addresses with ICMP errors, at each of which knet
+    /// takes the link down.
     fn withdraw_foreign_addresses(&mut self, id: NodeId) -> io::Result<()> {
         let node = self.node(id)?;
         let own = node.config.node(id);
@@ -245,7 +277,9 @@ impl RealCluster {
         }
         let is_foreign =
             |address: &_| own.is_none_or(|own| !own.addresses.contains(&Some(*address)));
-        let foreign = config_files::addresses(&node.config).filter(is_foreign).collect();
+        let foreign = config_files::addresses(&node.config)
+            .filter(is_foreign)
+            .collect();
         let machine = std::rc::Rc::clone(&node.machine);
         match machine.borrow().namespaces() {
             Some(namespaces) => self.network.withdraw(id, namespaces, &foreign),
@@ -253,11 +287,14 @@ impl RealCluster {
         }
     }
 
+    /// Returns the node on which corosync-qnetd runs, which is [`SERVER`] for a separate machine,
+    /// or `None` if the cluster has no such server.
     fn server_host(&self) -> Option<NodeId> {
         config_files::server(&self.config).map(|server| server.node.unwrap_or(SERVER))
     }
 
-    /// Starts corosync-qnetd, if it should run and its machine can have power.
+    /// Starts corosync-qnetd if it should run and is not running. A separate machine is booted for
+    /// that, but on a cluster node the server starts only while that node has power.
     fn start_server(&mut self) -> io::Result<()> {
         let Some(host) = self.server_host().filter(|_| self.is_server_up) else {
             return Ok(());
@@ -310,7 +347,8 @@ impl RealCluster {
     }
 
     fn power_off(&mut self, id: NodeId) -> io::Result<()> {
-        // First, so that its peers receive no reset of a connection.
+        // Disconnect the node first, so that its peers receive no reset when its TCP connections
+        // close.
         self.network.detach(id)?;
         let node = self.node(id)?;
         let was_running = node.state != DaemonState::Down;
@@ -331,13 +369,14 @@ impl RealCluster {
         Ok(())
     }
 
+    /// Sends an operation to a node's corosync through an agent, and returns corosync's answer.
     fn request(&mut self, id: NodeId, operation: &Operation) -> io::Result<CsError> {
         let agent = self.agent.clone();
         let number = self.node(id)?.request(&agent, &operation.to_string())?;
         Ok(CsError::from_number(number as _).unwrap_or(CsError::CS_ERR_LIBRARY))
     }
 
-    /// A request that corosync must accept.
+    /// Sends an operation to a node's corosync, and fails unless corosync accepts it.
     fn require(&mut self, id: NodeId, operation: &Operation) -> io::Result<()> {
         match self.request(id, operation)? {
             CsError::CS_OK => Ok(()),

@@ -1,12 +1,19 @@
-//! The network between real nodes.
+//! Connects real nodes by a private network, in which steps can cut links and lose packets.
 //!
-//! **Context.** A cluster's own addresses have to work, and steps cut single directions and lose packets. Without root
+//! The addresses in a cluster's own corosync.conf have to work, and steps must be able to cut a
+//! single direction or to lose some of the packets. The usual tools cannot do that without root:
 //! there is no netem and often no TUN device, and a veth pair cannot span two user namespaces.
 //!
-//! **Decision.** Both ends of a veth pair stay in the node. Its programs use `eth0`. A thread of this process reads the
-//! frames at the other end, `wire`, and writes those that the [`Rules`] permit to the `wire` of their receivers.
+//! So both ends of a veth pair stay inside each node. The node's programs use one end, `eth0`. A
+//! thread of this process reads the frames at the other end, `wire`, through a packet socket. It
+//! writes the frames that the [`Rules`] permit to the `wire` of their receivers.
 //!
-//! **Consequence.** No interface of the machine is involved, so nothing can leave the namespaces.
+//! ```text
+//!      node 1              this process              node 2
+//! eth0 ══ wire ──────────►    switch    ──────────► wire ══ eth0
+//! ```
+//!
+//! No interface of the host is involved, so no packet can leave the namespaces.
 
 mod switch;
 
@@ -29,30 +36,35 @@ pub use switch::Rules;
 pub(crate) use switch::SERVER;
 use switch::{HEADERS, HardwareAddress, Port, Switch};
 
+use crate::executables::find_program;
 use crate::namespaces::Namespaces;
 use crate::nsenter::Kind;
-use crate::executables::find_program;
 
-/// The interface number of `wire`.
+/// The interface index of `wire`, the end of each node's veth pair at which this process reads and
+/// writes frames.
 const WIRE: i32 = 99;
 
-/// The longest frame, before segmentation.
+/// The size of the longest frame. The kernel passes on IP packets of up to 64 KiB without
+/// segmenting them, and an IPv6 header adds 40 bytes.
 const MAX_FRAME: usize = HEADERS + (1 << 16) + 40;
 
-/// The frames of one node that are forwarded before the others have their turn.
+/// The maximum number of frames that are forwarded from one node before the other nodes get their
+/// turn.
 const BATCH: usize = 64;
 
-/// The network. Its thread ends when it is dropped.
+/// A private Ethernet between the namespaces of nodes. A thread forwards the frames, until this
+/// value is dropped.
 #[derive(Debug)]
 pub struct Network {
     switch: Arc<Mutex<Switch>>,
-    /// A byte makes the thread take note of new ports.
+    /// The socket that wakes the forwarding thread. A byte makes the thread read the list of ports
+    /// again, and a shutdown ends the thread.
     changes: UnixStream,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Network {
-    /// A network without nodes. The seed selects the packets that are lost.
+    /// Starts a network without nodes. The seed selects the packets that a packet loss drops.
     pub fn new(seed: u64) -> io::Result<Self> {
         let switch = Arc::new(Mutex::new(Switch {
             ports: BTreeMap::new(),
@@ -70,8 +82,11 @@ impl Network {
         })
     }
 
-    /// Connects a node, or gives one that is connected further addresses. `peers` are the addresses
-    /// that corosync.conf gives to all machines.
+    /// Connects a node to the network, or gives a connected node further addresses.
+    ///
+    /// `addresses` are the node's own addresses, each with the number of its link, and `prefix` is
+    /// the prefix length of their IPv4 networks. `peers` are the addresses that corosync.conf gives
+    /// to all machines.
     pub fn attach(
         &mut self,
         node: NodeId,
@@ -81,7 +96,8 @@ impl Network {
         peers: Vec<IpAddr>,
     ) -> io::Result<()> {
         let known = self.switch.lock().ports.get(&node).cloned();
-        // A daemon may still use an address that its file no longer has.
+        // Keep the old addresses, because a daemon may still use an address that its corosync.conf
+        // no longer has.
         for (link, old) in known.iter().flat_map(|port| &port.addresses) {
             if addresses.iter().all(|(_, new)| new != old) {
                 addresses.push((*link, *old));
@@ -111,7 +127,7 @@ impl Network {
         self.changes.write_all(&[0])
     }
 
-    /// Takes these addresses away from a node, as far as it has them.
+    /// Removes from a node's interface those of the `addresses` that the node has.
     pub(crate) fn withdraw(
         &mut self,
         node: NodeId,
@@ -125,7 +141,8 @@ impl Network {
             return Ok(());
         };
         port.addresses.retain(|own| !is_withdrawn(own));
-        // Deleting one address would also delete the later ones of its network.
+        // Flush all addresses and add the remaining ones again. Deleting a single address would
+        // also delete the later addresses of the same network.
         let kept = assignments(&port.addresses, port.prefix) + &neighbours(&port.peers);
         drop(switch);
         ip(
@@ -134,16 +151,19 @@ impl Network {
         )
     }
 
+    /// Disconnects a node from the network, so that it neither sends nor receives frames.
     pub(crate) fn detach(&mut self, node: NodeId) -> io::Result<()> {
         self.switch.lock().ports.remove(&node);
         self.changes.write_all(&[0])
     }
 
+    /// Returns a copy of the rules that currently decide which packets arrive.
     pub(crate) fn rules(&self) -> Rules {
         self.switch.lock().rules.clone()
     }
 
-    /// Changes the rules, at one instant for all nodes.
+    /// Changes the rules that decide which packets arrive. The change takes effect at one instant
+    /// for all nodes.
     pub fn change<T>(&self, change: impl FnOnce(&mut Rules) -> T) {
         change(&mut self.switch.lock().rules);
     }
@@ -156,7 +176,7 @@ impl Drop for Network {
     }
 }
 
-/// The commands that give `eth0` these addresses.
+/// Returns the commands of ip(8) that give `eth0` these addresses.
 fn assignments(addresses: &[(usize, IpAddr)], ipv4_prefix: u8) -> String {
     let commands = addresses.iter().map(|(_, address)| match address {
         _ if address.is_loopback() => String::new(),
@@ -168,7 +188,8 @@ fn assignments(addresses: &[(usize, IpAddr)], ipv4_prefix: u8) -> String {
     commands.collect()
 }
 
-/// The commands that let a node reach these addresses without ARP.
+/// Returns the commands of ip(8) that add permanent neighbour entries, so that a node reaches these
+/// addresses without ARP.
 fn neighbours(peers: &[IpAddr]) -> String {
     let peers = peers.iter().filter(|peer| !peer.is_loopback());
     let to = HardwareAddress::CONFIGURED;
@@ -177,7 +198,7 @@ fn neighbours(peers: &[IpAddr]) -> String {
         .collect()
 }
 
-/// Runs commands of ip(8), one on each line.
+/// Runs a script for ip(8), with one command on each line, in a node's network namespace.
 fn ip(namespaces: &Namespaces, script: &str) -> io::Result<()> {
     let mut command = Command::new(find_program("ip", "iproute2")?);
     namespaces.enter(&mut command, &[Kind::Network]);
@@ -201,16 +222,18 @@ fn ip(namespaces: &Namespaces, script: &str) -> io::Result<()> {
     )))
 }
 
-/// The thread of the network.
+/// Passes the frames of all nodes to the switch, until the other end of `changed` is shut down.
+/// This is the body of the network's thread.
 fn forward(switch: &Mutex<Switch>, mut changed: UnixStream) {
     let mut frame = vec![0; MAX_FRAME];
     loop {
+        // Copy the sockets, so that the switch is not locked during the wait.
         let socket_of = |(node, port): (&NodeId, &Port)| (*node, Arc::clone(&port.socket));
         let ports = Vec::from_iter(switch.lock().ports.iter().map(socket_of));
         let sockets = ports.iter().map(|(_, socket)| socket.as_fd());
         let watched = sockets.chain([changed.as_fd()]);
         let mut fds = Vec::from_iter(watched.map(|fd| PollFd::new(fd, PollFlags::POLLIN)));
-        // After an error nothing is readable.
+        // After an error no descriptor is marked readable, so the loop simply polls again.
         let _ = poll(&mut fds, PollTimeout::NONE);
         let readable = Vec::from_iter(fds.iter().map(|fd| fd.any() == Some(true)));
         for ((node, socket), _) in ports
@@ -226,6 +249,7 @@ fn forward(switch: &Mutex<Switch>, mut changed: UnixStream) {
                 switch.lock().deliver(*node, &mut frame[..length]);
             }
         }
+        // The last descriptor is `changed`. Discard its bytes, which only served to end the wait.
         if readable.last() == Some(&true) && matches!(changed.read(&mut [0; 64]), Ok(0) | Err(_)) {
             return;
         }

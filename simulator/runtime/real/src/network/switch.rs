@@ -1,9 +1,13 @@
-//! Decides which nodes receive a frame.
+//! Decides which nodes receive each frame of the private network.
 //!
-//! This is an Ethernet switch, so ARP and neighbour discovery find any address that a node adds,
-//! and announcements move it. The addresses of corosync.conf are the exception. Nodes have
-//! permanent entries for them, and the switch delivers those packets by their IP address. So a lost
-//! peer stays silent for corosync, and the timers of ARP do not delay its return.
+//! In general this is an Ethernet switch. So ARP and neighbour discovery find any address that a
+//! program adds to a node, and announcements move such an address to another node.
+//!
+//! The addresses of corosync.conf are the exception. If ARP resolved them, a lost peer would cause
+//! errors instead of silence, and the timers of ARP would delay the peer's return. So each node has
+//! permanent neighbour entries that map all these addresses to one placeholder,
+//! [`HardwareAddress::CONFIGURED`]. The switch delivers such a frame by its IP address, and fills
+//! in the receiver's real hardware address.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -15,34 +19,43 @@ use nix::sys::socket::{MsgFlags, send};
 use quorate_random::Rng;
 use quorate_scenario::NodeId;
 
-/// A frame follows a `struct virtio_net_hdr`, which carries the state of checksums and segmentation.
+/// The offset of the Ethernet header in a frame from a packet socket. A `struct virtio_net_hdr`
+/// comes first, which carries the state of checksums and segmentation.
 const ETHERNET_START: usize = 10;
 
-/// The bytes before a frame's payload.
+/// The offset of a frame's payload, after the `virtio_net_hdr` and the 14 bytes of the Ethernet
+/// header.
 pub(super) const HEADERS: usize = ETHERNET_START + 14;
 
+/// The EtherType of IPv4, in network byte order like the two EtherTypes below.
 const IPV4: [u8; 2] = [0x08, 0x00];
 const ARP: [u8; 2] = [0x08, 0x06];
 const IPV6: [u8; 2] = [0x86, 0xdd];
 
-/// The quorum device's server, where a node is expected.
+/// The node id that stands for the machine of corosync-qnetd, the server of the quorum devices.
 pub(crate) const SERVER: NodeId = NodeId::QDEVICE;
 
-/// Which packets arrive.
+/// The faults of the private network, which decide which packets arrive. By default all packets
+/// arrive.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rules {
-    /// The groups of a partition. The nodes that are in none form another one; the server then reaches all.
+    /// The groups into which the network is partitioned. The nodes that are in no group form one
+    /// further group. If no group contains the machine of corosync-qnetd, that machine reaches all
+    /// nodes.
     pub groups: Vec<Vec<NodeId>>,
-    /// Senders and the receivers that they do not reach.
+    /// The directions in which no packet arrives, each as a sender and a receiver.
     pub(crate) cuts: BTreeSet<(NodeId, NodeId)>,
-    /// Nodes, and the numbers of their links that pass nothing.
+    /// The links that pass no packets, each as a node and the number of that node's link.
     pub links_down: BTreeSet<(NodeId, usize)>,
-    /// The percentage of the packets from and to a node that is lost.
+    /// For each node with packet loss, the percentage of the packets from and to that node that is
+    /// lost.
     pub(crate) loss: BTreeMap<NodeId, u8>,
 }
 
 impl Rules {
-    /// Whether packets can arrive on a link. The server has no links.
+    /// Returns whether packets from one node can reach another on this link, apart from random
+    /// packet loss. `link` is `None` for the traffic of corosync-qnetd's machine, which has no
+    /// numbered links.
     pub(crate) fn permits(&self, from: NodeId, to: NodeId, link: Option<usize>) -> bool {
         let group = |node| self.groups.iter().position(|group| group.contains(&node));
         let is_everywhere = [from, to].contains(&SERVER) && group(SERVER).is_none();
@@ -54,13 +67,16 @@ impl Rules {
     }
 }
 
+/// The Ethernet (MAC) address of an interface.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct HardwareAddress([u8; 6]);
 
 impl HardwareAddress {
-    /// Stands for the node to which corosync.conf gives the packet's destination.
+    /// The placeholder to which nodes send all packets for the IP addresses of corosync.conf. The
+    /// switch replaces it with the address of the node that has the packet's destination.
     pub(super) const CONFIGURED: Self = Self([2, 1, 0, 0, 0, 0]);
 
+    /// Returns the locally administered address of a node's `eth0`, which contains the node id.
     pub(super) fn of(node: NodeId) -> Self {
         let [a, b, c, d] = node.0.to_be_bytes();
         Self([2, 0, a, b, c, d])
@@ -73,24 +89,27 @@ impl fmt::Display for HardwareAddress {
     }
 }
 
-/// A node's end of the network.
+/// The connection of one node to the switch, with the node's IP configuration.
 #[derive(Clone, Debug)]
 pub(super) struct Port {
+    /// The packet socket through which the switch reads and writes the node's frames.
     pub(super) socket: Arc<OwnedFd>,
     /// The node's addresses in corosync.conf, each with the number of its link.
     pub(super) addresses: Vec<(usize, IpAddr)>,
-    /// The length of the IPv4 networks' prefix.
+    /// The prefix length of the node's IPv4 networks.
     pub(super) prefix: u8,
-    /// The addresses that the node reaches without ARP.
+    /// The IP addresses for which the node has permanent neighbour entries, and so needs no ARP.
     pub(super) peers: Vec<IpAddr>,
 }
 
 impl Port {
+    /// Returns the number of the link on which corosync.conf gives this node the address `wanted`.
     fn link_with_address(&self, wanted: IpAddr) -> Option<usize> {
         let found = self.addresses.iter().find(|(_, own)| *own == wanted);
         found.map(|(link, _)| *link)
     }
 
+    /// Returns the number of this node's first link whose network contains the address `wanted`.
     fn link_with_network_of(&self, wanted: IpAddr) -> Option<usize> {
         let found = self.addresses.iter().find(|(_, own)| match (own, wanted) {
             (IpAddr::V4(own), IpAddr::V4(wanted)) => {
@@ -102,8 +121,9 @@ impl Port {
         found.map(|(link, _)| *link)
     }
 
-    /// The link on which a frame reaches this port. An address that a node has added belongs to the
-    /// link with its network, or else to the first link.
+    /// Returns the number of the link on which a frame from `sender` reaches this port. All links
+    /// share one interface, so the frame's IP addresses decide. An address that a program has added
+    /// belongs to the link with the same network, or else to the first link.
     fn link_from(&self, sender: &Self, ends: Option<Endpoints>) -> Option<usize> {
         let by_address = ends.and_then(|ends| {
             self.link_with_address(ends.destination)
@@ -115,6 +135,7 @@ impl Port {
     }
 }
 
+/// The ports of the private network, and the rules by which frames pass between them.
 #[derive(Debug)]
 pub(super) struct Switch {
     pub(super) ports: BTreeMap<NodeId, Port>,
@@ -123,9 +144,10 @@ pub(super) struct Switch {
 }
 
 impl Switch {
+    /// Sends a frame of the node `from` to each node that it is addressed to, unless the rules
+    /// block it or it is lost at random.
     pub(super) fn deliver(&mut self, from: NodeId, frame: &mut [u8]) {
-        let (Some(target), Some(sender)) =
-            (bytes_at(frame, ETHERNET_START), self.ports.get(&from))
+        let (Some(target), Some(sender)) = (bytes_at(frame, ETHERNET_START), self.ports.get(&from))
         else {
             return;
         };
@@ -140,6 +162,8 @@ impl Switch {
             if to == from || owner.is_some_and(|owner| *owner != to) {
                 continue;
             }
+            // Only the node that has the destination IP address receives the frame. That node's
+            // kernel accepts the frame only with its own hardware address.
             if target == HardwareAddress::CONFIGURED {
                 let link = ends.and_then(|ends| port.link_with_address(ends.destination));
                 if link.is_none() {
@@ -160,14 +184,15 @@ impl Switch {
                 .filter_map(|node| self.rules.loss.get(&node));
             let is_lost = losses.any(|percent| self.rng.chance((*percent).into()));
             if !is_lost {
-                // A full queue loses the packet.
+                // If the receiver's queue is full, the packet is lost, as on a real network.
                 let _ = send(port.socket.as_raw_fd(), frame, MsgFlags::MSG_DONTWAIT);
             }
         }
     }
 }
 
-/// The addresses of an IP packet, or those that an ARP packet is about.
+/// The source and destination of an IP packet, or the sender's and target's IP addresses in an ARP
+/// packet.
 #[derive(Clone, Copy)]
 struct Endpoints {
     source: IpAddr,
@@ -175,9 +200,13 @@ struct Endpoints {
 }
 
 impl Endpoints {
+    /// Reads the IP addresses from a frame. Returns `None` for other protocols and for truncated
+    /// frames.
     fn of(frame: &[u8]) -> Option<Self> {
         let v4 = |offset| bytes_at::<4>(frame, HEADERS + offset).map(IpAddr::from);
         let v6 = |offset| bytes_at::<16>(frame, HEADERS + offset).map(IpAddr::from);
+        // The EtherType precedes the payload. The numbers are the offsets of the addresses in each
+        // protocol's header.
         let (source, destination) = match bytes_at(frame, HEADERS - 2)? {
             IPV4 => (v4(12)?, v4(16)?),
             ARP => (v4(14)?, v4(24)?),
