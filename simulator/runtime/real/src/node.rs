@@ -209,7 +209,8 @@ impl Node {
         Ok(())
     }
 
-    /// Does what `systemctl enable --now corosync-qdevice` does, or `disable --now`.
+    /// Enables and starts corosync-qdevice, or disables and stops it, like `systemctl enable --now`
+    /// and `systemctl disable --now`.
     pub(crate) fn set_qdevice_enabled(&mut self, is_enabled: bool) -> io::Result<()> {
         if is_enabled && self.config.keys().str("quorum.device.model").is_none() {
             return Err(io::Error::other("corosync.conf has no quorum device"));
@@ -284,8 +285,13 @@ impl Node {
         self.machine.borrow_mut().power_off()?;
         self.is_on = false;
         self.kill();
-        self.qnetd.take().into_iter().for_each(kill_and_reap);
+        self.kill_qnetd();
         Ok(())
+    }
+
+    /// Kills corosync-qnetd if it runs on this node.
+    pub(crate) fn kill_qnetd(&mut self) {
+        self.qnetd.take().into_iter().for_each(kill_and_reap);
     }
 
     /// Runs a new agent that sends one operation to corosync as a request, and returns the number
@@ -371,7 +377,7 @@ fn terminate(mut child: Child) {
 }
 
 /// Kills a daemon with SIGKILL unless it has already exited, and waits for its end.
-pub(crate) fn kill_and_reap(mut child: Child) {
+fn kill_and_reap(mut child: Child) {
     if let Ok(None) = child.try_wait() {
         let _ = child.signal(Signal::SIGKILL);
         let _ = child.wait();

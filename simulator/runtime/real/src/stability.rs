@@ -34,7 +34,7 @@ const ROUNDS: u32 = 5;
 /// allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RingState {
-    /// A node is starting, stopping or synchronizing.
+    /// The rings cannot be compared yet, because a node is starting, stopping or synchronizing.
     Changing,
     /// Nodes that reach each other are in different rings, a ring has nodes that cannot reach each
     /// other, or a quorum device has not cast the vote that it should.

@@ -38,9 +38,10 @@ pub(crate) enum Call {
         source: CString,
         target: CString,
     },
-    /// Creates a directory unless the path exists.
+    /// A call of mkdir(2), which is no error if the path already exists.
     Directory(CString),
-    /// Creates an empty file unless the path exists.
+    /// The creation of an empty file as a mount point, which is no error if the path already
+    /// exists.
     File(CString),
     Symlink {
         content: CString,
@@ -141,7 +142,7 @@ pub(crate) fn start_first_process(
     calls: &[Call],
     control: &UnixStream,
 ) -> Result<Pid, Errno> {
-    // SAFETY: the child only makes system calls, and does not return.
+    // SAFETY: the child runs `first_process`, which only makes system calls and never returns.
     match unsafe { fork_with(flags | CloneFlags::CLONE_NEWPID) }? {
         0 => first_process(calls, control.as_raw_fd()),
         id => Ok(Pid::from_raw(id)),
@@ -308,7 +309,7 @@ pub(crate) fn packet_socket(namespaces: &[Arc<File>], interface: c_int) -> io::R
             .map(drop)
         }
     };
-    // SAFETY: the child only makes system calls, and exits.
+    // SAFETY: the child runs `open`, which only makes system calls, and then exits.
     let child = match unsafe { fork_with(CloneFlags::CLONE_FILES) }? {
         // SAFETY: `_exit` ends only the child, and skips the destructors that would close shared
         // descriptors.

@@ -19,7 +19,7 @@ use super::RealCluster;
 use crate::config_files;
 use crate::executables::find_program;
 use crate::network::SERVER;
-use crate::node::{Node, kill_and_reap};
+use crate::node::Node;
 
 /// Returns whether the effect of an operation may show only after one of corosync's timeouts has
 /// expired.
@@ -110,11 +110,7 @@ impl RealCluster {
             .server_host()
             .ok_or_else(|| io::Error::other("the cluster has no quorum device of model net"))?;
         self.is_server_up = is_up;
-        self.node(host)?
-            .qnetd
-            .take()
-            .into_iter()
-            .for_each(kill_and_reap);
+        self.node(host)?.kill_qnetd();
         self.start_server()?;
         if is_up {
             let mut running = self
@@ -171,11 +167,7 @@ impl RealCluster {
         }
         // Stop the old server only now, because the cluster may need its vote until the reload.
         if let Some(host) = obsolete_server {
-            self.node(host)?
-                .qnetd
-                .take()
-                .into_iter()
-                .for_each(kill_and_reap);
+            self.node(host)?.kill_qnetd();
             // This makes `start_server` attach the server's machine again, with its new address.
             self.node(SERVER)?.is_on = false;
         }
