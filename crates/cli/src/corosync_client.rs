@@ -19,8 +19,8 @@ use quorate_client::{
 use quorate_cluster::notification;
 use quorate_scenario::log::{LogEvent, NodeView, OWN_FLAGS, View};
 
-/// The timeout for replies, unless QUORATE_TIMEOUT_MS is set: a stopped daemon must not block the
-/// command.
+/// How long to wait for a reply of corosync, unless `QUORATE_TIMEOUT_MS` is set. Without a timeout,
+/// a stopped daemon would block the command.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns the options for connections to the local corosync, or to the simulated node on which

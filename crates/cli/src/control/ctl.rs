@@ -69,7 +69,8 @@ pub(crate) fn ctl(arguments: &Ctl) -> Result<Exit, CommandError> {
     })
 }
 
-/// Stops the cluster and prints its verdict, which a server in the background cannot do itself.
+/// Stops the cluster, and prints the failures and warnings of its verdict. The client does the
+/// printing, because a server in the background has no terminal.
 fn stop(client: Client) -> Result<Exit, CommandError> {
     let summary = client.judged_stop(super::timeout_or(STOP_TIMEOUT))?;
     if summary.is_decisive {

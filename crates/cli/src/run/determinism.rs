@@ -17,8 +17,8 @@ use std::time::Duration;
 
 use quorate_schedule::{Activity, ActivityKind, WallClockNotice};
 
-/// The raw records of a run, which explain a difference between two runs or a failure of real
-/// daemons.
+/// What a run leaves behind besides its verdict: the data that explains a difference between two
+/// runs, and the logs that explain a failure of real daemons.
 #[derive(Debug, Default)]
 pub(super) struct Trace {
     /// The virtual time and the JSON line of each event of the run.

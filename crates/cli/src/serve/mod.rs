@@ -144,7 +144,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     // If the owner is no longer the parent, it has exited without removing its temporary files.
     if let Some(files) = &arguments.owners_files {
         if arguments.owner != Some(getppid().as_raw()) {
-            // No process is left to read an error.
+            // Ignore an error, because the owner is gone and nobody would read the message.
             let _ = remove_tree(files);
         }
     }
