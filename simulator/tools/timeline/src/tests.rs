@@ -403,7 +403,7 @@ fn programs_have_lines_output_and_failures() {
 }
 
 #[test]
-fn repeated_line_is_not_folded_past_news_of_another_node() {
+fn repeated_line_is_not_folded_past_new_line_of_another_node() {
     let lines = [
         (1, "leads"),
         (1, "leads"),
