@@ -6,10 +6,10 @@ use std::net::IpAddr;
 
 use quorate_engine::NodeId;
 
-use super::ClusterConfig;
-use super::derive::NodeConfig;
-use super::finding::Advice;
-use super::keys::node_key;
+use crate::ClusterConfig;
+use crate::advice::Advice;
+use crate::keys::node_key;
+use crate::nodelist::NodeConfig;
 
 /// What the addresses of a node list do to its cluster.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -2,7 +2,7 @@
 
 use thiserror::Error;
 
-use super::problem::{Problem, fill};
+use crate::error_messages::{Problem, fill};
 use crate::source_span::SourceSpan;
 
 /// An invalid corosync.conf. `Display` is one line; [`render`](Self::render) adds the source line.

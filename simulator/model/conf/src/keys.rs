@@ -7,8 +7,8 @@ use quorate_engine::KeyValue;
 use quorate_proto::cmap::value_type;
 use serde::Serialize;
 
-use super::typing::kind_of;
 use crate::error::KeyError;
+use crate::key_types::kind_of;
 
 /// Prefixes of the keys that a reload removes if they are no longer in the file, in the order of
 /// removal (`cfg.c` of corosync 3.1).

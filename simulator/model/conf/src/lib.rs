@@ -3,7 +3,7 @@
 //! Internal to Quorate: any release may change its interface.
 //!
 //! The file becomes the same cmap keys as in corosync, with the same types. Everything else is
-//! derived from these keys, at startup and when a key is changed at runtime. `problem` lists
+//! derived from these keys, at startup and when a key is changed at runtime. `error_messages` lists
 //! corosync's errors in the order of its checks.
 //!
 //! Scenarios and logs share its way to [read a file](input), to [name a place](SourceSpan) in one and to [quote](escape) it.
@@ -12,48 +12,48 @@
 mod accounts;
 mod addresses;
 mod advice;
-mod derive;
-mod device;
+mod daemon_checks;
+mod dangerous_settings;
 mod error;
+mod error_messages;
 mod escape;
-mod finding;
+mod heartbeats;
 pub mod input;
+mod key_types;
 mod keys;
 mod known_keys;
-mod liveness;
 mod logging;
+mod machine;
+mod nodelist;
 mod parser;
-mod pasted;
-mod problem;
+mod pasted_text;
+mod qdevice;
 mod review;
 mod secret_key;
 mod source_span;
-mod start;
-mod surroundings;
-mod text;
 mod timeouts;
 mod totem;
-mod typing;
 mod unused_keys;
-mod versions;
+mod upgrade;
+mod writer;
 
 pub use addresses::{Address, Addresses};
-pub use advice::closest_to_half;
-pub use derive::{NodeConfig, quorum_config};
-pub use device::{Device, is_on};
+pub use advice::Advice;
+pub use dangerous_settings::closest_to_half;
 pub use error::{ConfigError, KeyError};
 pub use escape::escape;
-pub use finding::Advice;
+pub use heartbeats::{Heartbeat, Pings};
+pub use key_types::{is_quorum_key, key_value};
 pub use keys::{Keys, RELOADED, Value, is_read_only};
-pub use liveness::{Heartbeat, Pings};
+pub use machine::{Machine, literal_address};
+pub use nodelist::{NodeConfig, quorum_config};
+pub use qdevice::{Device, is_on};
 pub use review::Review;
 pub use secret_key::without_secret_key;
 pub use source_span::SourceSpan;
-pub use surroundings::{Machine, literal_address};
-pub use text::file_text;
 pub use timeouts::Timing;
 pub use totem::Transport;
-pub use typing::{is_quorum_key, key_value};
+pub use writer::file_text;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -129,7 +129,7 @@ impl ClusterConfig {
         check: impl FnOnce(&mut Keys) -> Result<Self, Rejection>,
     ) -> Result<Self, ConfigError> {
         Self::read_keys(machine, file, text, check).map_err(|error| {
-            let mut error = pasted::explain(error, text);
+            let mut error = pasted_text::explain(error, text);
             if let Some(cause) = crate::input::invisible(text) {
                 error.reason = format!("{}; {cause}", error.reason);
             }
@@ -185,10 +185,10 @@ impl ClusterConfig {
 
     fn start(keys: &mut Keys, machine: &Machine) -> Result<Self, Rejection> {
         let mut rejections = logging::check(keys, machine);
-        rejections.extend(start::check_state_dir(keys, machine).err());
+        rejections.extend(daemon_checks::check_state_dir(keys, machine).err());
         let mut all = keys.clone();
         let totem = Totem::start(&mut all, machine, &mut rejections);
-        start::check_daemon(&all, &totem, &mut rejections);
+        daemon_checks::check_daemon(&all, &totem, &mut rejections);
         if let Some(rejection) = Rejection::join(rejections) {
             return Err(rejection);
         }
@@ -208,7 +208,7 @@ impl ClusterConfig {
     }
 
     fn of(keys: Keys, totem: Totem) -> Result<Self, Rejection> {
-        let nodes = derive::nodes(&keys, &totem)?;
+        let nodes = nodelist::nodes(&keys, &totem)?;
         Ok(ClusterConfig {
             keys,
             nodes,
@@ -239,9 +239,9 @@ impl ClusterConfig {
     #[must_use]
     pub fn with_nodes(nodes: impl IntoIterator<Item = u32>) -> Self {
         let mut keys = Keys::default();
-        derive::write_nodes(&mut keys, nodes);
+        nodelist::write_nodes(&mut keys, nodes);
         let totem = Totem::running(&mut keys, &Machine::default()).unwrap_or_default();
-        let nodes = derive::nodes(&keys, &totem).unwrap_or_default();
+        let nodes = nodelist::nodes(&keys, &totem).unwrap_or_default();
         ClusterConfig {
             keys,
             nodes,
@@ -392,7 +392,7 @@ impl ClusterConfig {
             return None;
         }
         let is_inline = self.keys.get("totem.key").is_some();
-        let default = (!is_inline).then(|| surroundings::KEY_FILE.to_owned());
+        let default = (!is_inline).then(|| machine::KEY_FILE.to_owned());
         self.keys.text("totem.keyfile").or(default)
     }
 

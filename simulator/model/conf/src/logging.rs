@@ -1,9 +1,9 @@
 //! corosync's checks of the section `logging` (`logconfig.c` of corosync 3.1.7).
 
-use super::error::Rejection;
-use super::keys::Keys;
-use super::problem::Problem;
-use super::surroundings::{Machine, strerror};
+use crate::error::Rejection;
+use crate::error_messages::Problem;
+use crate::keys::Keys;
+use crate::machine::{Machine, strerror};
 
 /// Keys for all of corosync, with their values.
 const GLOBAL: [(&str, &[&str], Problem); 4] = [

@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::accounts;
-use super::error::{ConfigError, Rejection};
-use super::keys::{Keys, Value};
-use super::problem::Problem;
-use super::surroundings::Machine;
-use super::typing::{Kind, Section, kind_in};
+use crate::accounts;
+use crate::error::{ConfigError, Rejection};
+use crate::error_messages::Problem;
+use crate::key_types::{Kind, Section, kind_in};
+use crate::keys::{Keys, Value};
+use crate::machine::Machine;
 use crate::source_span::SourceSpan;
 
 /// The size of corosync's buffer for a line, which includes the line break and a NUL.
@@ -118,7 +118,7 @@ pub(super) fn parse(machine: &Machine, file: &str, text: &[u8]) -> Result<Parsed
             add(&mut parser, rejection, &place);
             rejections += 1;
         }
-        if rejections == super::MAX_ERRORS {
+        if rejections == crate::MAX_ERRORS {
             // The keys of the other lines are missing.
             return ConfigError::join(std::mem::take(&mut parser.parsed.errors))
                 .map_or(Ok(parser.parsed), Err);

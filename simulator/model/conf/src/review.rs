@@ -1,12 +1,12 @@
 //! Everything that can be said about a file without simulating its cluster.
 
-use super::ClusterConfig;
-use super::error::ConfigError;
-use super::finding::Advice;
-use super::parser::{self, Parsed};
-use super::pasted::has_remark;
-use super::surroundings::Machine;
-use super::{unused_keys, versions};
+use crate::ClusterConfig;
+use crate::advice::Advice;
+use crate::error::ConfigError;
+use crate::machine::Machine;
+use crate::parser::{self, Parsed};
+use crate::pasted_text::has_remark;
+use crate::{unused_keys, upgrade};
 
 /// The errors, advice and notes of a corosync.conf.
 #[derive(Clone, Debug)]
@@ -38,11 +38,11 @@ impl Review {
             }
         };
         let parsed = parser::parse(machine, file, text).unwrap_or_default();
-        let is_for_corosync_2 = versions::is_for_corosync_2(&parsed, &errors);
+        let is_for_corosync_2 = upgrade::is_for_corosync_2(&parsed, &errors);
         let mut upgraded = None;
         if is_for_corosync_2 && config.is_none() {
-            errors.iter_mut().for_each(versions::reword);
-            upgraded = Some(versions::upgraded(&parsed, machine));
+            errors.iter_mut().for_each(upgrade::reword);
+            upgraded = Some(upgrade::upgraded(&parsed, machine));
         }
         let config =
             config.or_else(|| ClusterConfig::parse_on(machine, file, upgraded.as_ref()?).ok());
@@ -74,7 +74,7 @@ impl Review {
             .advice()
             .into_iter()
             .for_each(|advice| self.advise(advice));
-        let notes = versions::notes(&self.parsed.keys, &self.parsed.entries);
+        let notes = upgrade::notes(&self.parsed.keys, &self.parsed.entries);
         for note in config.note_on_lms().into_iter().chain(notes) {
             self.note(note);
         }
@@ -90,7 +90,7 @@ impl Review {
                 && !is_free_text
                 && !is_reported(entry.line)
         });
-        let advice = entries.take(super::MAX_ERRORS).map(|entry| Advice {
+        let advice = entries.take(crate::MAX_ERRORS).map(|entry| Advice {
             line: Some(entry.line),
             ..Advice::new(
                 &entry.path,
@@ -105,7 +105,7 @@ impl Review {
     /// Adds advice, with its line and with the weaknesses that its fix brings.
     pub fn advise(&mut self, mut advice: Advice) {
         advice.line = advice.line.or_else(|| self.parsed.line_of(&advice.key));
-        let is_followed = !advice.fix.is_empty() && self.advice.len() < super::MAX_ERRORS;
+        let is_followed = !advice.fix.is_empty() && self.advice.len() < crate::MAX_ERRORS;
         if let Some(config) = self.config.as_ref().filter(|_| is_followed) {
             advice.brings = brings(config, &advice);
         }

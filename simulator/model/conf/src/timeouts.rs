@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::keys::{Keys, Value};
+use crate::keys::{Keys, Value};
 
 /// The lowest timeout in milliseconds.
 pub(super) const MIN_TIMEOUT: u32 = 30;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::finding::Advice;
-use super::known_keys::{all, matters, older};
-use super::parser::{Entry, Parsed};
+use crate::advice::Advice;
+use crate::known_keys::{all, matters, older};
+use crate::parser::{Entry, Parsed};
 
 /// Each key without effect, and whether it was meant to change quorum or timing.
 pub(super) fn find(parsed: &Parsed) -> Vec<(Advice, bool)> {
@@ -19,7 +19,7 @@ pub(super) fn find(parsed: &Parsed) -> Vec<(Advice, bool)> {
             (Some(_), None) => overruled(entry, parsed).map(|finding| at(entry, finding)),
         };
         found.extend(finding);
-        if found.len() == super::MAX_ERRORS * 10 {
+        if found.len() == crate::MAX_ERRORS * 10 {
             break;
         }
     }

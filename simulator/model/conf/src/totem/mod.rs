@@ -4,12 +4,12 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
-use super::error::Rejection;
-use super::keys::{Keys, Value, node_key};
-use super::liveness::Pings;
-use super::problem::Problem;
-use super::surroundings::{IpVersion, KeyFileError, Machine, is_host_name, literal_address};
-use super::timeouts::{MIN_HOLD, MIN_TIMEOUT, Parameters};
+use crate::error::Rejection;
+use crate::error_messages::Problem;
+use crate::heartbeats::Pings;
+use crate::keys::{Keys, Value, node_key};
+use crate::machine::{IpVersion, KeyFileError, Machine, is_host_name, literal_address};
+use crate::timeouts::{MIN_HOLD, MIN_TIMEOUT, Parameters};
 
 /// `totem.transport`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

@@ -1,9 +1,9 @@
 //! The sections of corosync.conf, and the types of their keys in cmap, as in corosync 3.1.7.
 
-use super::error::Rejection;
-use super::keys::Value;
-use super::problem::Problem;
 use crate::error::KeyError;
+use crate::error::Rejection;
+use crate::error_messages::Problem;
+use crate::keys::Value;
 
 /// The sections that corosync treats specially. Any other one belongs to the section around it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use super::error::ConfigError;
-use super::finding::Advice;
-use super::keys::{Keys, Value};
-use super::known_keys::{matters, older};
-use super::parser::{Entry, Parsed};
-use super::problem::Problem;
-use super::surroundings::{IpVersion, Machine};
-use super::totem::Totem;
+use crate::advice::Advice;
+use crate::error::ConfigError;
+use crate::error_messages::Problem;
+use crate::keys::{Keys, Value};
+use crate::known_keys::{matters, older};
+use crate::machine::{IpVersion, Machine};
+use crate::parser::{Entry, Parsed};
+use crate::totem::Totem;
 
 /// corosync 2's default of `totem.token`.
 const TOKEN: u32 = 1000;

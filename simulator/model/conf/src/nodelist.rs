@@ -5,10 +5,10 @@ use std::net::IpAddr;
 
 use quorate_engine::{DeviceConfig, NodeId, NodelistEntry, QuorumConfig};
 
-use super::error::Rejection;
-use super::keys::{Keys, Value};
-use super::problem::Problem;
-use super::totem::Totem;
+use crate::error::Rejection;
+use crate::error_messages::Problem;
+use crate::keys::{Keys, Value};
+use crate::totem::Totem;
 
 /// An entry of the node list.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

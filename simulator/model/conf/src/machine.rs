@@ -94,7 +94,7 @@ impl Machine {
         let warning = |(number, _)| {
             format!("{file}:{number}: the line is ignored; expected an address and names")
         };
-        let warnings = ignored.take(super::MAX_ERRORS).map(warning).collect();
+        let warnings = ignored.take(crate::MAX_ERRORS).map(warning).collect();
         (self.with_hosts(&text), warnings)
     }
 

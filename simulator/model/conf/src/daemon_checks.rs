@@ -4,12 +4,12 @@ use std::path::Path;
 
 use quorate_engine::{Compat, ConfigError, Engine, NodeId};
 
-use super::derive::quorum_config;
-use super::error::Rejection;
-use super::keys::Keys;
-use super::problem::Problem;
-use super::surroundings::{Machine, strerror};
-use super::totem::Totem;
+use crate::error::Rejection;
+use crate::error_messages::Problem;
+use crate::keys::Keys;
+use crate::machine::{Machine, strerror};
+use crate::nodelist::quorum_config;
+use crate::totem::Totem;
 
 /// The number of messages that corosync can send again in a round of the token.
 const RETRANSMITS_MAX: i32 = 16384;
@@ -35,7 +35,7 @@ pub(super) fn check_daemon(keys: &Keys, totem: &Totem, rejections: &mut Vec<Reje
     };
     let text = |key| keys.get(key).map(ToString::to_string);
     if let Some(priority) = text("system.priority") {
-        let number = super::typing::strtoll(priority.as_bytes());
+        let number = crate::key_types::strtoll(priority.as_bytes());
         let valid = number.is_some_and(|number| i32::try_from(number).is_ok());
         if !valid && !matches!(&priority[..], "max" | "min" | "") {
             fail(Problem::Priority, "system.priority", &[priority]);

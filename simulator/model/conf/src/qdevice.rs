@@ -4,12 +4,12 @@ use std::net::IpAddr;
 
 use quorate_engine::{DeviceConfig, NodeId};
 
-use super::ClusterConfig;
-use super::addresses::is_local;
-use super::derive::{NodeConfig, quorum_config};
-use super::finding::Advice;
-use super::surroundings::{IpVersion, is_host_name};
-use super::typing::strtoll;
+use crate::ClusterConfig;
+use crate::addresses::is_local;
+use crate::advice::Advice;
+use crate::key_types::strtoll;
+use crate::machine::{IpVersion, is_host_name};
+use crate::nodelist::{NodeConfig, quorum_config};
 
 /// A quorum device that runs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

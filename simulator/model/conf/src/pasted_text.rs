@@ -1,6 +1,6 @@
 //! Says what a text is that people paste or save in place of the bare corosync.conf.
 
-use super::error::ConfigError;
+use crate::error::ConfigError;
 
 const NEEDED: &str =
     "expected the file /etc/corosync/corosync.conf, on Proxmox /etc/pve/corosync.conf";

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::ClusterConfig;
+use crate::ClusterConfig;
 
 /// How knet watches a link.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

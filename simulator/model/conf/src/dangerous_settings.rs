@@ -1,0 +1,307 @@
+//! Settings that corosync accepts and that are dangerous.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use quorate_engine::{Compat, Effect, Engine, KeyValue, NodeId, QuorumConfig};
+
+use crate::advice::Advice;
+use crate::nodelist::quorum_config;
+use crate::{ClusterConfig, Transport};
+
+/// The highest quorum that corosync 3.1 keeps; it uses 8 bits.
+const QUORUM_MAX: u64 = 255;
+/// [`closest_to_half`] is exact up to this number of different sums.
+const SUMS_MAX: usize = 4096;
+
+const TWO_NODE: &str = "quorum.two_node";
+const WAIT_FOR_ALL: &str = "quorum.wait_for_all";
+const TIE_BREAKER: &str = "quorum.auto_tie_breaker";
+const EXPECTED: &str = "quorum.expected_votes";
+
+/// The indices of the votes whose sum is the highest that is at most half of all.
+#[must_use]
+pub fn closest_to_half(votes: &[u32]) -> Vec<usize> {
+    let half = votes.iter().copied().map(u64::from).sum::<u64>() / 2;
+    // The last index of each sum.
+    let mut sums = BTreeMap::from([(0, None)]);
+    for (index, &more) in votes.iter().enumerate() {
+        let higher = sums.keys().map(|sum| sum + u64::from(more));
+        let higher = Vec::from_iter(higher.filter(|sum| *sum <= half));
+        for sum in higher.into_iter().rev() {
+            if sums.len() < SUMS_MAX || sums.keys().next_back() < Some(&sum) {
+                sums.entry(sum).or_insert(Some(index));
+            }
+        }
+    }
+    let mut sum = sums.keys().next_back().copied().unwrap_or(0);
+    let mut indices = Vec::new();
+    while let Some(index) = sums[&sum] {
+        indices.insert(0, index);
+        sum -= u64::from(votes[index]);
+    }
+    indices
+}
+
+/// votequorum's options after it has disabled those that conflict.
+struct Options {
+    two_node: bool,
+    has_tie_breaker: bool,
+    /// What it logs about them.
+    ignored: Vec<String>,
+}
+
+impl ClusterConfig {
+    /// Whether corosync counts votes.
+    #[must_use]
+    pub fn has_votequorum(&self) -> bool {
+        self.keys.str("quorum.provider") == Some("corosync_votequorum")
+    }
+
+    /// The dangerous settings.
+    #[must_use]
+    pub fn advice(&self) -> Vec<Advice> {
+        let mut advice = self.addresses().advice;
+        let nodes = self.nodes.len();
+        if self.has_votequorum() {
+            let quorum = quorum_config(&self.keys);
+            let options = self.options(&quorum);
+            advice.extend(
+                options
+                    .ignored
+                    .iter()
+                    .map(|text| self.advise_on_ignored(text)),
+            );
+            self.advise_on_votes(&quorum, &mut advice);
+            advice.extend(self.advise_on_ties(&quorum, &options));
+            advice.extend(self.advise_on_restarts(&quorum, &options));
+            self.advise_on_device(&mut advice);
+        } else {
+            let key = "quorum.provider";
+            let reason =
+                "without it there is no quorum, and every part of a split cluster continues";
+            let provider = Advice::new(key, reason, "set it to corosync_votequorum");
+            advice.push(provider.sets(key, "corosync_votequorum").splitting());
+        }
+        if nodes > 1 && self.nodes.iter().all(|node| node.links().count() <= 1) {
+            let (key, change) = match self.transport() {
+                Transport::Knet => (
+                    "nodelist.node.ring1_addr",
+                    "add a second network, unless the first is redundant by itself",
+                ),
+                _ => (
+                    "totem.transport",
+                    "make the network redundant by itself, or change to knet, the only transport \
+                     with several links in corosync 3",
+                ),
+            };
+            advice.push(Advice::new(
+                key,
+                "with a single link, one switch or cable can split the cluster",
+                change,
+            ));
+        }
+        let timing = self.timing();
+        if nodes > 2 && timing.consensus < timing.token {
+            advice.push(Advice::removal(
+                "totem.consensus",
+                "a consensus timeout below the token timeout lets nodes form separate rings for a \
+                 moment, and fence each other",
+                "remove it, or set it to 1.2 times the token timeout",
+            ));
+        }
+        advice
+    }
+
+    fn advise_on_ignored(&self, logged: &str) -> Advice {
+        let (key, reason) = logged.split_once(": ").unwrap_or(("quorum", logged));
+        let removal = Advice::removal(key, reason, "correct or remove it");
+        // Even a disabled two_node implies wait_for_all, which other options may require.
+        if key == TWO_NODE && self.fixed(&removal).is_err() {
+            let change = "replace it with wait_for_all: 1, which it implies";
+            return Advice::removal(key, reason, change).sets(WAIT_FOR_ALL, 1);
+        }
+        removal
+    }
+
+    fn sum_of_votes(&self) -> u64 {
+        self.nodes
+            .iter()
+            .map(|node| u64::from(self.votes(node)))
+            .sum()
+    }
+
+    fn advise_on_votes(&self, quorum: &QuorumConfig, advice: &mut Vec<Advice>) {
+        let sum = self.sum_of_votes();
+        let device = quorum.device.as_ref().and_then(|device| device.votes);
+        let all = sum + u64::from(device.unwrap_or(0));
+        let expected = quorum
+            .expected_votes
+            .filter(|votes| *votes > 0)
+            .map(u64::from);
+        let change = "remove it; corosync adds up the votes of the node list";
+        // Two parts can have as many votes.
+        if expected.is_some_and(|expected| 2 * (expected / 2 + 1) <= sum) {
+            let reason = "lower than the sum of the nodes' votes: nodes that start in two separate \
+                          parts are quorate in both";
+            advice.push(Advice::removal(EXPECTED, reason, change));
+        }
+        if expected.is_some_and(|expected| expected / 2 > all / 2) {
+            let reason =
+                "higher than the sum of all votes: quorum requires votes that do not exist";
+            advice.push(Advice::removal(EXPECTED, reason, change));
+        }
+        let reason = "corosync 3.1 keeps quorum in 8 bits: above 255 it starts again from 0, and \
+                      several parts are quorate at once";
+        let too_high = [
+            (sum, "nodelist.node.quorum_votes"),
+            (all, "quorum.device.votes"),
+            (expected.unwrap_or(0), EXPECTED),
+        ];
+        if let Some((_, key)) = too_high
+            .iter()
+            .find(|(votes, _)| votes / 2 + 1 > QUORUM_MAX)
+        {
+            let change = "remove it, or lower the votes until their sum is below 510";
+            advice.push(Advice::removal(key, reason, change).splitting());
+        }
+    }
+
+    fn advise_on_ties(&self, quorum: &QuorumConfig, options: &Options) -> Option<Advice> {
+        let nodes = self.nodes.len();
+        let suits_device = self.has_single_votes()
+            && self.cluster_name().is_some()
+            && !(quorum.last_man_standing || quorum.auto_tie_breaker || quorum.allow_downscale)
+            && quorum.expected_votes.is_none();
+        let with_device = |advice: Advice| {
+            let advice = advice
+                .sets("quorum.device.model", "net")
+                .sets("quorum.device.votes", 1);
+            // An address for documentation stands for the server's. It must not be a node's.
+            let taken = Vec::from_iter(self.nodes.iter().flat_map(|node| &node.addresses));
+            let mut examples = (1..=u8::MAX).map(|last| IpAddr::from([192, 0, 2, last]));
+            match examples.find(|address| !taken.contains(&&Some(*address))) {
+                Some(server) => advice.sets("quorum.device.net.host", server),
+                None => advice,
+            }
+        };
+        if options.two_node && nodes > 2 {
+            let reason = format!(
+                "the cluster has {nodes} nodes, and with this key any 1 or 2 of them are quorate \
+                 beside the others"
+            );
+            return Some(
+                Advice::removal(
+                    TWO_NODE,
+                    reason,
+                    "remove it, so that quorum always requires a majority",
+                )
+                .splitting(),
+            );
+        }
+        if options.two_node && nodes == 2 {
+            let reason = "when the nodes lose each other both are quorate, and only fencing keeps \
+                          them from running the same services";
+            let change = "replace it by a quorum device or a third node";
+            let advice = Advice::new(TWO_NODE, reason, change).splitting();
+            return Some(match suits_device {
+                true => with_device(advice.removes(TWO_NODE)),
+                false => advice,
+            });
+        }
+        let votes = Vec::from_iter(self.nodes.iter().map(|node| self.votes(node)));
+        let half = closest_to_half(&votes)
+            .into_iter()
+            .map(|index| u64::from(votes[index]));
+        let has_tie = nodes > 1 && half.sum::<u64>() * 2 == self.sum_of_votes();
+        let overflows = self.sum_of_votes() / 2 + 1 > QUORUM_MAX;
+        if !has_tie || overflows || options.has_tie_breaker || quorum.device.is_some() {
+            return None;
+        }
+        if nodes == 2 {
+            let reason = "without it, the loss of either node stops the other";
+            let change = "add a quorum device or a third node; or set it to 1, but then a split \
+                          leaves both nodes quorate, and only fencing helps";
+            let advice = Advice::new(TWO_NODE, reason, change);
+            return Some(match suits_device {
+                true => with_device(advice),
+                false => advice,
+            });
+        }
+        let reason =
+            "with an even number of votes and no tie-breaker, a split into halves stops both";
+        Some(match suits_device {
+            true => {
+                let change = "add a quorum device, or set quorum.auto_tie_breaker: 1";
+                with_device(Advice::new("quorum.device", reason, change))
+            }
+            false => {
+                let advice = Advice::new(TIE_BREAKER, reason, "set it to 1").sets(TIE_BREAKER, 1);
+                advice.removes("quorum.auto_tie_breaker_node")
+            }
+        })
+    }
+
+    fn advise_on_restarts(&self, quorum: &QuorumConfig, options: &Options) -> Option<Advice> {
+        let nodes = self.nodes.len();
+        let remaining = if quorum.auto_tie_breaker { 1 } else { 2 };
+        let reason = if quorum.wait_for_all.unwrap_or(quorum.two_node) {
+            return None;
+        } else if options.two_node && nodes == 2 {
+            "with two_node, a node that starts while it can't reach the other becomes quorate, \
+             fences it, and both may run the same services"
+        } else if quorum.last_man_standing && nodes > remaining + nodes / 2 {
+            "last_man_standing lowers quorum as nodes fail; when these start again without a \
+             connection to the others, they can be quorate as well"
+        } else {
+            return None;
+        };
+        let change = "set it to 1; after a stop of the whole cluster, all nodes must then start \
+                      before any is quorate";
+        Some(Advice::new(WAIT_FOR_ALL, reason, change).sets(WAIT_FOR_ALL, 1))
+    }
+
+    fn options(&self, quorum: &QuorumConfig) -> Options {
+        let node = self.nodes.first().map_or(NodeId(1), |node| node.id);
+        let (engine, effects) = Engine::start(node, quorum.clone(), Compat::COROSYNC_3_1, 0)
+            .ok()
+            .unzip();
+        let is_on = |name| {
+            let value = engine
+                .as_ref()
+                .and_then(|engine| engine.runtime_keys().get(name));
+            matches!(value, Some(KeyValue::U8(1..) | KeyValue::U32(1..)))
+        };
+        let lines = effects
+            .into_iter()
+            .flatten()
+            .filter_map(|effect| match effect {
+                Effect::Log(line) => Some(line.text),
+                _ => None,
+            });
+        Options {
+            two_node: is_on("two_node"),
+            has_tie_breaker: is_on("atb_type"),
+            ignored: lines.filter(|text| text.starts_with("quorum.")).collect(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn closest_to_half_finds_what_a_greedy_choice_misses() {
+        let sum = |votes: &[u32]| {
+            closest_to_half(votes)
+                .iter()
+                .map(|&at| votes[at])
+                .sum::<u32>()
+        };
+        assert_eq!(sum(&[5, 4, 3, 3, 3]), 9);
+        assert_eq!(sum(&[4, 1, 1]), 2);
+        assert_eq!(sum(&[0, 0]), 0);
+        assert_eq!(sum(&Vec::from_iter(1..=100)), 2525);
+    }
+}
