@@ -8,7 +8,7 @@ use crate::error::Rejection;
 use crate::error_messages::Problem;
 use crate::keys::Keys;
 use crate::machine::{Machine, strerror};
-use crate::nodelist::quorum_config;
+use crate::quorum_config::quorum_config;
 use crate::totem::Totem;
 
 /// The number of messages that corosync can send again in a round of the token.

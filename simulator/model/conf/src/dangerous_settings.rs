@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use quorate_engine::{Compat, Effect, Engine, KeyValue, NodeId, QuorumConfig};
 
 use crate::advice::Advice;
-use crate::nodelist::quorum_config;
+use crate::quorum_config::quorum_config;
 use crate::{ClusterConfig, Transport};
 
 /// The highest quorum that corosync 3.1 keeps; it uses 8 bits.

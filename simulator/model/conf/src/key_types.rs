@@ -1,9 +1,8 @@
 //! The sections of corosync.conf, and the types of their keys in cmap, as in corosync 3.1.7.
 
-use crate::error::KeyError;
-use crate::error::Rejection;
+use crate::error::{KeyError, Rejection};
 use crate::error_messages::Problem;
-use crate::keys::Value;
+use crate::keys::{Keys, Value};
 
 /// The sections that corosync treats specially. Any other one belongs to the section around it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -249,6 +248,14 @@ pub fn key_value(key: &str, text: &str, is_number: bool) -> Result<Value, KeyErr
     };
     let value = kind.read(key, text.as_bytes());
     value.map_err(KeyError::from)
+}
+
+impl Keys {
+    /// Sets a key to a text that is read with the key's type.
+    pub(super) fn set_typed(&mut self, key: &str, text: &str) -> Result<(), KeyError> {
+        let value = kind_of(key).read(key, text.as_bytes());
+        self.set(key, value?)
+    }
 }
 
 impl Kind {

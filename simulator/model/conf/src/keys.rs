@@ -8,7 +8,6 @@ use quorate_proto::cmap::value_type;
 use serde::Serialize;
 
 use crate::error::KeyError;
-use crate::key_types::kind_of;
 
 /// Prefixes of the keys that a reload removes if they are no longer in the file, in the order of
 /// removal (`cfg.c` of corosync 3.1).
@@ -294,12 +293,6 @@ impl Keys {
     /// A string, also one that is not UTF-8.
     pub(super) fn text(&self, key: &str) -> Option<String> {
         self.has_text(key).then(|| self.0[key].to_string())
-    }
-
-    /// Sets a key to a text that is read with the key's type.
-    pub(super) fn set_typed(&mut self, key: &str, text: &str) -> Result<(), KeyError> {
-        let value = kind_of(key).read(key, text.as_bytes());
-        self.set(key, value?)
     }
 
     /// The keys with this prefix, without it.

@@ -14,6 +14,7 @@ mod addresses;
 mod advice;
 mod daemon_checks;
 mod dangerous_settings;
+mod deprecations;
 mod error;
 mod error_messages;
 mod escape;
@@ -28,6 +29,7 @@ mod nodelist;
 mod parser;
 mod pasted_text;
 mod qdevice;
+mod quorum_config;
 mod review;
 mod secret_key;
 mod source_span;
@@ -46,8 +48,9 @@ pub use heartbeats::{Heartbeat, Pings};
 pub use key_types::{is_quorum_key, key_value};
 pub use keys::{Keys, RELOADED, Value, is_read_only};
 pub use machine::{Machine, literal_address};
-pub use nodelist::{NodeConfig, quorum_config};
+pub use nodelist::NodeConfig;
 pub use qdevice::{Device, is_on};
+pub use quorum_config::quorum_config;
 pub use review::Review;
 pub use secret_key::without_secret_key;
 pub use source_span::SourceSpan;
@@ -267,6 +270,18 @@ impl ClusterConfig {
             // The name is valid.
             let _ = self.keys.set(&key, Value::U32(votes));
         }
+    }
+
+    /// Whether every node has one vote.
+    fn has_single_votes(&self) -> bool {
+        self.nodes.iter().all(|node| self.votes(node) == 1)
+    }
+
+    /// The votes of a node.
+    #[must_use]
+    pub fn votes(&self, node: &NodeConfig) -> u32 {
+        let key = format!("nodelist.node.{}.quorum_votes", node.position);
+        self.keys.u32(&key).unwrap_or(1)
     }
 
     /// The nodes in the order of the list.

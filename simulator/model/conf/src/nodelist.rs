@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use quorate_engine::{DeviceConfig, NodeId, NodelistEntry, QuorumConfig};
+use quorate_engine::NodeId;
 
 use crate::error::Rejection;
 use crate::error_messages::Problem;
@@ -78,43 +78,5 @@ pub(super) fn write_nodes(keys: &mut Keys, nodes: impl IntoIterator<Item = u32>)
             format!("{node}.ring0_addr"),
             Value::Str(format!("192.0.{c}.{d}")),
         );
-    }
-}
-
-/// votequorum's configuration. Keys of the wrong type are ignored.
-pub fn quorum_config(keys: &Keys) -> QuorumConfig {
-    let on = |name: &str| keys.u8(&format!("quorum.{name}")).map(|value| value != 0);
-    let number = |name: &str| keys.u32(&format!("quorum.{name}"));
-    let default = QuorumConfig::default();
-    let entry = |position: usize| {
-        let number = |name: &str| keys.u32(&format!("nodelist.node.{position}.{name}"));
-        NodelistEntry {
-            node: NodeId(number("nodeid").unwrap_or(0)),
-            quorum_votes: number("quorum_votes"),
-        }
-    };
-    let device = keys.str("quorum.device.model").map(|model| {
-        let default = DeviceConfig::default();
-        DeviceConfig {
-            model: model.to_owned(),
-            votes: number("device.votes"),
-            timeout: number("device.timeout").unwrap_or(default.timeout),
-            sync_timeout: number("device.sync_timeout").unwrap_or(default.sync_timeout),
-        }
-    });
-    QuorumConfig {
-        expected_votes: number("expected_votes"),
-        votes: number("votes"),
-        nodelist: keys.node_positions().into_iter().map(entry).collect(),
-        two_node: on("two_node").unwrap_or(false),
-        wait_for_all: on("wait_for_all"),
-        last_man_standing: on("last_man_standing").unwrap_or(false),
-        last_man_standing_window: number("last_man_standing_window")
-            .unwrap_or(default.last_man_standing_window),
-        auto_tie_breaker: on("auto_tie_breaker").unwrap_or(false),
-        auto_tie_breaker_node: keys.str("quorum.auto_tie_breaker_node").map(str::to_owned),
-        allow_downscale: on("allow_downscale").unwrap_or(false),
-        expected_votes_tracking: on("expected_votes_tracking").unwrap_or(false),
-        device,
     }
 }

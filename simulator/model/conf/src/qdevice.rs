@@ -9,7 +9,8 @@ use crate::addresses::is_local;
 use crate::advice::Advice;
 use crate::key_types::strtoll;
 use crate::machine::{IpVersion, is_host_name};
-use crate::nodelist::{NodeConfig, quorum_config};
+use crate::nodelist::NodeConfig;
+use crate::quorum_config::quorum_config;
 
 /// A quorum device that runs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -69,18 +70,6 @@ impl ClusterConfig {
 
     fn text(&self, key: &str) -> Option<String> {
         self.keys.get(key).map(ToString::to_string)
-    }
-
-    /// Whether every node has one vote.
-    pub(super) fn has_single_votes(&self) -> bool {
-        self.nodes.iter().all(|node| self.votes(node) == 1)
-    }
-
-    /// The votes of a node.
-    #[must_use]
-    pub fn votes(&self, node: &NodeConfig) -> u32 {
-        let key = format!("nodelist.node.{}.quorum_votes", node.position);
-        self.keys.u32(&key).unwrap_or(1)
     }
 
     /// The reasons why corosync-qdevice exits at its start; none without a device.

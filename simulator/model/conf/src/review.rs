@@ -6,7 +6,7 @@ use crate::error::ConfigError;
 use crate::machine::Machine;
 use crate::parser::{self, Parsed};
 use crate::pasted_text::has_remark;
-use crate::{unused_keys, upgrade};
+use crate::{deprecations, unused_keys, upgrade};
 
 /// The errors, advice and notes of a corosync.conf.
 #[derive(Clone, Debug)]
@@ -74,7 +74,7 @@ impl Review {
             .advice()
             .into_iter()
             .for_each(|advice| self.advise(advice));
-        let notes = upgrade::notes(&self.parsed.keys, &self.parsed.entries);
+        let notes = deprecations::notes(&self.parsed.keys, &self.parsed.entries);
         for note in config.note_on_lms().into_iter().chain(notes) {
             self.note(note);
         }

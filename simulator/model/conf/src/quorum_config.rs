@@ -1,0 +1,43 @@
+//! Derives votequorum's configuration from cmap keys.
+
+use quorate_engine::{DeviceConfig, NodeId, NodelistEntry, QuorumConfig};
+
+use crate::keys::Keys;
+
+/// votequorum's configuration. Keys of the wrong type are ignored.
+pub fn quorum_config(keys: &Keys) -> QuorumConfig {
+    let on = |name: &str| keys.u8(&format!("quorum.{name}")).map(|value| value != 0);
+    let number = |name: &str| keys.u32(&format!("quorum.{name}"));
+    let default = QuorumConfig::default();
+    let entry = |position: usize| {
+        let number = |name: &str| keys.u32(&format!("nodelist.node.{position}.{name}"));
+        NodelistEntry {
+            node: NodeId(number("nodeid").unwrap_or(0)),
+            quorum_votes: number("quorum_votes"),
+        }
+    };
+    let device = keys.str("quorum.device.model").map(|model| {
+        let default = DeviceConfig::default();
+        DeviceConfig {
+            model: model.to_owned(),
+            votes: number("device.votes"),
+            timeout: number("device.timeout").unwrap_or(default.timeout),
+            sync_timeout: number("device.sync_timeout").unwrap_or(default.sync_timeout),
+        }
+    });
+    QuorumConfig {
+        expected_votes: number("expected_votes"),
+        votes: number("votes"),
+        nodelist: keys.node_positions().into_iter().map(entry).collect(),
+        two_node: on("two_node").unwrap_or(false),
+        wait_for_all: on("wait_for_all"),
+        last_man_standing: on("last_man_standing").unwrap_or(false),
+        last_man_standing_window: number("last_man_standing_window")
+            .unwrap_or(default.last_man_standing_window),
+        auto_tie_breaker: on("auto_tie_breaker").unwrap_or(false),
+        auto_tie_breaker_node: keys.str("quorum.auto_tie_breaker_node").map(str::to_owned),
+        allow_downscale: on("allow_downscale").unwrap_or(false),
+        expected_votes_tracking: on("expected_votes_tracking").unwrap_or(false),
+        device,
+    }
+}
