@@ -1,11 +1,12 @@
-//! Users and groups of this machine.
+//! Looks up the users and groups that the section `uidgid` names, in `/etc/passwd` and
+//! `/etc/group`.
 
-/// The id of a user, given by number or name.
+/// Returns the id of a user, who is given by number or by a name in `/etc/passwd`.
 pub(super) fn user(name: &str) -> Option<u32> {
     account_id("/etc/passwd", name)
 }
 
-/// The id of a group, given by number or name.
+/// Returns the id of a group, which is given by number or by a name in `/etc/group`.
 pub(super) fn group(name: &str) -> Option<u32> {
     account_id("/etc/group", name)
 }
@@ -18,7 +19,8 @@ fn account_id(file: &str, name: &str) -> Option<u32> {
     find_account(&String::from_utf8_lossy(&bytes), name)
 }
 
-/// In both files, the name is the first field and the id the third.
+/// Finds an account's id in the text of `/etc/passwd` or `/etc/group`. In both files, the name is
+/// the first field and the id is the third.
 fn find_account(table: &str, name: &str) -> Option<u32> {
     table.lines().find_map(|line| {
         let mut fields = line.split(':');

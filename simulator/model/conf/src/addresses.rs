@@ -1,4 +1,6 @@
-//! Addresses and names that corosync accepts, and with which a node or a link does not work.
+//! Finds addresses and names in the node list that corosync accepts, but with which a node does not
+//! start or a link does not work. Examples are a duplicate address and a name that resolves to
+//! 127.0.0.1.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,20 +13,24 @@ use crate::advice::Advice;
 use crate::keys::node_key;
 use crate::nodelist::NodeConfig;
 
-/// What the addresses of a node list do to its cluster.
+/// The consequences of mistakes in the addresses and names of a node list that corosync accepts.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Addresses {
-    /// The nodes that do not start. Of two with one address or name, this is the later one.
+    /// The nodes that do not start or do not join. If two nodes have the same address or name, the
+    /// later node in the list is taken to be absent.
     pub absent: Vec<NodeId>,
-    /// The links of nodes that reach no other machine.
+    /// The links on which a node reaches no other machine, because it has a loopback address there.
+    /// Each entry is a node and a link number.
     pub dead_links: Vec<(NodeId, u8)>,
+    /// A warning for each mistake that was found.
     pub(super) advice: Vec<Advice>,
 }
 
-/// What is known of a node's address on a link. Use it to show or compare addresses: those of [`NodeConfig`] may be made up.
+/// A node's address on a link, as far as it is known. Use this type to show or compare addresses,
+/// because the addresses in [`NodeConfig`] may be made up.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Address {
-    /// The file states the address, or its host name resolves.
+    /// An address that the file states, or to which the file's host name resolves.
     Known(IpAddr),
     /// A host name that only the cluster's machines can resolve, in lower case.
     Unresolved(String),
@@ -39,13 +45,15 @@ impl fmt::Display for Address {
     }
 }
 
-/// Whether no other machine reaches this address.
-pub(super) fn is_local(address: IpAddr) -> bool {
+/// Returns whether an address is a loopback or unspecified address, which no other machine can
+/// reach.
+pub(super) fn is_host_only(address: IpAddr) -> bool {
     address.is_loopback() || address.is_unspecified()
 }
 
 impl Addresses {
-    /// Whether two addresses of a node use one interface. corosync 3.1.7 sends from every link-local address through the
+    /// Returns whether two addresses of a node use the same network interface. This is true for any
+    /// two IPv6 link-local addresses, because corosync 3.1.7 sends from all of them through the
     /// interface with the index 2 (`totemip.c`).
     #[must_use]
     pub fn share_interface(one: IpAddr, other: IpAddr) -> bool {
@@ -57,7 +65,8 @@ fn is_link_local(address: IpAddr) -> bool {
     matches!(address, IpAddr::V6(address) if address.is_unicast_link_local())
 }
 
-/// Whether a host name has the form of an IPv4 address with a slip or a placeholder, as `192.0.2.1O` or `100.x.x.x`.
+/// Returns whether a host name looks like an IPv4 address with a typo or a placeholder, such as
+/// `192.0.2.1O` or `100.x.x.x`.
 fn resembles_address(name: &str) -> bool {
     let labels = Vec::from_iter(name.split('.'));
     let is_short = |label: &&str| label.len() <= 3;
@@ -68,7 +77,8 @@ fn resembles_address(name: &str) -> bool {
 }
 
 impl ClusterConfig {
-    /// The address of a node on a link; `None` if the node does not have the link.
+    /// Returns a node's address on a link, or its host name if the name could not be resolved.
+    /// Returns `None` if the node does not have the link.
     #[must_use]
     pub fn address(&self, node: &NodeConfig, link: usize) -> Option<Address> {
         let address = (*node.addresses.get(link)?)?;
@@ -79,10 +89,12 @@ impl ClusterConfig {
         Some(Address::Unresolved(self.keys.text(&key)?.to_lowercase()))
     }
 
-    /// Examines the addresses and names of the nodes.
+    /// Checks the addresses and names in the node list, and returns the nodes and links that will
+    /// not work.
     #[must_use]
     pub fn addresses(&self) -> Addresses {
         let mut found = Addresses::default();
+        // These maps have the first node that uses each name and each address.
         let (mut names, mut owners) = (BTreeMap::new(), BTreeMap::new());
         for node in &self.nodes {
             let before = found.advice.len();
@@ -95,10 +107,10 @@ impl ClusterConfig {
                         node.id
                     );
                     let change = "give every node the name of its machine";
-                    found.add(&node_key(node.position, "name"), reason, change);
+                    found.advise(&node_key(node.position, "name"), reason, change);
                 }
             }
-            let links = node.links().filter(|(_, address)| !is_local(*address));
+            let links = node.links().filter(|(_, address)| !is_host_only(*address));
             for (link, address) in
                 links.filter_map(|(link, _)| Some((link, self.address(node, link)?)))
             {
@@ -110,40 +122,43 @@ impl ClusterConfig {
                         first.name, node.name
                     );
                     let key = node_key(node.position, &format!("ring{link}_addr"));
-                    found.add(&key, reason, "give every node its own address");
+                    found.advise(&key, reason, "give every node its own address");
                 }
             }
             if node.links().next().is_none() {
                 let reason = format!("{} has no address, and does not start", node.name);
-                found.add(&node_key(node.position, "ring0_addr"), reason, "add it");
+                found.advise(&node_key(node.position, "ring0_addr"), reason, "add it");
             }
+            // Each of the mistakes above keeps the node out of the cluster.
             if found.advice.len() > before {
                 found.absent.push(node.id);
             }
         }
         if self.nodes.len() > 1 {
-            self.nodes
-                .iter()
-                .for_each(|node| found.examine_links(self, node));
-            found.examine_missing_links(self);
+            for node in &self.nodes {
+                found.check_links(self, node);
+            }
+            found.check_missing_links(self);
         }
         found
     }
 }
 
 impl Addresses {
-    fn add(&mut self, key: &str, reason: String, change: &str) {
+    fn advise(&mut self, key: &str, reason: String, change: &str) {
         self.advice.push(Advice::new(key, reason, change));
     }
 
-    fn examine_links(&mut self, config: &ClusterConfig, node: &NodeConfig) {
+    /// Warns about each link on which a node has a loopback address, shares its interface with a
+    /// lower link, or has a host name that looks like a mistyped address.
+    fn check_links(&mut self, config: &ClusterConfig, node: &NodeConfig) {
         for (link, address) in node.links() {
             let key = node_key(node.position, &format!("ring{link}_addr"));
-            let same = |(other, its): &(usize, IpAddr)| {
-                *other < link && Self::share_interface(*its, address)
+            let shares_interface = |(other, earlier): &(usize, IpAddr)| {
+                *other < link && Self::share_interface(*earlier, address)
             };
-            let slip = config.keys.str(&key).filter(|name| resembles_address(name));
-            if is_local(address) {
+            let typo = config.keys.str(&key).filter(|name| resembles_address(name));
+            if is_host_only(address) {
                 let what = match config.keys.str(&key) {
                     Some(name) if name.parse() != Ok(address) => format!("{name} resolves to"),
                     _ => "it is".to_owned(),
@@ -153,13 +168,10 @@ impl Addresses {
                      link {link}",
                     node.name
                 );
-                self.add(
-                    &key,
-                    reason,
-                    "write the node's address in the cluster's network",
-                );
+                let change = "write the node's address in the cluster's network";
+                self.advise(&key, reason, change);
                 self.dead_links.push((node.id, link as u8));
-            } else if let Some((other, _)) = node.links().find(same) {
+            } else if let Some((other, _)) = node.links().find(shares_interface) {
                 let (what, why) = if is_link_local(address) {
                     (
                         "link-local addresses",
@@ -172,19 +184,20 @@ impl Addresses {
                     "{} has {what} on links {other} and {link}{why}, so both fail together",
                     node.name
                 );
-                self.add(&key, reason, "give each link a network of its own");
-            } else if let Some(name) = slip.filter(|name| config.machine.has_made_up(name, address))
+                self.advise(&key, reason, "give each link a network of its own");
+            } else if let Some(name) = typo.filter(|name| config.machine.has_made_up(name, address))
             {
                 let reason = format!(
                     "'{name}' is not an address: corosync starts only if it is a host's name"
                 );
-                self.add(&key, reason, "correct it");
+                self.advise(&key, reason, "correct it");
             }
         }
     }
 
-    /// corosync only compares the numbers of nodes on the links.
-    fn examine_missing_links(&mut self, config: &ClusterConfig) {
+    /// Warns about links that some nodes have and other nodes lack. corosync overlooks this mistake
+    /// if all links have the same number of nodes, because it compares only these numbers.
+    fn check_missing_links(&mut self, config: &ClusterConfig) {
         let starts = |node: &&NodeConfig| !self.absent.contains(&node.id);
         let nodes = Vec::from_iter(config.nodes.iter().filter(starts));
         for link in 0..nodes.first().map_or(0, |node| node.addresses.len()) {
@@ -194,15 +207,15 @@ impl Addresses {
                 // Without an interface section, the link has no port on a node that lacks it.
                 let section = format!("totem.interface.{link}.");
                 let has_section = config.keys.below(&section).next().is_some();
-                let effect = match has_section {
-                    true => "nodes without a common link do not reach each other",
-                    false => "corosync does not start there",
+                let effect = if has_section {
+                    "nodes without a common link do not reach each other"
+                } else {
+                    self.absent.extend(lacking.map(|node| node.id));
+                    "corosync does not start there"
                 };
-                self.absent
-                    .extend(lacking.filter(|_| !has_section).map(|node| node.id));
                 let reason = format!("missing on {}: {effect}", names.join(", "));
                 let key = format!("nodelist.node.ring{link}_addr");
-                self.add(&key, reason, "give all nodes the same links");
+                self.advise(&key, reason, "give all nodes the same links");
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Advice and notes on a file, and what following them leads to.
+//! The type for a piece of advice on a corosync.conf, and the application of its suggested fix.
 
 use std::collections::BTreeMap;
 
@@ -7,28 +7,31 @@ use serde::Serialize;
 use crate::ClusterConfig;
 use crate::error::KeyError;
 
-/// A dangerous setting, or a note on a harmless one.
+/// A warning about a dangerous setting in corosync.conf, or a note on a harmless setting, with a
+/// suggested change.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Advice {
-    /// The key to change.
+    /// The name of the key that the user should change, such as `quorum.two_node`.
     pub key: String,
-    /// Its line, if the file has it.
+    /// The number of the line that has the key, or `None` if the file lacks the key.
     pub line: Option<usize>,
-    /// What can happen.
+    /// A sentence for the user that says what can go wrong with the current setting.
     pub reason: String,
-    /// What to do.
+    /// A sentence for the user that says how to change the file.
     pub change: String,
-    /// The change as new values of keys; `None` removes a key or section. A key of `nodelist.node` without a position
-    /// is that of every node. Empty if the change requires facts that the file does not have.
+    /// The suggested change in a form that can be applied: the new value of each key, or `None` to
+    /// remove a key or section. A key of `nodelist.node` without a position applies to every node.
+    /// The map is empty if the change requires facts that the file does not have.
     pub fix: BTreeMap<String, Option<String>>,
-    /// The weaknesses that the cluster has only after the fix.
+    /// The drawbacks of following this advice: weaknesses that the cluster has after the fix, but
+    /// not before it.
     pub brings: Vec<String>,
-    /// Whether it explains why two sides of a split are quorate.
+    /// Whether the setting explains a split brain, in which two partitions are quorate at once.
     pub split_brain: bool,
 }
 
 impl Advice {
-    /// Advice without a fix.
+    /// Creates advice on `key` that has texts for the user, but no applicable fix yet.
     pub fn new(key: &str, reason: impl Into<String>, change: impl Into<String>) -> Self {
         Advice {
             key: key.to_owned(),
@@ -38,26 +41,27 @@ impl Advice {
         }
     }
 
-    /// The fix sets a key.
+    /// Extends the advice's fix so that it sets `key` to `value`.
     #[must_use]
     pub fn sets(mut self, key: &str, value: impl ToString) -> Self {
         self.fix.insert(key.to_owned(), Some(value.to_string()));
         self
     }
 
-    /// The fix removes a key or section.
+    /// Extends the advice's fix so that it removes the key or section `key`.
     #[must_use]
     pub fn removes(mut self, key: &str) -> Self {
         self.fix.insert(key.to_owned(), None);
         self
     }
 
-    /// Advice whose fix removes its key.
+    /// Creates advice on `key` whose fix is to remove that key.
     pub fn removal(key: &str, reason: impl Into<String>, change: impl Into<String>) -> Self {
         Self::new(key, reason, change).removes(key)
     }
 
-    /// It explains why two sides of a split are quorate.
+    /// Marks the advice as the explanation of a split brain, in which two partitions are quorate at
+    /// once.
     #[must_use]
     pub fn splitting(mut self) -> Self {
         self.split_brain = true;
@@ -66,14 +70,15 @@ impl Advice {
 }
 
 impl ClusterConfig {
-    /// The configuration after the fix of this advice.
+    /// Returns the configuration that results from applying the fix of `advice`.
     ///
     /// # Errors
     ///
-    /// The reason why corosync would not start with it.
+    /// Fails if corosync would not start with the changed configuration.
     pub fn fixed(&self, advice: &Advice) -> Result<Self, KeyError> {
         let mut keys = self.keys.clone();
         for (key, value) in &advice.fix {
+            // A key of a node without a position stands for that key in every node.
             let names = match key.strip_prefix("nodelist.node.") {
                 Some(name) if !name.contains('.') => {
                     let of = |position| format!("nodelist.node.{position}.{name}");
@@ -82,6 +87,7 @@ impl ClusterConfig {
                 _ => vec![key.clone()],
             };
             for name in names {
+                // The name may be a section, so remove everything below it too.
                 let prefix = format!("{name}.");
                 let inner = keys.below(&prefix).map(|(rest, _)| prefix.clone() + rest);
                 for old in Vec::from_iter(inner.chain([name.clone()])) {
@@ -92,6 +98,6 @@ impl ClusterConfig {
                 }
             }
         }
-        Self::start(&mut keys, &self.machine).map_err(KeyError::from)
+        Self::check_startup(&mut keys, &self.machine).map_err(KeyError::from)
     }
 }

@@ -1,4 +1,8 @@
-//! What `corosync -t` accepts and the daemon does not start with.
+//! The checks that corosync makes besides those of its parser, its logging and totem: of the state
+//! directory, the process priority, the quorum provider and the window size.
+//!
+//! `corosync -t` makes only the first of these checks. A file can therefore pass that test, and the
+//! daemon still does not start with it.
 
 use std::path::Path;
 
@@ -11,10 +15,12 @@ use crate::machine::{Machine, strerror};
 use crate::quorum_config::quorum_config;
 use crate::totem::Totem;
 
-/// The number of messages that corosync can send again in a round of the token.
+/// The most messages that corosync can retransmit in one round of the token. `window_size` and
+/// `max_messages` together must not exceed this number.
 const RETRANSMITS_MAX: i32 = 16384;
 
-/// The directory is that of `system.state_dir`; corosync's package creates the default one.
+/// Checks that the directory in `system.state_dir` exists. The default directory is not checked,
+/// because corosync's package creates it.
 pub(super) fn check_state_dir(keys: &Keys, machine: &Machine) -> Result<(), Rejection> {
     let Some(directory) = keys.str("system.state_dir") else {
         return Ok(());
@@ -27,7 +33,8 @@ pub(super) fn check_state_dir(keys: &Keys, machine: &Machine) -> Result<(), Reje
         })
 }
 
-/// The checks of the daemon after those of `corosync -t`.
+/// Makes the checks that the starting daemon makes after those of `corosync -t`, and appends the
+/// errors to `rejections`.
 pub(super) fn check_daemon(keys: &Keys, totem: &Totem, rejections: &mut Vec<Rejection>) {
     let was_valid = rejections.is_empty();
     let mut fail = |problem, key: &str, values: &[String]| {
@@ -46,11 +53,14 @@ pub(super) fn check_daemon(keys: &Keys, totem: &Totem, rejections: &mut Vec<Reje
         Some("corosync_votequorum") => {
             let local = NodeId(keys.u32("nodelist.node.0.nodeid").unwrap_or(0));
             let mut config = quorum_config(keys);
+            // votequorum reports one error at a time. Correct each error in a copy of the
+            // configuration to find the next error.
             while let Err(refused) = Engine::start(local, config.clone(), Compat::default(), 0) {
                 let error = refused.error;
-                // They follow from errors in the node list.
-                let follows = [ConfigError::NoExpectedVotes, ConfigError::NodeIdZero];
-                if was_valid || !follows.contains(&error) {
+                // An earlier error in the node list can cause these errors, so omit them after any
+                // error.
+                let consequences = [ConfigError::NoExpectedVotes, ConfigError::NodeIdZero];
+                if was_valid || !consequences.contains(&error) {
                     fail(Problem::Quorum(error), error.key(), &[]);
                 }
                 if !config.correct(error) {
@@ -62,7 +72,7 @@ pub(super) fn check_daemon(keys: &Keys, totem: &Totem, rejections: &mut Vec<Reje
     }
     let window = totem.parameters.get("window_size");
     let messages = totem.parameters.get("max_messages").min(window);
-    // corosync calculates with 32 bits.
+    // corosync calculates with 32 bits, so very high values wrap around and pass.
     if RETRANSMITS_MAX.wrapping_sub_unsigned(window.wrapping_add(messages)) < 0 {
         let values = [window, messages].map(|number| number.to_string());
         fail(Problem::Window, "totem.window_size", &values);

@@ -1,4 +1,8 @@
-//! Settings that corosync accepts and that are dangerous.
+//! Warns about settings that corosync accepts, but with which a cluster can have a split brain or
+//! lose quorum needlessly.
+//!
+//! This module covers votes, ties, restarts, links and timeouts. It also collects the warnings of
+//! `addresses` and `qdevice`.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -9,9 +13,10 @@ use crate::advice::Advice;
 use crate::quorum_config::quorum_config;
 use crate::{ClusterConfig, Transport};
 
-/// The highest quorum that corosync 3.1 keeps; it uses 8 bits.
+/// The highest quorum that corosync 3.1 can store, because it uses 8 bits.
 const QUORUM_MAX: u64 = 255;
-/// [`closest_to_half`] is exact up to this number of different sums.
+/// The number of different sums of votes up to which [`closest_to_half`] is exact. The limit bounds
+/// the time for clusters with many unequal votes.
 const SUMS_MAX: usize = 4096;
 
 const TWO_NODE: &str = "quorum.two_node";
@@ -19,11 +24,25 @@ const WAIT_FOR_ALL: &str = "quorum.wait_for_all";
 const TIE_BREAKER: &str = "quorum.auto_tie_breaker";
 const EXPECTED: &str = "quorum.expected_votes";
 
-/// The indices of the votes whose sum is the highest that is at most half of all.
+/// Splits the nodes as evenly as possible by their votes. Returns the indices in `votes` of the
+/// smaller side, whose sum is the highest possible sum that is at most half of all votes.
+///
+/// This is the subset-sum problem. The function collects the sums that the first votes can reach,
+/// and then follows the highest sum back. For the votes 4, 3, 3, 2, of which half is 6:
+///
+/// ```text
+/// index 0 (4 votes) reaches the new sum   4
+/// index 1 (3 votes) reaches the new sum   3
+/// index 2 (3 votes) reaches the new sum   6
+/// index 3 (2 votes) reaches the new sums  2 and 5
+/// 6 came from index 2, and 6 - 3 from index 1: the result is [1, 2]
+/// ```
+///
+/// If there are thousands of different sums, the result may be lower than the best sum.
 #[must_use]
 pub fn closest_to_half(votes: &[u32]) -> Vec<usize> {
     let half = votes.iter().copied().map(u64::from).sum::<u64>() / 2;
-    // The last index of each sum.
+    // Maps each reachable sum to the index of the vote that first completed the sum.
     let mut sums = BTreeMap::from([(0, None)]);
     for (index, &more) in votes.iter().enumerate() {
         let higher = sums.keys().map(|sum| sum + u64::from(more));
@@ -43,35 +62,32 @@ pub fn closest_to_half(votes: &[u32]) -> Vec<usize> {
     indices
 }
 
-/// votequorum's options after it has disabled those that conflict.
-struct Options {
+/// The options of votequorum that are in effect after votequorum has disabled conflicting options.
+struct VoteOptions {
     two_node: bool,
     has_tie_breaker: bool,
-    /// What it logs about them.
+    /// The lines that votequorum logs about the options that it ignores, in the form `key: reason`.
     ignored: Vec<String>,
 }
 
 impl ClusterConfig {
-    /// Whether corosync counts votes.
+    /// Returns whether `quorum.provider` selects votequorum, so that corosync counts votes.
     #[must_use]
     pub fn has_votequorum(&self) -> bool {
         self.keys.str("quorum.provider") == Some("corosync_votequorum")
     }
 
-    /// The dangerous settings.
+    /// Returns a warning for each setting that corosync accepts but that endangers the cluster.
     #[must_use]
     pub fn advice(&self) -> Vec<Advice> {
         let mut advice = self.addresses().advice;
         let nodes = self.nodes.len();
         if self.has_votequorum() {
             let quorum = quorum_config(&self.keys);
-            let options = self.options(&quorum);
-            advice.extend(
-                options
-                    .ignored
-                    .iter()
-                    .map(|text| self.advise_on_ignored(text)),
-            );
+            let options = self.effective_options(&quorum);
+            for logged in &options.ignored {
+                advice.push(self.advise_on_ignored(logged));
+            }
             self.advise_on_votes(&quorum, &mut advice);
             advice.extend(self.advise_on_ties(&quorum, &options));
             advice.extend(self.advise_on_restarts(&quorum, &options));
@@ -84,22 +100,7 @@ impl ClusterConfig {
             advice.push(provider.sets(key, "corosync_votequorum").splitting());
         }
         if nodes > 1 && self.nodes.iter().all(|node| node.links().count() <= 1) {
-            let (key, change) = match self.transport() {
-                Transport::Knet => (
-                    "nodelist.node.ring1_addr",
-                    "add a second network, unless the first is redundant by itself",
-                ),
-                _ => (
-                    "totem.transport",
-                    "make the network redundant by itself, or change to knet, the only transport \
-                     with several links in corosync 3",
-                ),
-            };
-            advice.push(Advice::new(
-                key,
-                "with a single link, one switch or cable can split the cluster",
-                change,
-            ));
+            advice.push(self.advise_on_single_link());
         }
         let timing = self.timing();
         if nodes > 2 && timing.consensus < timing.token {
@@ -113,6 +114,24 @@ impl ClusterConfig {
         advice
     }
 
+    /// Returns the warning for a cluster whose nodes are connected by only one network.
+    fn advise_on_single_link(&self) -> Advice {
+        let (key, change) = match self.transport() {
+            Transport::Knet => (
+                "nodelist.node.ring1_addr",
+                "add a second network, unless the first is redundant by itself",
+            ),
+            _ => (
+                "totem.transport",
+                "make the network redundant by itself, or change to knet, the only transport \
+                 with several links in corosync 3",
+            ),
+        };
+        let reason = "with a single link, one switch or cable can split the cluster";
+        Advice::new(key, reason, change)
+    }
+
+    /// Turns a line that votequorum logs about an ignored option into advice to remove the option.
     fn advise_on_ignored(&self, logged: &str) -> Advice {
         let (key, reason) = logged.split_once(": ").unwrap_or(("quorum", logged));
         let removal = Advice::removal(key, reason, "correct or remove it");
@@ -131,6 +150,8 @@ impl ClusterConfig {
             .sum()
     }
 
+    /// Warns if `expected_votes` is too low or too high for the nodes' votes, or if quorum
+    /// overflows corosync's 8 bits.
     fn advise_on_votes(&self, quorum: &QuorumConfig, advice: &mut Vec<Advice>) {
         let sum = self.sum_of_votes();
         let device = quorum.device.as_ref().and_then(|device| device.votes);
@@ -140,7 +161,7 @@ impl ClusterConfig {
             .filter(|votes| *votes > 0)
             .map(u64::from);
         let change = "remove it; corosync adds up the votes of the node list";
-        // Two parts can have as many votes.
+        // The nodes have enough votes for two partitions to reach quorum at once.
         if expected.is_some_and(|expected| 2 * (expected / 2 + 1) <= sum) {
             let reason = "lower than the sum of the nodes' votes: nodes that start in two separate \
                           parts are quorate in both";
@@ -167,7 +188,9 @@ impl ClusterConfig {
         }
     }
 
-    fn advise_on_ties(&self, quorum: &QuorumConfig, options: &Options) -> Option<Advice> {
+    /// Warns if a split into halves leaves both halves quorate, as `two_node` does, or leaves
+    /// neither half quorate. The fix adds a quorum device if the other options permit a device.
+    fn advise_on_ties(&self, quorum: &QuorumConfig, options: &VoteOptions) -> Option<Advice> {
         let nodes = self.nodes.len();
         let suits_device = self.has_single_votes()
             && self.cluster_name().is_some()
@@ -177,7 +200,8 @@ impl ClusterConfig {
             let advice = advice
                 .sets("quorum.device.model", "net")
                 .sets("quorum.device.votes", 1);
-            // An address for documentation stands for the server's. It must not be a node's.
+            // The server's address is unknown, so use an address that is reserved for documentation
+            // and that no node has.
             let taken = Vec::from_iter(self.nodes.iter().flat_map(|node| &node.addresses));
             let mut examples = (1..=u8::MAX).map(|last| IpAddr::from([192, 0, 2, last]));
             match examples.find(|address| !taken.contains(&&Some(*address))) {
@@ -190,24 +214,18 @@ impl ClusterConfig {
                 "the cluster has {nodes} nodes, and with this key any 1 or 2 of them are quorate \
                  beside the others"
             );
-            return Some(
-                Advice::removal(
-                    TWO_NODE,
-                    reason,
-                    "remove it, so that quorum always requires a majority",
-                )
-                .splitting(),
-            );
+            let change = "remove it, so that quorum always requires a majority";
+            return Some(Advice::removal(TWO_NODE, reason, change).splitting());
         }
         if options.two_node && nodes == 2 {
             let reason = "when the nodes lose each other both are quorate, and only fencing keeps \
                           them from running the same services";
             let change = "replace it by a quorum device or a third node";
             let advice = Advice::new(TWO_NODE, reason, change).splitting();
-            return Some(match suits_device {
-                true => with_device(advice.removes(TWO_NODE)),
-                false => advice,
-            });
+            if suits_device {
+                return Some(with_device(advice.removes(TWO_NODE)));
+            }
+            return Some(advice);
         }
         let votes = Vec::from_iter(self.nodes.iter().map(|node| self.votes(node)));
         let half = closest_to_half(&votes)
@@ -223,27 +241,26 @@ impl ClusterConfig {
             let change = "add a quorum device or a third node; or set it to 1, but then a split \
                           leaves both nodes quorate, and only fencing helps";
             let advice = Advice::new(TWO_NODE, reason, change);
-            return Some(match suits_device {
-                true => with_device(advice),
-                false => advice,
-            });
+            if suits_device {
+                return Some(with_device(advice));
+            }
+            return Some(advice);
         }
         let reason =
             "with an even number of votes and no tie-breaker, a split into halves stops both";
-        Some(match suits_device {
-            true => {
-                let change = "add a quorum device, or set quorum.auto_tie_breaker: 1";
-                with_device(Advice::new("quorum.device", reason, change))
-            }
-            false => {
-                let advice = Advice::new(TIE_BREAKER, reason, "set it to 1").sets(TIE_BREAKER, 1);
-                advice.removes("quorum.auto_tie_breaker_node")
-            }
-        })
+        if suits_device {
+            let change = "add a quorum device, or set quorum.auto_tie_breaker: 1";
+            return Some(with_device(Advice::new("quorum.device", reason, change)));
+        }
+        let advice = Advice::new(TIE_BREAKER, reason, "set it to 1").sets(TIE_BREAKER, 1);
+        Some(advice.removes("quorum.auto_tie_breaker_node"))
     }
 
-    fn advise_on_restarts(&self, quorum: &QuorumConfig, options: &Options) -> Option<Advice> {
+    /// Warns if `two_node` or `last_man_standing` is used without `wait_for_all`. Nodes that start
+    /// without a connection to the others can then become a second quorate partition.
+    fn advise_on_restarts(&self, quorum: &QuorumConfig, options: &VoteOptions) -> Option<Advice> {
         let nodes = self.nodes.len();
+        // last_man_standing can shrink a quorate partition to this number of nodes.
         let remaining = if quorum.auto_tie_breaker { 1 } else { 2 };
         let reason = if quorum.wait_for_all.unwrap_or(quorum.two_node) {
             return None;
@@ -261,7 +278,8 @@ impl ClusterConfig {
         Some(Advice::new(WAIT_FOR_ALL, reason, change).sets(WAIT_FOR_ALL, 1))
     }
 
-    fn options(&self, quorum: &QuorumConfig) -> Options {
+    /// Starts a votequorum engine on the first node, to learn which options stay in effect.
+    fn effective_options(&self, quorum: &QuorumConfig) -> VoteOptions {
         let node = self.nodes.first().map_or(NodeId(1), |node| node.id);
         let (engine, effects) = Engine::start(node, quorum.clone(), Compat::COROSYNC_3_1, 0)
             .ok()
@@ -279,7 +297,7 @@ impl ClusterConfig {
                 Effect::Log(line) => Some(line.text),
                 _ => None,
             });
-        Options {
+        VoteOptions {
             two_node: is_on("two_node"),
             has_tie_breaker: is_on("atb_type"),
             ignored: lines.filter(|text| text.starts_with("quorum.")).collect(),

@@ -1,19 +1,19 @@
-//! Notes on settings that corosync's main branch refuses or deprecates.
+//! Finds the settings that corosync 3.1.7 accepts, but that are deprecated or that corosync's main
+//! branch refuses. Such a file may stop working at the next upgrade.
 
 use crate::advice::Advice;
 use crate::keys::Keys;
-use crate::parser::Entry;
-use crate::totem::Totem;
+use crate::parser::Setting;
+use crate::totem::crypto;
 
-/// What corosync's main branch refuses or deprecates.
-pub(super) fn notes(keys: &Keys, entries: &[Entry]) -> Vec<Advice> {
+/// Returns one note for each key that is deprecated or that corosync's main branch refuses, and a
+/// note if the cluster is not encrypted.
+pub(super) fn notes(keys: &Keys, settings: &[Setting]) -> Vec<Advice> {
     let mut notes = Vec::new();
-    for Entry {
-        path, value, line, ..
-    } in entries
-    {
+    for setting in settings {
+        let path = &setting.path;
         let name = path.rsplit('.').next().unwrap_or_default();
-        let (reason, change) = match (&path[..], &value[..]) {
+        let (reason, change) = match (&path[..], &setting.value[..]) {
             ("totem.transport", "udpu") => (
                 "deprecated; corosync's main branch refuses it unless it is built with --enable-udpu. \
                  With udpu, a node whose firewall also blocks its packets to itself stays quorate \
@@ -50,14 +50,15 @@ pub(super) fn notes(keys: &Keys, entries: &[Entry]) -> Vec<Advice> {
             _ => continue,
         };
         if notes.iter().all(|note: &Advice| note.key != *path) {
-            let line = Some(*line);
+            let line = Some(setting.line);
             notes.push(Advice {
                 line,
                 ..Advice::new(path, reason, change)
             });
         }
     }
-    if Totem::crypto(keys) != (true, true) {
+    if !crypto::is_encrypted(keys) {
+        // Point at the key that turns encryption off explicitly, if there is such a key.
         let is_off = |key: &&str| {
             keys.str(key)
                 .is_some_and(|value| value == "none" || key.ends_with("secauth") && value != "on")

@@ -1,34 +1,43 @@
-//! Errors in corosync.conf, with their places.
+//! The types of errors in corosync.conf.
+//!
+//! The checks work on cmap keys and know nothing of lines. They return a [`Rejection`], which names
+//! the key at fault. Once that key has been located in the file, the rejection becomes a
+//! [`ConfigError`] for the user.
 
 use thiserror::Error;
 
 use crate::error_messages::{Problem, fill};
 use crate::source_span::SourceSpan;
 
-/// An invalid corosync.conf. `Display` is one line; [`render`](Self::render) adds the source line.
+/// An error in a corosync.conf. `Display` prints one line, and [`render`](Self::render) also shows
+/// the file's line.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 #[error("{}{reason} (corosync: \"{corosync}\")", .place.as_ref().map_or_else(String::new, |place| format!("{place}: ")))]
 pub struct ConfigError {
-    /// The key or section to correct; `None` for a configuration that was not read from a file.
+    /// The place of the key or section to correct, or `None` if the configuration was not read from
+    /// a file.
     pub place: Option<Box<SourceSpan>>,
-    /// What is wrong, and what would be right.
+    /// Quorate's explanation of what is wrong and how to correct it.
     pub reason: String,
-    /// corosync 3.1.7's message.
+    /// The message that corosync 3.1.7 prints for this error.
     pub corosync: String,
-    /// The message with `{0}`, `{1}`, … for its values.
+    /// The template of corosync's message, with `{0}`, `{1}`, … in place of values. It identifies
+    /// the kind of error.
     pub rule: &'static str,
-    /// Further errors in the file, which corosync reports one by one as they are corrected.
+    /// The file's further errors. corosync would report each only after the previous error is
+    /// corrected.
     pub others: Vec<ConfigError>,
     passes_test: bool,
 }
 
 impl ConfigError {
-    /// The rules of all errors that corosync reports.
+    /// Returns the message templates of all errors that corosync reports, as in the field `rule`.
     pub fn rules() -> impl Iterator<Item = &'static str> {
-        Problem::all().map(Problem::says)
+        Problem::all().map(Problem::message)
     }
 
-    /// The first error with the others.
+    /// Returns the first error, with the remaining errors in its field `others`. Returns `None` for
+    /// an empty list.
     pub(super) fn join(errors: Vec<ConfigError>) -> Option<Self> {
         let mut errors = errors.into_iter();
         let first = errors.next()?;
@@ -40,13 +49,15 @@ impl ConfigError {
         self.place.as_ref().map(|place| place.line)
     }
 
-    /// Whether `corosync -t` accepts the file although the daemon does not start with it.
+    /// Returns whether `corosync -t` overlooks this error, although the daemon does not start with
+    /// it.
     #[must_use]
     pub fn passes_test(&self) -> bool {
         self.passes_test
     }
 
-    /// The error with the source line and a marker.
+    /// Formats the error on several lines: the reason, the file's line with carets below the
+    /// mistake, and corosync's own message.
     #[must_use]
     pub fn render(&self) -> String {
         let Some(place) = &self.place else {
@@ -58,7 +69,7 @@ impl ConfigError {
     }
 }
 
-/// The reason for which a key cannot get a value.
+/// The reason why a cmap key cannot be set: its name is invalid, or corosync rejects the value.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum KeyError {
     #[error("{0}: invalid length; a full key has 3 to 255 bytes")]
@@ -69,14 +80,17 @@ pub enum KeyError {
     Rejected(#[from] Rejection),
 }
 
-/// A value that corosync rejects, before its place in a file is known.
+/// An error for which corosync rejects a configuration. It names the cmap key at fault, but not yet
+/// a place in a file.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 #[error("{}", self.reason())]
 pub struct Rejection {
     pub(super) problem: Problem,
+    /// The texts for the placeholders `{0}`, `{1}`, … in the messages of `problem`.
     values: Vec<String>,
-    /// The key or section that it concerns.
+    /// The cmap name of the key or section to correct. It is empty until [`Self::at`] sets it.
     pub(super) key: String,
+    /// Further errors that were found in the same configuration.
     others: Vec<Rejection>,
 }
 
@@ -90,7 +104,8 @@ impl Rejection {
         }
     }
 
-    /// The first error with the others.
+    /// Returns the first rejection, with the remaining rejections attached. Returns `None` for an
+    /// empty list.
     pub(super) fn join(rejections: Vec<Rejection>) -> Option<Self> {
         let mut rejections = rejections.into_iter();
         let first = rejections.next()?;
@@ -98,7 +113,7 @@ impl Rejection {
         Some(Rejection { others, ..first })
     }
 
-    /// This error and the others.
+    /// Returns this rejection and those that [`Self::join`] has attached to it, as a flat list.
     pub(super) fn all(&self) -> Vec<Rejection> {
         let first = Rejection {
             others: Vec::new(),
@@ -107,7 +122,7 @@ impl Rejection {
         [vec![first], self.others.clone()].concat()
     }
 
-    /// Sets the key or section that it concerns.
+    /// Sets the cmap name of the key or section that the user must correct.
     pub(super) fn at(mut self, key: impl Into<String>) -> Self {
         self.key = key.into();
         self
@@ -121,8 +136,8 @@ impl Rejection {
         ConfigError {
             place: place.map(Box::new),
             reason: self.reason(),
-            corosync: fill(self.problem.says(), &self.values),
-            rule: self.problem.says(),
+            corosync: fill(self.problem.message(), &self.values),
+            rule: self.problem.message(),
             others: Vec::new(),
             passes_test: self.problem.passes_test(),
         }

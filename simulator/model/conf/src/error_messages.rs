@@ -1,31 +1,38 @@
-//! The errors that corosync reports about its configuration.
+//! The catalogue of errors for which corosync 3.1.7 rejects a configuration, in the order of
+//! corosync's checks.
+//!
+//! Each error has two texts. The first is corosync's own message, word for word. The second is
+//! Quorate's explanation, which also says how to correct the file.
 
 use quorate_engine::ConfigError as QuorumError;
 
 use Problem::*;
 
-/// Declares the errors in the order of corosync's checks: its message, and what is wrong and how to
-/// correct it. `{0}`, `{1}`, … are values.
+/// Declares [`Problem`] from rows of the form `Name: "corosync's message", "our explanation";`. In
+/// both texts, `{0}`, `{1}`, … are placeholders for values.
 macro_rules! problems {
-    ($($name:ident: $says:literal, $reason:literal;)*) => {
-        /// An error in a configuration.
+    ($($name:ident: $message:literal, $reason:literal;)*) => {
+        /// A kind of error for which corosync rejects a configuration.
         #[derive(Clone, Copy, PartialEq, Eq, Debug)]
         pub(crate) enum Problem {
             $($name,)*
-            /// votequorum does not start.
+            /// votequorum refuses the options of the section `quorum`, so the daemon does not
+            /// start.
             Quorum(QuorumError),
         }
 
         impl Problem {
-            /// corosync 3.1.7's message.
-            pub(crate) fn says(self) -> &'static str {
+            /// Returns corosync 3.1.7's message for this error, with its placeholders not filled
+            /// in.
+            pub(crate) fn message(self) -> &'static str {
                 match self {
-                    $(Problem::$name => $says,)*
+                    $(Problem::$name => $message,)*
                     Problem::Quorum(error) => error.corosync_message(),
                 }
             }
 
-            /// What is wrong, and what would be right.
+            /// Returns Quorate's explanation of what is wrong and how to correct it, with `values`
+            /// filled in.
             pub(crate) fn reason(self, values: &[String]) -> String {
                 match self {
                     $(Problem::$name => fill($reason, values),)*
@@ -34,7 +41,7 @@ macro_rules! problems {
             }
         }
 
-        const OWN: &[Problem] = &[$(Problem::$name,)*];
+        const LISTED: &[Problem] = &[$(Problem::$name,)*];
     };
 }
 
@@ -232,13 +239,14 @@ problems! {
 }
 
 impl Problem {
-    /// Whether `corosync -t` does not find it.
+    /// Returns whether `corosync -t` overlooks this error, which only the starting daemon finds.
     pub(super) fn passes_test(self) -> bool {
         matches!(self, Priority | Provider | Quorum(_) | Window)
     }
 
-    /// Whether it leaves a line or section unread.
-    pub(super) fn is_syntax(self) -> bool {
+    /// Returns whether this error keeps the parser from reading a line or from matching a section's
+    /// braces.
+    pub(super) fn is_syntax_error(self) -> bool {
         matches!(
             self,
             LineTooLong
@@ -252,16 +260,18 @@ impl Problem {
         )
     }
 
-    /// Whether a line that could not be read may be the cause.
-    pub(super) fn may_follow_syntax(self) -> bool {
+    /// Returns whether this error can be a mere consequence of an earlier syntax error. The parser
+    /// does not report such an error after a syntax error.
+    pub(super) fn may_follow_syntax_error(self) -> bool {
         matches!(
             self,
             KeyName | LoggerWithoutName | LoggerWithoutSubsys | MissingClosing | UnexpectedClosing
         )
     }
 
-    /// Whether a node's address or id is unknown after it.
-    pub(super) fn hides_member(self) -> bool {
+    /// Returns whether this error leaves an address or a node id unknown, so that later checks see
+    /// incomplete links.
+    pub(super) fn loses_member(self) -> bool {
         matches!(
             self,
             BindAddress
@@ -275,14 +285,14 @@ impl Problem {
         )
     }
 
-    /// All errors.
+    /// Returns every kind of error that corosync reports, including the errors of votequorum.
     pub(crate) fn all() -> impl Iterator<Item = Problem> {
         let quorum = QuorumError::ALL.iter().copied().map(Problem::Quorum);
-        OWN.iter().copied().chain(quorum)
+        LISTED.iter().copied().chain(quorum)
     }
 }
 
-/// Inserts values into a text for `{0}`, `{1}`, ….
+/// Replaces the placeholders `{0}`, `{1}`, … in `text` by `values`. Any other brace stays as it is.
 pub(super) fn fill(text: &str, values: &[String]) -> String {
     let mut parts = text.split('{');
     let mut filled = parts.next().unwrap_or_default().to_owned();

@@ -1,10 +1,11 @@
-//! Escapes control characters in text that a program, a file or another machine wrote.
+//! Escapes control characters in untrusted text, such as a program's output or a line of a file, so
+//! that printing the text cannot manipulate the user's terminal.
 
 use std::borrow::Cow;
 
-/// Replaces each character that a terminal acts on instead of showing it by its JSON escape, as in
-/// `\u001b`: C0 (except tab), DEL, C1, line separators and bidirectional formatting. JSON stays the
-/// same JSON.
+/// Replaces each character that a terminal would act on by its JSON escape, such as `\u001b`. These
+/// are the C0 controls except tab, DEL, the C1 controls, line separators and bidirectional
+/// formatting. Escaping a line of JSON does not change its value.
 #[must_use]
 pub fn escape(text: &str) -> Cow<'_, str> {
     if !text.contains(is_escaped) {
@@ -12,9 +13,10 @@ pub fn escape(text: &str) -> Cow<'_, str> {
     }
     let mut escaped = String::with_capacity(text.len() + 8);
     for c in text.chars() {
-        match is_escaped(c) {
-            true => escaped += &format!("\\u{:04x}", u32::from(c)),
-            false => escaped.push(c),
+        if is_escaped(c) {
+            escaped += &format!("\\u{:04x}", u32::from(c));
+        } else {
+            escaped.push(c);
         }
     }
     escaped.into()
@@ -23,7 +25,7 @@ pub fn escape(text: &str) -> Cow<'_, str> {
 fn is_escaped(c: char) -> bool {
     let bidirectional = matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}')
         || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    // The last two are not characters, and XML forbids them as it does C0.
+    // U+FFFE and U+FFFF are not characters, and XML forbids them as it forbids C0 controls.
     let others = matches!(c, '\u{2028}' | '\u{2029}' | '\u{fffe}' | '\u{ffff}');
     (c.is_control() && c != '\t') || bidirectional || others
 }

@@ -1,39 +1,45 @@
-//! The times after which knet and the quorum device give up a peer that is silent.
+//! The heartbeats by which failures are detected: knet's pings on each link, and the echo requests
+//! between corosync-qdevice and its server, corosync-qnetd.
 
 use std::time::Duration;
 
 use crate::ClusterConfig;
 
-/// How knet watches a link.
+/// The effective settings by which knet, corosync's default transport, pings the other nodes to
+/// decide whether a link is up.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Pings {
-    /// `knet_ping_interval`
+    /// The time between two pings on the link (`knet_ping_interval`).
     pub interval: Duration,
-    /// `knet_ping_timeout`: the time without a pong after which the link is down.
+    /// The time without a pong after which knet declares the link down (`knet_ping_timeout`).
     pub timeout: Duration,
-    /// `knet_pong_count`. A link comes up with the pong that follows these.
+    /// The value of `knet_pong_count`. A link that is down comes up with the next pong after this
+    /// number of pongs.
     pub pongs: u32,
-    /// `knet_link_priority`. In passive mode, the link with the highest one carries the traffic.
+    /// The value of `knet_link_priority`. In passive mode, the working link with the highest
+    /// priority carries the traffic.
     pub priority: u8,
 }
 
-/// The echo requests that corosync-qdevice sends to corosync-qnetd.
+/// The intervals at which corosync-qdevice shows that it is alive, to its server corosync-qnetd and
+/// to the local corosync.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Heartbeat {
-    /// The time between two requests, and between two attempts to connect.
+    /// The time between two echo requests to the server, and between two attempts to connect to the
+    /// server.
     pub interval: Duration,
-    /// The time between two of the device's calls of `votequorum_qdevice_poll`.
+    /// The time between two calls of `votequorum_qdevice_poll` by corosync-qdevice.
     pub poll: Duration,
 }
 
 impl Heartbeat {
-    /// The time after a device's last message at which the server gives it up.
+    /// Returns how long after a device's last message corosync-qnetd considers the device dead.
     #[must_use]
     pub fn server_timeout(self) -> Duration {
         self.interval * 3 / 2
     }
 
-    /// The time after its last answered request at which a device gives the server up.
+    /// Returns how long after its last answered request corosync-qdevice considers the server dead.
     #[must_use]
     pub fn device_timeout(self) -> Duration {
         self.interval * 2
@@ -41,19 +47,22 @@ impl Heartbeat {
 }
 
 impl ClusterConfig {
-    /// The pings of a link; `None` if there is no such link, or the transport is not knet.
+    /// Returns a link's ping settings, or `None` if there is no such link or the transport is not
+    /// knet.
     #[must_use]
     pub fn pings(&self, link: usize) -> Option<Pings> {
         self.totem.pings(link)
     }
 
-    /// Whether knet sends on one link at a time.
+    /// Returns whether `totem.link_mode` is passive, the default, in which knet sends on one link
+    /// at a time.
     #[must_use]
     pub fn is_passive(&self) -> bool {
         matches!(self.keys.str("totem.link_mode"), None | Some("passive"))
     }
 
-    /// The heartbeat of the quorum device, by its default timeout if there is none.
+    /// Returns the intervals that corosync-qdevice derives from `quorum.device.timeout`. If the key
+    /// is not set, its default of 10 seconds is used.
     #[must_use]
     pub fn heartbeat(&self) -> Heartbeat {
         let timeout = self.keys.u32("quorum.device.timeout").unwrap_or(10_000);

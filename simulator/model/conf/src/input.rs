@@ -1,15 +1,21 @@
-//! Reads the files that users name, as editors and shells have saved them.
+//! Reads the input files that users name on the command line or in a scenario.
+//!
+//! Such a file may be standard input, may have been saved as UTF-16 or with a byte order mark, or
+//! may be compressed by mistake. The functions here convert what they can, and otherwise return an
+//! error that names the cause.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Cursor, Read as _};
 use std::path::Path;
 
-/// The most bytes of a scenario, a corosync.conf or a file of hosts, and of a line of a log.
+/// The size limit in bytes for a scenario, a corosync.conf or a file of hosts, and for one line of
+/// a log.
 pub const MAX_SIZE: usize = 16 << 20;
 
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// The first bytes of compressed files, and their programs.
+/// The magic bytes with which compressed files begin, each with the program that writes that
+/// format.
 const COMPRESSED: [(&[u8], &str); 5] = [
     (b"\x1f\x8b", "gzip"),
     (b"BZh91AY", "bzip2"),
@@ -18,26 +24,31 @@ const COMPRESSED: [(&[u8], &str); 5] = [
     (b"PK\x03\x04", "zip"),
 ];
 
-/// Whether a name stands for standard input or output.
+/// Returns whether a path is `-`, which stands for standard input or standard output.
 #[must_use]
 pub fn is_standard(path: &Path) -> bool {
     path == Path::new("-")
 }
 
-/// The directory to which the names in a file are relative: for a pipe the current one.
+/// Returns the directory against which relative paths inside the file at `path` are resolved. For a
+/// pipe or standard input, returns the empty path, which means the current directory.
 #[must_use]
 pub fn directory_of(path: &Path) -> &Path {
     let is_file =
         !is_standard(path) && !path.starts_with("/dev/fd") && path != Path::new("/dev/stdin");
-    let directory = path.parent().filter(|_| is_file && path.is_file());
-    directory.unwrap_or(Path::new(""))
+    match path.parent() {
+        Some(directory) if is_file && path.is_file() => directory,
+        _ => Path::new(""),
+    }
 }
 
-/// Opens a file, and returns its first bytes beside all of it.
+/// Opens a file or standard input, and refuses a compressed file. Returns up to eight bytes from
+/// the start of the file, and a reader for the whole file including these bytes.
 fn open(path: &Path) -> io::Result<(Vec<u8>, impl BufRead + use<>)> {
-    let mut file: Box<dyn io::Read> = match is_standard(path) {
-        true => Box::new(io::stdin()),
-        false => Box::new(File::open(path)?),
+    let mut file: Box<dyn io::Read> = if is_standard(path) {
+        Box::new(io::stdin())
+    } else {
+        Box::new(File::open(path)?)
     };
     let mut head = Vec::new();
     file.by_ref().take(8).read_to_end(&mut head)?;
@@ -48,30 +59,27 @@ fn open(path: &Path) -> io::Result<(Vec<u8>, impl BufRead + use<>)> {
     Ok((head.clone(), BufReader::new(Cursor::new(head).chain(file))))
 }
 
-/// The content of a file as it is.
+/// Reads a whole file without converting it. The path `-` means standard input.
 ///
 /// # Errors
 ///
-/// If it cannot be read, is compressed, or is larger than [`MAX_SIZE`].
+/// Fails if the file cannot be read, is compressed, or is larger than [`MAX_SIZE`].
 pub fn bytes(path: &Path) -> io::Result<Vec<u8>> {
+    let (_, file) = open(path)?;
     let mut bytes = Vec::new();
-    let read =
-        |(_, file): (_, _)| io::Read::take(file, MAX_SIZE as u64 + 1).read_to_end(&mut bytes);
-    match open(path).and_then(read) {
-        Ok(..=MAX_SIZE) => Ok(bytes),
-        Ok(_) => Err(io::Error::other(format!(
-            "is larger than the limit of {} MiB",
-            MAX_SIZE >> 20
-        ))),
-        Err(error) => Err(error),
+    file.take(MAX_SIZE as u64 + 1).read_to_end(&mut bytes)?;
+    if bytes.len() > MAX_SIZE {
+        let reason = format!("is larger than the limit of {} MiB", MAX_SIZE >> 20);
+        return Err(io::Error::other(reason));
     }
+    Ok(bytes)
 }
 
-/// The text of a file, with LF in place of CRLF.
+/// Reads a whole file of UTF-8 or UTF-16 text, and replaces CRLF by LF.
 ///
 /// # Errors
 ///
-/// As [`bytes`], and if it is not Unicode.
+/// Fails if [`bytes`] does, or if the file is neither UTF-8 nor UTF-16.
 pub fn text(path: &Path) -> io::Result<String> {
     let text = String::from_utf8(as_utf8(&bytes(path)?));
     text.map(|text| text.replace("\r\n", "\n"))
@@ -82,11 +90,12 @@ pub fn text(path: &Path) -> io::Result<String> {
         })
 }
 
-/// A file of any size, as [`as_utf8`] converts it.
+/// Opens a file of any size for reading as UTF-8. The reader converts UTF-16, and skips a byte
+/// order mark.
 ///
 /// # Errors
 ///
-/// If it cannot be read or is compressed.
+/// Fails if the file cannot be read or is compressed.
 pub fn stream(path: &Path) -> io::Result<Box<dyn BufRead>> {
     let (head, mut file) = open(path)?;
     let marks = [BYTE_ORDER_MARK, b"\xff\xfe", b"\xfe\xff"];
@@ -102,10 +111,12 @@ pub fn stream(path: &Path) -> io::Result<Box<dyn BufRead>> {
     })
 }
 
-/// Converts UTF-16 to UTF-8, a part at a time.
+/// A reader that converts a UTF-16 file to UTF-8, in parts of 64 KiB.
 struct Utf16<R> {
     file: R,
+    /// Decodes one 16-bit code unit in the file's byte order.
     unit: fn([u8; 2]) -> u16,
+    /// The converted text that the caller is reading.
     part: Cursor<String>,
 }
 
@@ -114,7 +125,7 @@ impl<R: io::Read> io::Read for Utf16<R> {
         if self.part.fill_buf()?.is_empty() {
             let mut bytes = Vec::new();
             self.file.by_ref().take(1 << 16).read_to_end(&mut bytes)?;
-            // The part must not end between the two units of a character.
+            // If the part ends with a high surrogate, also read the second half of that character.
             let last = bytes.last_chunk().map(|pair| (self.unit)(*pair));
             if matches!(last, Some(0xd800..0xdc00)) {
                 self.file.by_ref().take(2).read_to_end(&mut bytes)?;
@@ -125,6 +136,7 @@ impl<R: io::Read> io::Read for Utf16<R> {
     }
 }
 
+/// Decodes UTF-16, with `unit` for the byte order. Invalid code units become U+FFFD.
 fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> String {
     let units = bytes
         .chunks(2)
@@ -132,7 +144,8 @@ fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> String {
     String::from_utf16_lossy(&units.collect::<Vec<_>>())
 }
 
-/// Converts UTF-16, and removes a byte order mark.
+/// Converts a file's bytes to UTF-8 if they are UTF-16, and removes a byte order mark. Other bytes
+/// stay as they are, even if they are not valid UTF-8.
 #[must_use]
 pub fn as_utf8(bytes: &[u8]) -> Vec<u8> {
     let converted = utf16_unit(bytes).map(|unit| from_utf16(bytes, unit));
@@ -143,7 +156,8 @@ pub fn as_utf8(bytes: &[u8]) -> Vec<u8> {
         .to_vec()
 }
 
-/// How to read a unit, if a text begins with a byte order mark or two ASCII characters in UTF-16.
+/// Detects UTF-16 at the start of a file, by a byte order mark or by two ASCII characters. Returns
+/// the function that decodes a code unit in that byte order, or `None` for other encodings.
 fn utf16_unit(head: &[u8]) -> Option<fn([u8; 2]) -> u16> {
     match head {
         [0xff, 0xfe, ..] | [1..0x80, 0, 1..0x80, 0, ..] => Some(u16::from_le_bytes),
@@ -152,8 +166,9 @@ fn utf16_unit(head: &[u8]) -> Option<fn([u8; 2]) -> u16> {
     }
 }
 
-/// What an editor does not show of a text and corosync does not accept.
-pub(crate) fn invisible(text: &[u8]) -> Option<String> {
+/// Describes a flaw in a corosync.conf that editors do not show and corosync does not accept:
+/// UTF-16, a byte order mark, or the first invisible character outside of comments.
+pub(crate) fn describe_invisible(text: &[u8]) -> Option<String> {
     if utf16_unit(text).is_some() {
         return Some("the file is in UTF-16, which corosync cannot read".to_owned());
     }
@@ -176,7 +191,8 @@ pub(crate) fn invisible(text: &[u8]) -> Option<String> {
     })
 }
 
-/// The absolute path of a file that need not exist, without links in its directory.
+/// Returns the absolute path of a file, with the symbolic links in its directory resolved. The
+/// directory must exist, but the file need not.
 pub fn resolve(path: &Path) -> std::io::Result<std::path::PathBuf> {
     let path = std::path::absolute(path)?;
     match (path.parent(), path.file_name()) {

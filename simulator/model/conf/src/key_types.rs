@@ -1,12 +1,18 @@
-//! The sections of corosync.conf, and the types of their keys in cmap, as in corosync 3.1.7.
+//! The sections of corosync.conf and the types of their keys, as in corosync 3.1.7.
+//!
+//! The file has only text, but cmap is typed, and a program that reads a key with the wrong type
+//! gets an error. corosync chooses the type by the key's section and name, and stores every key
+//! that it does not know as a string.
 
 use crate::error::{KeyError, Rejection};
 use crate::error_messages::Problem;
 use crate::keys::{Keys, Value};
 
-/// The sections that corosync treats specially. Any other one belongs to the section around it.
+/// A section of corosync.conf whose keys corosync treats specially. An unknown section counts as
+/// the known section around it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Section {
+    /// The top level of the file, or a section without special rules. All keys are strings.
     Plain,
     Totem,
     Interface,
@@ -15,11 +21,13 @@ pub(super) enum Section {
     Node,
     Quorum,
     Device,
+    /// `logging.logger_subsys`, which configures the log of one subsystem.
     Logger,
     LoggingDaemon,
     Uidgid,
     System,
     Resources,
+    /// `resources.system`, `resources.process`, or the subsection `memory_used` of either.
     ResourceLimits,
 }
 
@@ -43,33 +51,34 @@ const SECTIONS: [(&str, Section); 16] = [
 ];
 
 impl Section {
-    /// The section with this path inside another one.
+    /// Returns the section that the parser is in after it opens `path` inside the section `self`.
     pub(super) fn enter(self, path: &str) -> Self {
         let found = SECTIONS.iter().find(|(other, _)| *other == path);
         found.map_or(self, |(_, section)| *section)
     }
 }
 
-/// The type of a key.
+/// The type to which corosync converts the text of a key in corosync.conf.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Kind {
+pub(super) enum KeyType {
     U8,
     U16,
     I32,
     U32,
     U64,
-    /// A string with permitted values.
+    /// A string that must be one of the listed words. Any other text is the given error.
     Choice(&'static [&'static str], Problem),
     Str,
 }
 
 const YES_NO: &[&str] = &["yes", "no"];
 
-/// Keys that are not strings of any value.
-const KINDS: &[(Section, Kind, &[&str])] = &[
+/// The keys that are numbers or have a fixed choice of words. A row has a section, a type, and the
+/// names of the section's keys with that type. All other keys accept any string.
+const KEY_TYPES: &[(Section, KeyType, &[&str])] = &[
     (
         Section::Totem,
-        Kind::U32,
+        KeyType::U32,
         &[
             "version",
             "nodeid",
@@ -103,21 +112,21 @@ const KINDS: &[(Section, Kind, &[&str])] = &[
             "netmtu",
         ],
     ),
-    (Section::Totem, Kind::I32, &["knet_compression_level"]),
-    (Section::Totem, Kind::U64, &["config_version"]),
+    (Section::Totem, KeyType::I32, &["knet_compression_level"]),
+    (Section::Totem, KeyType::U64, &["config_version"]),
     (
         Section::Totem,
-        Kind::Choice(&["ipv4", "ipv6", "ipv6-4", "ipv4-6"], Problem::IpVersion),
+        KeyType::Choice(&["ipv4", "ipv6", "ipv6-4", "ipv4-6"], Problem::IpVersion),
         &["ip_version"],
     ),
     (
         Section::Totem,
-        Kind::Choice(&["nss", "openssl"], Problem::CryptoModel),
+        KeyType::Choice(&["nss", "openssl"], Problem::CryptoModel),
         &["crypto_model"],
     ),
     (
         Section::Totem,
-        Kind::Choice(
+        KeyType::Choice(
             &["none", "aes256", "aes192", "aes128"],
             Problem::CryptoCipher,
         ),
@@ -125,7 +134,7 @@ const KINDS: &[(Section, Kind, &[&str])] = &[
     ),
     (
         Section::Totem,
-        Kind::Choice(
+        KeyType::Choice(
             &["none", "md5", "sha1", "sha256", "sha384", "sha512"],
             Problem::CryptoHash,
         ),
@@ -133,7 +142,7 @@ const KINDS: &[(Section, Kind, &[&str])] = &[
     ),
     (
         Section::Totem,
-        Kind::Choice(
+        KeyType::Choice(
             &["zlib", "lz4", "lz4hc", "lzo2", "lzma", "bzip2", "zstd"],
             Problem::CompressionModel,
         ),
@@ -141,13 +150,13 @@ const KINDS: &[(Section, Kind, &[&str])] = &[
     ),
     (
         Section::Interface,
-        Kind::U8,
+        KeyType::U8,
         &["linknumber", "ttl", "knet_link_priority"],
     ),
-    (Section::Interface, Kind::U16, &["mcastport"]),
+    (Section::Interface, KeyType::U16, &["mcastport"]),
     (
         Section::Interface,
-        Kind::U32,
+        KeyType::U32,
         &[
             "knet_ping_interval",
             "knet_ping_timeout",
@@ -155,10 +164,10 @@ const KINDS: &[(Section, Kind, &[&str])] = &[
             "knet_pong_count",
         ],
     ),
-    (Section::Node, Kind::U32, &["nodeid", "quorum_votes"]),
+    (Section::Node, KeyType::U32, &["nodeid", "quorum_votes"]),
     (
         Section::Quorum,
-        Kind::U32,
+        KeyType::U32,
         &[
             "expected_votes",
             "votes",
@@ -168,7 +177,7 @@ const KINDS: &[(Section, Kind, &[&str])] = &[
     ),
     (
         Section::Quorum,
-        Kind::U8,
+        KeyType::U8,
         &[
             "two_node",
             "expected_votes_tracking",
@@ -180,45 +189,45 @@ const KINDS: &[(Section, Kind, &[&str])] = &[
     ),
     (
         Section::Device,
-        Kind::U32,
+        KeyType::U32,
         &["timeout", "sync_timeout", "votes"],
     ),
-    (Section::Device, Kind::U8, &["master_wins"]),
+    (Section::Device, KeyType::U8, &["master_wins"]),
     (
         Section::System,
-        Kind::Choice(&["native", "shm", "socket"], Problem::IpcType),
+        KeyType::Choice(&["native", "shm", "socket"], Problem::IpcType),
         &["qb_ipc_type"],
     ),
     (
         Section::System,
-        Kind::Choice(YES_NO, Problem::SchedRr),
+        KeyType::Choice(YES_NO, Problem::SchedRr),
         &["sched_rr"],
     ),
     (
         Section::System,
-        Kind::Choice(&["yes", "no", "auto"], Problem::RootCgroup),
+        KeyType::Choice(&["yes", "no", "auto"], Problem::RootCgroup),
         &["move_to_root_cgroup"],
     ),
     (
         Section::System,
-        Kind::Choice(YES_NO, Problem::HandleFallback),
+        KeyType::Choice(YES_NO, Problem::HandleFallback),
         &["allow_knet_handle_fallback"],
     ),
-    (Section::Resources, Kind::U32, &["watchdog_timeout"]),
-    (Section::ResourceLimits, Kind::U64, &["poll_period"]),
+    (Section::Resources, KeyType::U32, &["watchdog_timeout"]),
+    (Section::ResourceLimits, KeyType::U64, &["poll_period"]),
 ];
 
-/// The type of a key by its name in this section.
-pub(super) fn kind_in(section: Section, name: &str) -> Kind {
-    let mut rows = KINDS.iter();
+/// Returns the type of the key with this name in this section.
+pub(super) fn type_in(section: Section, name: &str) -> KeyType {
+    let mut rows = KEY_TYPES.iter();
     let row = rows.find(|(other, _, names)| *other == section && names.contains(&name));
-    row.map_or(Kind::Str, |(_, kind, _)| *kind)
+    row.map_or(KeyType::Str, |(_, key_type, _)| *key_type)
 }
 
-/// The type of a key by its name in cmap.
-pub(super) fn kind_of(key: &str) -> Kind {
+/// Returns the type of a key, given its full name in cmap such as `nodelist.node.0.nodeid`.
+pub(super) fn type_of(key: &str) -> KeyType {
     let Some((path, name)) = key.rsplit_once('.') else {
-        return Kind::Str;
+        return KeyType::Str;
     };
     let numbered = |prefix| {
         path.strip_prefix(prefix)
@@ -229,71 +238,75 @@ pub(super) fn kind_of(key: &str) -> Kind {
         _ if numbered("totem.interface.") => Section::Interface,
         _ => Section::Plain.enter(path),
     };
-    kind_in(section, name)
+    type_in(section, name)
 }
 
-/// Whether votequorum reads `quorum.NAME`.
+/// Returns whether `quorum.NAME` is an option of votequorum that corosync knows.
 pub fn is_quorum_key(name: &str) -> bool {
     matches!(name, "auto_tie_breaker_node" | "device.model")
-        || kind_of(&format!("quorum.{name}")) != Kind::Str
+        || type_of(&format!("quorum.{name}")) != KeyType::Str
 }
 
-/// Converts a value for a key that is set at runtime. Other keys than those of corosync.conf are
-/// strings, or `u32` for a number; `quorum.cancel_wait_for_all` is a `u8`.
+/// Converts text to the value of a cmap key that is set at runtime. A key with a known type gets
+/// that type, and `quorum.cancel_wait_for_all` is a `u8`. Any other key is a `u32` if `is_number`
+/// is set, and otherwise a string.
 pub fn key_value(key: &str, text: &str, is_number: bool) -> Result<Value, KeyError> {
-    let kind = match kind_of(key) {
-        _ if key == "quorum.cancel_wait_for_all" => Kind::U8,
-        Kind::Str if is_number => Kind::U32,
-        kind => kind,
+    let key_type = match type_of(key) {
+        _ if key == "quorum.cancel_wait_for_all" => KeyType::U8,
+        KeyType::Str if is_number => KeyType::U32,
+        key_type => key_type,
     };
-    let value = kind.read(key, text.as_bytes());
+    let value = key_type.read(key, text.as_bytes());
     value.map_err(KeyError::from)
 }
 
 impl Keys {
-    /// Sets a key to a text that is read with the key's type.
+    /// Converts `text` to the type that corosync gives this key, and sets the key.
     pub(super) fn set_typed(&mut self, key: &str, text: &str) -> Result<(), KeyError> {
-        let value = kind_of(key).read(key, text.as_bytes());
+        let value = type_of(key).read(key, text.as_bytes());
         self.set(key, value?)
     }
 }
 
-impl Kind {
-    /// Converts a value.
+impl KeyType {
+    /// Converts the text of a value to this type. `key` is used only in the error.
     pub(super) fn read(self, key: &str, text: &[u8]) -> Result<Value, Rejection> {
         let found = || String::from_utf8_lossy(text).into_owned();
         macro_rules! number {
             ($variant:ident, $type:ty) => {{
                 let number = strtoll(text).and_then(|number| <$type>::try_from(number).ok());
                 number.map(Value::$variant).ok_or_else(|| {
-                    let range = [<$type>::MIN.to_string(), <$type>::MAX.to_string()];
-                    let [min, max] = range;
+                    let [min, max] = [<$type>::MIN, <$type>::MAX].map(|limit| limit.to_string());
                     Rejection::new(Problem::NotInteger, [key.to_owned(), min, max, found()])
                 })
             }};
         }
         match self {
-            Kind::U8 => number!(U8, u8),
-            Kind::U16 => number!(U16, u16),
-            Kind::I32 => number!(I32, i32),
-            Kind::U32 => number!(U32, u32),
-            Kind::U64 => strtoull(text)
+            KeyType::U8 => number!(U8, u8),
+            KeyType::U16 => number!(U16, u16),
+            KeyType::I32 => number!(I32, i32),
+            KeyType::U32 => number!(U32, u32),
+            KeyType::U64 => strtoull(text)
                 .map(Value::U64)
                 .ok_or_else(|| Rejection::new(Problem::NotUnsigned, [key.to_owned(), found()])),
-            Kind::Choice(words, problem) if !words.iter().any(|word| word.as_bytes() == text) => {
+            KeyType::Choice(words, problem)
+                if !words.iter().any(|word| word.as_bytes() == text) =>
+            {
                 Err(Rejection::new(problem, [found()]))
             }
-            Kind::Choice(..) | Kind::Str => Ok(Value::text(text)),
+            KeyType::Choice(..) | KeyType::Str => Ok(Value::text(text)),
         }
     }
 }
 
-/// A number as C's `strtoll` reads it, with nothing after it.
+/// Parses a decimal number as C's `strtoll` does. Returns `None` if the number is out of range or
+/// text follows it.
 pub(super) fn strtoll(text: &[u8]) -> Option<i64> {
     std::str::from_utf8(skip_space(text)).ok()?.parse().ok()
 }
 
-/// As C's `strtoull`: `-1` is the highest number.
+/// Parses a decimal number as C's `strtoull` does, which wraps negative numbers: `-1` is
+/// `u64::MAX`. Returns `None` if the number is out of range or text follows it.
 fn strtoull(text: &[u8]) -> Option<u64> {
     let text = std::str::from_utf8(skip_space(text)).ok()?;
     match text.strip_prefix('-') {
@@ -302,7 +315,7 @@ fn strtoull(text: &[u8]) -> Option<u64> {
     }
 }
 
-/// Without the white space at the start, as C's `isspace` has it.
+/// Returns `text` without the leading bytes that C's `isspace` counts as white space.
 fn skip_space(text: &[u8]) -> &[u8] {
     let is_space = |byte: &u8| matches!(byte, b' ' | b'\t'..=b'\r');
     let start = text.iter().position(|byte| !is_space(byte));

@@ -1,4 +1,5 @@
-//! cmap keys with typed values.
+//! The keys and typed values of cmap, corosync's configuration database, and the rules for which
+//! keys a reload or a client may change.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,8 +10,8 @@ use serde::Serialize;
 
 use crate::error::KeyError;
 
-/// Prefixes of the keys that a reload removes if they are no longer in the file, in the order of
-/// removal (`cfg.c` of corosync 3.1).
+/// The prefixes of the cmap keys that a reload removes if the new file lacks them, in the order in
+/// which corosync removes them (`cfg.c` of corosync 3.1).
 pub const RELOADED: [&str; 6] = [
     "logging.",
     "totem.",
@@ -20,8 +21,9 @@ pub const RELOADED: [&str; 6] = [
     "nozzle.",
 ];
 
-/// Keys that a reload does not change (`cfg.c` of corosync 3.1).
-const FIXED: [&str; 14] = [
+/// The cmap keys for which a reload ignores a new value, so that a change requires a restart
+/// (`cfg.c` of corosync 3.1).
+const RESTART_ONLY: [&str; 14] = [
     "totem.version",
     "totem.threads",
     "totem.ip_version",
@@ -38,7 +40,8 @@ const FIXED: [&str; 14] = [
     "system.state_dir",
 ];
 
-/// Prefixes of keys that clients can't change (`main.c` and `votequorum.c` of corosync 3.1).
+/// The prefixes of the cmap keys that clients can't change (`main.c` and `votequorum.c` of corosync
+/// 3.1).
 const READ_ONLY_PREFIXES: [&str; 7] = [
     "internal_configuration.",
     "runtime.services.",
@@ -49,6 +52,7 @@ const READ_ONLY_PREFIXES: [&str; 7] = [
     "nodelist.",
 ];
 
+/// The single cmap keys that clients can't change, besides those with [`READ_ONLY_PREFIXES`].
 const READ_ONLY: [&str; 24] = [
     "totem.crypto_cipher",
     "totem.crypto_hash",
@@ -76,7 +80,7 @@ const READ_ONLY: [&str; 24] = [
     "quorum.auto_tie_breaker_node",
 ];
 
-/// Whether only corosync may change this key.
+/// Returns whether a cmap key is read-only for clients, so that only corosync itself may change it.
 #[must_use]
 pub fn is_read_only(key: &str) -> bool {
     READ_ONLY.contains(&key)
@@ -85,33 +89,29 @@ pub fn is_read_only(key: &str) -> bool {
             .any(|prefix| key.starts_with(prefix))
 }
 
-/// The value of a cmap key. As in corosync, reading it as another type returns nothing.
+/// The typed value of a cmap key. Each variant but `Other` stands for the `ICMAP_VALUETYPE_*` of
+/// the same type. As in corosync, a value is never converted: reading a `U8` as a `u32` finds
+/// nothing.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(tag = "type", content = "value", rename_all = "lowercase")]
 pub enum Value {
-    /// `ICMAP_VALUETYPE_UINT8`.
     U8(u8),
-    /// `ICMAP_VALUETYPE_UINT16`.
     U16(u16),
-    /// `ICMAP_VALUETYPE_INT32`.
     I32(i32),
-    /// `ICMAP_VALUETYPE_UINT32`.
     U32(u32),
-    /// `ICMAP_VALUETYPE_UINT64`.
     U64(u64),
-    /// `ICMAP_VALUETYPE_STRING`.
     Str(String),
-    /// A type that does not occur in corosync.conf, or a string that is not UTF-8.
+    /// A value of a type that does not occur in corosync.conf, or a string that is not UTF-8.
     Other {
-        /// `CMAP_VALUETYPE_*`.
+        /// The number of the value's type, one of `CMAP_VALUETYPE_*`.
         kind: u8,
-        /// The value as in cmap's protocol.
+        /// The value as cmap's protocol transmits it. A string includes its NUL.
         bytes: Vec<u8>,
     },
 }
 
 impl Value {
-    /// A string of any bytes.
+    /// Returns a cmap string with these bytes, which need not be UTF-8.
     pub fn text(bytes: &[u8]) -> Self {
         match std::str::from_utf8(bytes) {
             Ok(text) => Value::from(text),
@@ -122,7 +122,8 @@ impl Value {
         }
     }
 
-    /// The type and the bytes in cmap's protocol; those of a string include its NUL.
+    /// Returns the value as cmap's protocol transmits it: the number of its type, and its bytes.
+    /// The bytes of a string include the NUL.
     pub fn encode(&self) -> (u8, Vec<u8>) {
         match self {
             Value::U8(number) => (value_type::U8, vec![*number]),
@@ -135,7 +136,8 @@ impl Value {
         }
     }
 
-    /// The reverse of [`Self::encode`].
+    /// Builds a value from a type number and bytes of cmap's protocol. The result is
+    /// [`Value::Other`] if the type has no variant of its own or the bytes do not fit the type.
     pub fn decode(kind: u8, bytes: &[u8]) -> Self {
         let typed = || {
             Some(match kind {
@@ -188,16 +190,17 @@ impl fmt::Display for Value {
     }
 }
 
-/// A set of cmap keys.
+/// The contents of cmap, corosync's configuration database: typed values by names such as
+/// `totem.token`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Keys(BTreeMap<String, Value>);
 
 impl Keys {
-    /// Sets a key.
+    /// Adds a key or replaces its value.
     ///
     /// # Errors
     ///
-    /// If the name is invalid.
+    /// Fails unless the name consists of 3 to 255 letters, digits and characters from `._-/:`.
     pub fn set(&mut self, key: &str, value: Value) -> Result<(), KeyError> {
         if !(3..=255).contains(&key.len()) {
             return Err(KeyError::Length(key.to_owned()));
@@ -215,13 +218,12 @@ impl Keys {
         self.0.remove(key).is_some()
     }
 
-    /// The value of a key.
     #[must_use]
     pub fn get(&self, key: &str) -> Option<&Value> {
         self.0.get(key)
     }
 
-    /// The value of a key of type `u8`.
+    /// Returns a key's value, or `None` if the key is missing or its type is not `u8`.
     #[must_use]
     pub fn u8(&self, key: &str) -> Option<u8> {
         match self.get(key)? {
@@ -230,7 +232,7 @@ impl Keys {
         }
     }
 
-    /// The value of a key of type `u32`.
+    /// Returns a key's value, or `None` if the key is missing or its type is not `u32`.
     #[must_use]
     pub fn u32(&self, key: &str) -> Option<u32> {
         match self.get(key)? {
@@ -239,7 +241,7 @@ impl Keys {
         }
     }
 
-    /// The value of a key of type string.
+    /// Returns a key's value, or `None` if the key is missing or is not a UTF-8 string.
     #[must_use]
     pub fn str(&self, key: &str) -> Option<&str> {
         match self.get(key)? {
@@ -248,7 +250,8 @@ impl Keys {
         }
     }
 
-    /// The keys that a reload of `file` does not remove.
+    /// Returns the keys of `self` that survive a reload of `file`, with their old values. A reload
+    /// removes the keys that `file` lacks, but only below the prefixes in [`RELOADED`].
     pub fn kept(&self, file: &Keys) -> Self {
         let kept = self.0.iter().filter(|(key, _)| {
             file.get(key).is_some() || !RELOADED.iter().any(|prefix| key.starts_with(prefix))
@@ -257,7 +260,8 @@ impl Keys {
         Keys(kept.collect())
     }
 
-    /// Applies a reload of `file`. Returns the new keys, and the changed keys that require a
+    /// Returns the keys that a daemon with the keys `self` has after it reloads `file`. Also
+    /// returns the names of the keys whose new values the reload ignores, because they require a
     /// restart.
     #[must_use]
     pub fn reloaded(&self, file: &Keys) -> (Self, Vec<String>) {
@@ -267,7 +271,7 @@ impl Keys {
             if keys.get(key) == Some(value) {
                 continue;
             }
-            if FIXED.contains(&key) {
+            if RESTART_ONLY.contains(&key) {
                 refused.push(key.to_owned());
             } else {
                 keys.0.insert(key.to_owned(), value.clone());
@@ -276,12 +280,12 @@ impl Keys {
         (keys, refused)
     }
 
-    /// All keys in the order of their bytes, as cmap iterates them.
+    /// Returns all keys, sorted by the bytes of their names. cmap iterates in this order too.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &Value)> {
         self.0.iter().map(|(key, value)| (key.as_str(), value))
     }
 
-    /// Whether a key is a string of any bytes.
+    /// Returns whether a key exists and is a string, which need not be UTF-8.
     pub(super) fn has_text(&self, key: &str) -> bool {
         match self.get(key) {
             Some(Value::Other { kind, .. }) => *kind == value_type::TEXT,
@@ -290,19 +294,20 @@ impl Keys {
         }
     }
 
-    /// A string, also one that is not UTF-8.
+    /// Returns the value of a string key, with bytes that are not UTF-8 replaced. Returns `None` if
+    /// the key is missing or has another type.
     pub(super) fn text(&self, key: &str) -> Option<String> {
         self.has_text(key).then(|| self.0[key].to_string())
     }
 
-    /// The keys with this prefix, without it.
+    /// Returns the keys whose names begin with `prefix`, with the prefix removed from each name.
     pub fn below<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (&'a str, &'a Value)> {
         let range = self.0.range(prefix.to_owned()..);
         range.map_while(move |(key, value)| Some((key.strip_prefix(prefix)?, value)))
     }
 
-    /// The positions `N` of the keys `nodelist.node.N.…` in the order of the keys, in which 10 comes
-    /// before 2.
+    /// Returns the positions `N` of the keys `nodelist.node.N.…` in the order in which corosync
+    /// visits them. That order is alphabetical, so 10 comes before 2.
     pub(super) fn node_order(&self) -> Vec<usize> {
         let first = |(rest, _): (&str, _)| rest.split('.').next()?.parse().ok();
         let mut positions: Vec<_> = self.below("nodelist.node.").filter_map(first).collect();
@@ -310,7 +315,7 @@ impl Keys {
         positions
     }
 
-    /// The positions `N` of the keys `nodelist.node.N.…`, ascending.
+    /// Returns the positions `N` of the keys `nodelist.node.N.…` in ascending order.
     pub(super) fn node_positions(&self) -> Vec<usize> {
         let mut positions = self.node_order();
         positions.sort_unstable();
@@ -318,7 +323,8 @@ impl Keys {
     }
 }
 
-/// The key of the node at a position of the node list.
+/// Returns the cmap name of a node's key, such as `nodelist.node.2.nodeid` for position 2 and the
+/// name `nodeid`.
 pub(super) fn node_key(position: usize, name: &str) -> String {
     format!("nodelist.node.{position}.{name}")
 }

@@ -1,6 +1,8 @@
-//! The keys that corosync 3.1.7 and corosync-qdevice 3.0 read, and those of other versions.
+//! Lists the keys of corosync.conf that corosync 3.1.7 and corosync-qdevice 3.0 read, and the keys
+//! that only older versions read.
 
-/// A section, whether the keys change quorum or timing, and their names.
+/// The keys that corosync or corosync-qdevice reads. A row has a section, whether the row's keys
+/// affect quorum or timing, and the keys' names separated by spaces.
 const KNOWN: [(&str, bool, &str); 18] = [
     (
         "totem",
@@ -72,35 +74,19 @@ const KNOWN: [(&str, bool, &str); 18] = [
     ("uidgid", false, "uid gid"),
 ];
 
-/// Keys and sections that only corosync 2 and its predecessor read, and the keys that replace them.
-const OLDER: [(&str, Option<&str>); 10] = [
-    ("totem.rrp_mode", Some("totem.link_mode")),
-    ("totem.rrp_", None),
-    (
-        "totem.interface.ringnumber",
-        Some("totem.interface.linknumber"),
-    ),
-    ("totem.vsftype", None),
-    ("totem.crypto_type", Some("totem.crypto_model")),
-    ("qb.ipc_type", Some("system.qb_ipc_type")),
-    ("compatibility", None),
-    ("service.", None),
-    ("amf.", None),
-    ("aisexec.", None),
-];
-
-/// All keys, and whether they change quorum or timing.
-pub(super) fn all() -> impl Iterator<Item = (String, bool)> {
-    KNOWN.into_iter().flat_map(|(section, matters, names)| {
-        names
-            .split(' ')
-            .map(move |name| (format!("{section}.{name}"), matters))
+/// Returns the path of every key in [`KNOWN`], such as `totem.token`.
+pub(super) fn all() -> impl Iterator<Item = String> {
+    KNOWN.into_iter().flat_map(|(section, _, names)| {
+        let names = names.split(' ');
+        names.map(move |name| format!("{section}.{name}"))
     })
 }
 
-/// Whether a key changes quorum or timing; `None` if it is not read.
-pub(super) fn matters(path: &str) -> Option<bool> {
+/// Returns whether the key with this path affects quorum or timing, or `None` if neither corosync
+/// nor corosync-qdevice reads the key.
+pub(super) fn affects_quorum_or_timing(path: &str) -> Option<bool> {
     let (section, name) = path.rsplit_once('.')?;
+    // Some sections have keys with free names, or share the keys of another section.
     let section = match section {
         "quorum.device.heuristics" if name.starts_with("exec_") => return Some(true),
         "logging.logger_subsys" | "logging.logging_daemon" => match name {
@@ -112,14 +98,24 @@ pub(super) fn matters(path: &str) -> Option<bool> {
     };
     let mut rows = KNOWN.iter().filter(|(other, ..)| *other == section);
     let row = rows.find(|(.., names)| names.split(' ').any(|other| other == name));
-    row.map(|(_, matters, _)| *matters)
+    row.map(|(_, affects, _)| *affects)
 }
 
-/// For a key of a version before 3, the key that replaces it, if any.
-pub(super) fn older(path: &str) -> Option<Option<&'static str>> {
-    let is_it = |key: &str| key == path || key.ends_with(['.', '_']) && path.starts_with(key);
-    OLDER
-        .iter()
-        .find(|(key, _)| is_it(key))
-        .map(|(_, new)| *new)
+/// Returns whether only corosync 2 or its predecessor reads the key with this path.
+pub(super) fn is_obsolete(path: &str) -> bool {
+    let prefixes = ["totem.rrp_", "service.", "amf.", "aisexec."];
+    replacement(path).is_some()
+        || matches!(path, "totem.vsftype" | "compatibility")
+        || prefixes.iter().any(|prefix| path.starts_with(prefix))
+}
+
+/// Returns the key of corosync 3 that replaces an obsolete key, if there is a replacement.
+pub(super) fn replacement(path: &str) -> Option<&'static str> {
+    match path {
+        "totem.rrp_mode" => Some("totem.link_mode"),
+        "totem.interface.ringnumber" => Some("totem.interface.linknumber"),
+        "totem.crypto_type" => Some("totem.crypto_model"),
+        "qb.ipc_type" => Some("system.qb_ipc_type"),
+        _ => None,
+    }
 }

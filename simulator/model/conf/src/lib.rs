@@ -1,12 +1,23 @@
-//! Reads corosync.conf, and accepts what corosync 3.1.7 accepts.
+//! Reads corosync.conf, accepts exactly the files that corosync 3.1.7 accepts, and gives advice on
+//! dangerous settings.
 //!
 //! Internal to Quorate: any release may change its interface.
 //!
-//! The file becomes the same cmap keys as in corosync, with the same types. Everything else is
-//! derived from these keys, at startup and when a key is changed at runtime. `error_messages` lists
-//! corosync's errors in the order of its checks.
+//! corosync does not work with the file itself, but with *cmap keys*: the typed entries of its
+//! configuration database, such as `totem.token` or `nodelist.node.0.nodeid`. This crate turns a
+//! file into the same keys with the same types. Everything else is derived from these keys, at
+//! startup and when a key is changed at runtime.
 //!
-//! Scenarios and logs share its way to [read a file](input), to [name a place](SourceSpan) in one and to [quote](escape) it.
+//! A file passes through these modules:
+//!
+//! 1. `parser` turns the text into [`Keys`].
+//! 2. `logging`, `totem` and `daemon_checks` validate the keys. corosync stops at its first error,
+//!    so the checks must run in corosync's order for the first error to be the same.
+//!    `error_messages` lists the errors in that order. The result is a [`ClusterConfig`].
+//! 3. [`Review`] adds [`Advice`] on settings that are valid but dangerous, unused or deprecated.
+//!
+//! The readers of scenarios and logs also use this crate, to [read a file](input), to [point at a
+//! place](SourceSpan) in a file, and to [quote](escape()) untrusted text.
 #![forbid(unsafe_code)]
 
 mod accounts;
@@ -59,94 +70,97 @@ pub use totem::Transport;
 pub use writer::file_text;
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use quorate_engine::NodeId;
 
 use error::Rejection;
-use totem::Totem;
+use totem::{Totem, crypto};
 
-/// Reading a file stops after this number of errors.
+/// The most errors that are reported for one file. This number also limits warnings and advice.
 const MAX_ERRORS: usize = 100;
 
-/// A corosync.conf with a node list.
+/// A cluster's configuration that corosync accepts: the cmap keys of a corosync.conf, and the
+/// nodes, links and timeouts that follow from the keys. The node list must be present.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ClusterConfig {
     machine: Arc<Machine>,
-    /// The cmap keys.
+    /// The file's settings as cmap keys, plus the node ids that corosync derives from addresses.
     pub keys: Keys,
-    /// Keys of `totem.interface` that corosync adds at its start on the first node.
+    /// The keys below `totem.interface` that are not in the file, but that corosync adds when it
+    /// starts on the first node of the node list.
     generated: Vec<(String, Value)>,
     nodes: Vec<NodeConfig>,
     totem: Totem,
-    /// Whether the addresses are made up. A reload may change these.
+    /// Whether the nodes' addresses were invented by [`Self::with_nodes`]. A reload may replace
+    /// invented addresses, although corosync refuses a change of real addresses.
     made_up: bool,
 }
 
 impl ClusterConfig {
-    /// Reads a corosync.conf; `file` is its name in errors.
+    /// Parses and validates the text of a corosync.conf. Errors refer to the text by the name
+    /// `file`.
     ///
     /// # Errors
     ///
-    /// If corosync does not start with the file on its first node.
+    /// Fails if corosync would not start with the file on the first node of the node list.
     pub fn parse(file: &str, text: impl AsRef<[u8]>) -> Result<Self, ConfigError> {
         Self::parse_on(&Machine::default(), file, text)
     }
 
-    /// As [`parse`](Self::parse) on another machine than this one.
+    /// Parses and validates a corosync.conf like [`parse`](Self::parse), but looks up the host
+    /// names and files that the text mentions on `machine`.
     ///
     /// # Errors
     ///
-    /// As for [`parse`](Self::parse).
+    /// Fails if corosync would not start with the file on the first node of the node list.
     pub fn parse_on(
         machine: &Machine,
         file: &str,
         text: impl AsRef<[u8]>,
     ) -> Result<Self, ConfigError> {
         Self::read(machine, file, text.as_ref(), |keys| {
-            Self::start(keys, machine)
+            Self::check_startup(keys, machine)
         })
     }
 
-    /// Reads a corosync.conf that a running cluster with this configuration reloads.
+    /// Parses and validates a new corosync.conf for a cluster that is running with the
+    /// configuration `self`. A reload has fewer checks than a start, but must not change a node's
+    /// address.
     ///
     /// # Errors
     ///
-    /// If corosync refuses the reload.
+    /// Fails if corosync would refuse the reload.
     pub fn reload(&self, file: &str, text: impl AsRef<[u8]>) -> Result<Self, ConfigError> {
         Self::read(&self.machine, file, text.as_ref(), |keys| {
             self.check_reload(keys)
         })
     }
 
-    /// The keys of a file that corosync can read, even if it refuses them.
+    /// Parses a corosync.conf into cmap keys, without validating the configuration as a whole.
+    /// Returns `None` if a line or a single value is invalid.
     pub fn parse_keys(&self, text: &[u8]) -> Option<Keys> {
         let parsed = parser::parse(&self.machine, "", text).ok()?;
         parsed.errors.is_empty().then_some(parsed.keys)
     }
 
+    /// Parses a corosync.conf, and validates its keys with `check`. On failure, returns the errors
+    /// of both stages, each with its place in the text.
     fn read(
         machine: &Machine,
         file: &str,
         text: &[u8],
         check: impl FnOnce(&mut Keys) -> Result<Self, Rejection>,
     ) -> Result<Self, ConfigError> {
-        Self::read_keys(machine, file, text, check).map_err(|error| {
+        let explain = |error| {
             let mut error = pasted_text::explain(error, text);
-            if let Some(cause) = crate::input::invisible(text) {
+            if let Some(cause) = input::describe_invisible(text) {
                 error.reason = format!("{}; {cause}", error.reason);
             }
             error
-        })
-    }
-
-    fn read_keys(
-        machine: &Machine,
-        file: &str,
-        text: &[u8],
-        check: impl FnOnce(&mut Keys) -> Result<Self, Rejection>,
-    ) -> Result<Self, ConfigError> {
-        let mut parsed = parser::parse(machine, file, text)?;
+        };
+        let mut parsed = parser::parse(machine, file, text).map_err(explain)?;
         let checked = check(&mut parsed.keys);
         let into_error = |rejection: Rejection| {
             let place = parsed.place_of(file, text, &rejection.key);
@@ -155,30 +169,34 @@ impl ClusterConfig {
         let mut errors = parsed.errors.clone();
         let rejections = checked.as_ref().err().map_or(Vec::new(), Rejection::all);
         for error in rejections.into_iter().take(MAX_ERRORS).map(&into_error) {
-            // One error for each line: a value that can't be read is also missing.
+            // Report one error for each line. Otherwise a value that the parser has refused would
+            // be reported again as missing.
             if !errors.iter().any(|other| other.line() == error.line()) {
                 errors.push(error);
             }
         }
         match ConfigError::join(errors) {
-            Some(error) => Err(error),
-            None => checked.map_err(into_error),
+            Some(error) => Err(explain(error)),
+            None => checked.map_err(into_error).map_err(explain),
         }
     }
 
+    /// Validates the keys of a new file as corosync does at a reload, and returns the new
+    /// configuration.
     fn check_reload(&self, keys: &mut Keys) -> Result<Self, Rejection> {
-        // The daemons keep the values of keys that require a restart.
+        // The daemons keep the old values of keys that require a restart, so check those values.
         let mut checked = self.keys.reloaded(keys).0;
         let totem = Totem::reload(&mut checked, &self.machine)?;
         match self.totem.changed_address(&totem) {
             Some(rejection) if !self.made_up => return Err(rejection),
             _ => {}
         }
-        for (name, id) in checked.below("nodelist.") {
+        // Keep the node ids that the check has derived from addresses.
+        for (name, value) in checked.below("nodelist.") {
             // The name is valid.
-            let _ = keys.set(&format!("nodelist.{name}"), id.clone());
+            let _ = keys.set(&format!("nodelist.{name}"), value.clone());
         }
-        let config = Self::of(std::mem::take(keys), totem)?;
+        let config = Self::with_totem(std::mem::take(keys), totem)?;
         Ok(ClusterConfig {
             machine: Arc::clone(&self.machine),
             generated: self.generated.clone(),
@@ -186,7 +204,8 @@ impl ClusterConfig {
         })
     }
 
-    fn start(keys: &mut Keys, machine: &Machine) -> Result<Self, Rejection> {
+    /// Validates a file's keys as corosync does at its start, and returns the configuration.
+    fn check_startup(keys: &mut Keys, machine: &Machine) -> Result<Self, Rejection> {
         let mut rejections = logging::check(keys, machine);
         rejections.extend(daemon_checks::check_state_dir(keys, machine).err());
         let mut all = keys.clone();
@@ -195,6 +214,8 @@ impl ClusterConfig {
         if let Some(rejection) = Rejection::join(rejections) {
             return Err(rejection);
         }
+        // The check has added keys to `totem.interface` that hold for the first node only. Keep
+        // these keys apart from the keys that all nodes share.
         let interfaces = all.below("totem.interface.");
         let new =
             interfaces.map(|(name, value)| (format!("totem.interface.{name}"), value.clone()));
@@ -202,7 +223,7 @@ impl ClusterConfig {
         for (key, _) in &generated {
             all.remove(key);
         }
-        let config = Self::of(all, totem)?;
+        let config = Self::with_totem(all, totem)?;
         Ok(ClusterConfig {
             machine: Arc::new(machine.clone()),
             generated,
@@ -210,7 +231,9 @@ impl ClusterConfig {
         })
     }
 
-    fn of(keys: Keys, totem: Totem) -> Result<Self, Rejection> {
+    /// Builds a configuration from validated keys and the links and timeouts that were read from
+    /// them.
+    fn with_totem(keys: Keys, totem: Totem) -> Result<Self, Rejection> {
         let nodes = nodelist::nodes(&keys, &totem)?;
         Ok(ClusterConfig {
             keys,
@@ -220,11 +243,12 @@ impl ClusterConfig {
         })
     }
 
-    /// Reads the cmap keys of a running corosync, with their values as text.
+    /// Builds a configuration from the cmap keys of a running corosync. Each item is a key's name
+    /// and the key's value as text.
     ///
     /// # Errors
     ///
-    /// If they are not those of a cluster with a node list.
+    /// Fails if a key is invalid, or if the keys do not describe a cluster with a node list.
     pub fn from_texts<'a>(
         texts: impl IntoIterator<Item = (&'a str, &'a str)>,
     ) -> Result<Self, KeyError> {
@@ -232,13 +256,14 @@ impl ClusterConfig {
         for (key, text) in texts {
             keys.set_typed(key, text)?;
         }
-        // The recording may come from another machine.
+        // The keys may have been recorded on another machine.
         let totem = Totem::running(&mut keys, &Machine::default().other());
-        let config = totem.and_then(|totem| Self::of(keys, totem));
+        let config = totem.and_then(|totem| Self::with_totem(keys, totem));
         config.map_err(KeyError::from)
     }
 
-    /// Nodes `node1`, `node2`, … with one vote each, and defaults for everything else.
+    /// Returns a configuration with these node ids, and defaults for everything else. Each node has
+    /// one vote, an invented address, and a name such as `node1` for the id 1.
     #[must_use]
     pub fn with_nodes(nodes: impl IntoIterator<Item = u32>) -> Self {
         let mut keys = Keys::default();
@@ -254,11 +279,11 @@ impl ClusterConfig {
         }
     }
 
-    /// Sets `quorum.NAME` to a value as in the file.
+    /// Sets the key `quorum.NAME`. `text` is the value as it would stand in corosync.conf.
     ///
     /// # Errors
     ///
-    /// If the value is invalid.
+    /// Fails if the name or the value is invalid.
     pub fn set_quorum(&mut self, name: &str, text: &str) -> Result<(), KeyError> {
         self.keys.set_typed(&format!("quorum.{name}"), text)
     }
@@ -272,31 +297,33 @@ impl ClusterConfig {
         }
     }
 
-    /// Whether every node has one vote.
+    /// Returns whether every node has exactly one vote.
     fn has_single_votes(&self) -> bool {
         self.nodes.iter().all(|node| self.votes(node) == 1)
     }
 
-    /// The votes of a node.
+    /// Returns a node's `quorum_votes`, which default to 1.
     #[must_use]
     pub fn votes(&self, node: &NodeConfig) -> u32 {
         let key = format!("nodelist.node.{}.quorum_votes", node.position);
         self.keys.u32(&key).unwrap_or(1)
     }
 
-    /// The nodes in the order of the list.
+    /// Returns the nodes in the order of the node list.
     #[must_use]
     pub fn nodes(&self) -> &[NodeConfig] {
         &self.nodes
     }
 
-    /// The node with this id.
+    /// Returns the entry of the node list that has this node id.
     #[must_use]
     pub fn node(&self, id: NodeId) -> Option<&NodeConfig> {
         self.nodes.iter().find(|node| node.id == id)
     }
 
-    /// A bit for each link on which another configuration gives a node another address.
+    /// Returns the links on which `node` has different addresses in `self` and in `other`, as a
+    /// mask with bit N for link N. A link that only one configuration has does not count, and
+    /// neither do the addresses that [`Self::with_nodes`] invents.
     #[must_use]
     pub fn moved_links(&self, other: &Self, node: NodeId) -> u8 {
         if self.made_up || other.made_up {
@@ -305,56 +332,59 @@ impl ClusterConfig {
         let Some((one, other)) = self.node(node).zip(other.node(node)) else {
             return 0;
         };
-        let has_moved =
-            |(link, address): &_| other.links().any(|it| it.0 == *link && it.1 != *address);
-        one.links()
-            .filter(has_moved)
-            .fold(0, |bits, (link, _)| bits | 1 << link)
+        let has_moved = |&(link, address): &(usize, IpAddr)| {
+            let other_address = other.addresses.get(link).copied().flatten();
+            other_address.is_some_and(|other_address| other_address != address)
+        };
+        let moved = one.links().filter(has_moved);
+        moved.fold(0, |bits, (link, _)| bits | 1 << link)
     }
 
-    /// Where its files and host names are.
+    /// Returns the machine on which this configuration's host names and files are looked up.
     pub fn machine(&self) -> &Machine {
         &self.machine
     }
 
-    /// The cmap keys.
+    /// Returns the configuration as cmap keys.
     #[must_use]
     pub fn keys(&self) -> &Keys {
         &self.keys
     }
 
-    /// `totem.cluster_name`.
+    /// Returns the value of `totem.cluster_name`, if the key is set.
     #[must_use]
     pub fn cluster_name(&self) -> Option<&str> {
         self.keys.str("totem.cluster_name")
     }
 
-    /// totem's timeouts.
+    /// Returns the effective timeouts of totem, corosync's membership protocol.
     #[must_use]
     pub fn timing(&self) -> Timing {
         Timing::of(&self.totem.parameters)
     }
 
-    /// Keys of `totem.interface` that corosync adds at its start on this node.
+    /// Returns the cmap keys below `totem.interface` that corosync adds when it starts on `node`,
+    /// such as `bindnetaddr` with the node's own address.
     pub fn interface_keys(&self, node: &NodeConfig) -> Vec<(String, Value)> {
         let mut keys = self.generated.clone();
         keys.extend(totem::bind_addresses(&self.keys, node.position));
         keys
     }
 
-    /// `runtime.config.totem.*`.
+    /// Returns the cmap keys `runtime.config.totem.*`, in which corosync publishes the effective
+    /// values of totem's parameters.
     pub fn runtime_keys(&self) -> Vec<(String, Value)> {
         self.totem.runtime_keys()
     }
 
-    /// Whether `two_node` is in effect, so that each of two nodes can be quorate alone.
+    /// Returns whether `two_node` is in effect, so that each of two nodes can be quorate alone.
     #[must_use]
     pub fn has_two_node(&self) -> bool {
         let quorum = quorum_config(&self.keys);
         self.nodes.len() == 2 && quorum.two_node && quorum.device.is_none()
     }
 
-    /// Says in a sentence how the effective token timeout comes about.
+    /// Returns a sentence for users that says how the effective token timeout is calculated.
     #[must_use]
     pub fn explain_token(&self) -> String {
         self.explain_token_from(match self.keys.u32("totem.token") {
@@ -363,21 +393,25 @@ impl ClusterConfig {
         })
     }
 
-    /// As [`Self::explain_token`], for a timeout whose first part has this origin.
+    /// Returns the sentence of [`Self::explain_token`], with `origin` as the source of the base
+    /// timeout, for example "the default of token".
     pub(crate) fn explain_token_from(&self, origin: &str) -> String {
         self.totem.parameters.explain_token(&self.keys, origin)
     }
 
-    /// Takes totem's parameters from the keys of a running corosync, as it does when one is set: without validating
-    /// them. Returns their `runtime.config.totem.*`.
+    /// Reads totem's parameters again from the cmap keys of a running corosync, and returns the new
+    /// values of `runtime.config.totem.*`. corosync does this when a client sets a key, and does
+    /// not validate the values then.
     pub fn set_totem_parameters(&mut self, keys: &Keys) -> Vec<(String, Value)> {
         self.totem.parameters = timeouts::Parameters::read(keys, self.nodes.len());
         self.totem.parameters.runtime_keys()
     }
 
-    /// This configuration as a daemon has it that ran with `before` and has reloaded once; `None` if that makes no difference.
+    /// Returns this configuration as it takes effect in a daemon that ran with `before` and has
+    /// then reloaded once, or `None` if the daemon's history makes no difference.
     ///
-    /// Up to 3.1.10, corosync computes knet's ping timers before it reads the new token timeout.
+    /// Up to version 3.1.10, corosync computes knet's ping timers before it reads the new token
+    /// timeout. After one reload, the timers therefore still follow from the old token timeout.
     #[must_use]
     pub fn with_ping_timers_after(&self, before: &Self) -> Option<Self> {
         let token = before.totem.parameters.get("token");
@@ -388,30 +422,31 @@ impl ClusterConfig {
         })
     }
 
-    /// The numbers of the links on which nodes have addresses.
+    /// Returns the numbers of the links on which at least one node has an address.
     #[must_use]
     pub fn links(&self) -> BTreeSet<usize> {
         self.totem.links_with_members().collect()
     }
 
-    /// The port of a link and its `knet_transport`; `None` if there is no such link.
+    /// Returns a link's port and its `knet_transport`, or `None` if there is no such link.
     #[must_use]
     pub fn socket(&self, link: usize) -> Option<(u16, &str)> {
         self.totem.socket(link)
     }
 
-    /// The file from which corosync reads the cluster's key; `None` if corosync needs no key, or `totem.key` contains it.
+    /// Returns the file from which corosync reads the cluster's secret key. Returns `None` if
+    /// corosync needs no key, or if the key stands in `totem.key`.
     #[must_use]
     pub fn key_file(&self) -> Option<String> {
-        if Totem::crypto(&self.keys) == (false, false) {
+        if !crypto::needs_key(&self.keys) {
             return None;
         }
         let is_inline = self.keys.get("totem.key").is_some();
-        let default = (!is_inline).then(|| machine::KEY_FILE.to_owned());
+        let default = (!is_inline).then(|| crypto::DEFAULT_KEY_FILE.to_owned());
         self.keys.text("totem.keyfile").or(default)
     }
 
-    /// `totem.transport`.
+    /// Returns the network transport that `totem.transport` selects.
     pub fn transport(&self) -> Transport {
         self.totem.transport
     }

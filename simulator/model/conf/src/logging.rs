@@ -1,12 +1,13 @@
-//! corosync's checks of the section `logging` (`logconfig.c` of corosync 3.1.7).
+//! Validates the section `logging` as corosync 3.1.7 does in `logconfig.c`.
 
 use crate::error::Rejection;
 use crate::error_messages::Problem;
 use crate::keys::Keys;
 use crate::machine::{Machine, strerror};
 
-/// Keys for all of corosync, with their values.
-const GLOBAL: [(&str, &[&str], Problem); 4] = [
+/// The keys of `logging` that apply to all subsystems. A row has the key's name, the permitted
+/// values, and the error for any other value.
+const GLOBAL_KEYS: [(&str, &[&str], Problem); 4] = [
     ("fileline", &["on", "off"], Problem::LogFileline),
     ("function_name", &["on", "off"], Problem::LogFunctionName),
     ("timestamp", &["on", "off", "hires"], Problem::LogTimestamp),
@@ -22,40 +23,42 @@ const PRIORITIES: &[&str] = &[
 ];
 const SWITCH: &[&str] = &["yes", "on", "no", "off"];
 
-/// How a value is checked.
-enum Check {
-    /// One of these words.
+/// The values that a key of the section `logging` accepts.
+enum Expected {
+    /// The value must be one of the listed words. Any other value is the given error.
     Words(&'static [&'static str], Problem),
-    /// One of the priorities, in upper or lower case.
+    /// The value must be a syslog priority, in upper or lower case. Any other value is the given
+    /// error.
     Priority(Problem),
-    /// A log file.
+    /// The value must be a path at which corosync can create a log file.
     File,
 }
 
-/// Keys of `logging` and of every `logging.logger_subsys`, in the order of corosync's checks.
-const PER_SUBSYSTEM: [(&str, Check); 10] = [
-    ("to_stderr", Check::Words(SWITCH, Problem::LogTarget)),
-    ("to_syslog", Check::Words(SWITCH, Problem::LogTarget)),
+/// The keys that `logging` and each `logging.logger_subsys` can have, in the order in which
+/// corosync checks them.
+const SUBSYSTEM_KEYS: [(&str, Expected); 10] = [
+    ("to_stderr", Expected::Words(SWITCH, Problem::LogTarget)),
+    ("to_syslog", Expected::Words(SWITCH, Problem::LogTarget)),
     (
         "syslog_facility",
-        Check::Words(FACILITIES, Problem::LogFacility),
+        Expected::Words(FACILITIES, Problem::LogFacility),
     ),
-    ("syslog_level", Check::Priority(Problem::LogLevel)),
-    ("syslog_priority", Check::Priority(Problem::LogPriority)),
-    ("logfile", Check::File),
-    ("to_file", Check::Words(SWITCH, Problem::LogTarget)),
-    ("to_logfile", Check::Words(SWITCH, Problem::LogTarget)),
+    ("syslog_level", Expected::Priority(Problem::LogLevel)),
+    ("syslog_priority", Expected::Priority(Problem::LogPriority)),
+    ("logfile", Expected::File),
+    ("to_file", Expected::Words(SWITCH, Problem::LogTarget)),
+    ("to_logfile", Expected::Words(SWITCH, Problem::LogTarget)),
     (
         "logfile_priority",
-        Check::Priority(Problem::LogFilePriority),
+        Expected::Priority(Problem::LogFilePriority),
     ),
     (
         "debug",
-        Check::Words(&["trace", "on", "off"], Problem::LogDebug),
+        Expected::Words(&["trace", "on", "off"], Problem::LogDebug),
     ),
 ];
 
-/// corosync's own subsystems, of 32 possible ones.
+/// The logging subsystems that corosync creates itself. They count towards [`SUBSYSTEMS_MAX`].
 const SUBSYSTEMS: [&str; 15] = [
     "APIDEF", "CFG", "CMAP", "CPG", "MAIN", "MON", "PLOAD", "QB", "QUORUM", "SERV", "STATS",
     "SYNC", "VOTEQ", "WD", "YKD",
@@ -63,9 +66,11 @@ const SUBSYSTEMS: [&str; 15] = [
 const SUBSYSTEMS_MAX: usize = 32;
 const SUBSYSTEM_NAME_MAX: usize = 63;
 
+/// Returns the errors in the section `logging` and its subsections `logger_subsys`, in corosync's
+/// order.
 pub(super) fn check(keys: &Keys, machine: &Machine) -> Vec<Rejection> {
     let mut rejections = Vec::new();
-    for (name, words, problem) in GLOBAL {
+    for (name, words, problem) in GLOBAL_KEYS {
         let key = format!("logging.{name}");
         if let Some(value) = keys.text(&key).filter(|value| !words.contains(&&value[..])) {
             rejections.push(Rejection::new(problem, [value]).at(key));
@@ -78,6 +83,7 @@ pub(super) fn check(keys: &Keys, machine: &Machine) -> Vec<Rejection> {
             continue;
         };
         let section = format!("logging.logger_subsys.{name}");
+        // A name that corosync does not know creates a new subsystem.
         if !SUBSYSTEMS.contains(&name) && !others.contains(&name) {
             others.push(name);
         }
@@ -91,26 +97,28 @@ pub(super) fn check(keys: &Keys, machine: &Machine) -> Vec<Rejection> {
     rejections
 }
 
+/// Checks the [`SUBSYSTEM_KEYS`] of one section, given by its cmap name, and appends the errors to
+/// `rejections`.
 fn check_section(keys: &Keys, machine: &Machine, section: &str, rejections: &mut Vec<Rejection>) {
-    for (name, check) in PER_SUBSYSTEM {
+    for (name, check) in SUBSYSTEM_KEYS {
         let key = format!("{section}.{name}");
         let Some(value) = keys.text(&key) else {
             continue;
         };
         let rejection = match check {
-            Check::Words(words, _) if words.contains(&&value[..]) => continue,
-            Check::Words(_, Problem::LogTarget) => {
+            Expected::Words(words, _) if words.contains(&&value[..]) => continue,
+            Expected::Words(_, Problem::LogTarget) => {
                 Rejection::new(Problem::LogTarget, [name.to_owned(), key.clone(), value])
             }
-            Check::Words(_, problem) => Rejection::new(problem, [key.clone(), value]),
-            Check::Priority(problem) => {
+            Expected::Words(_, problem) => Rejection::new(problem, [key.clone(), value]),
+            Expected::Priority(problem) => {
                 let same = |word: &&str| word.eq_ignore_ascii_case(&value);
                 if PRIORITIES.iter().any(same) {
                     continue;
                 }
                 Rejection::new(problem, [key.clone(), value])
             }
-            Check::File => match machine.check_log(&value) {
+            Expected::File => match machine.check_log(&value) {
                 Ok(()) => continue,
                 Err(error) => {
                     let values = [value, strerror(error), key.clone(), error.to_string()];

@@ -1,5 +1,9 @@
-//! What the verdict on a corosync.conf depends on besides the file: host names, and files and
-//! directories that it names.
+//! Resolves the host names in a corosync.conf, and checks the files and directories that it names.
+//!
+//! Whether corosync accepts a file also depends on the machine: names must resolve, and directories
+//! must exist. But users often check a file on another machine than the cluster's. A [`Machine`]
+//! therefore either consults the local system as `corosync -t` does, or assumes that everything
+//! exists and invents an address for each unknown host name.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -7,25 +11,20 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, ToSocketAddrs};
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
-/// The key that corosync reads if the configuration names none.
-pub(super) const KEY_FILE: &str = "/etc/corosync/authkey";
-/// The shortest key in bytes.
-const KEY_MIN: u64 = 128;
-
-/// `totem.ip_version`: the version of a host name's address.
+/// The setting `totem.ip_version`, which selects among the IPv4 and IPv6 addresses of a host name.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) enum IpVersion {
     V4,
     V6,
-    /// IPv4 if there is an IPv4 address.
+    /// Use a host's IPv4 address, or its IPv6 address if it has no IPv4 address.
     PreferV4,
-    /// IPv6 if there is an IPv6 address.
+    /// Use a host's IPv6 address, or its IPv4 address if it has no IPv6 address.
     #[default]
     PreferV6,
 }
 
 impl IpVersion {
-    /// What an address must be, for messages.
+    /// Describes the addresses that this setting accepts, for an error of the form "X is not …".
     pub(super) fn expected(self) -> &'static str {
         match self {
             IpVersion::V4 => "an IPv4 address or a host name with one",
@@ -34,6 +33,7 @@ impl IpVersion {
         }
     }
 
+    /// Returns the first address of the required or preferred IP version.
     fn choose(self, addresses: impl IntoIterator<Item = IpAddr>) -> Option<IpAddr> {
         let (mut v4, mut v6) = (None, None);
         for address in addresses {
@@ -49,24 +49,22 @@ impl IpVersion {
     }
 }
 
-/// A key file that can't be used.
-pub(super) enum KeyFileError {
-    Missing(String),
-    Unreadable(String),
-    /// Its size in bytes.
-    Short(u64),
-}
-
-/// The machine on which a configuration is tested. By default it is this one, as for `corosync -t`.
+/// The machine for which a corosync.conf is checked. It resolves host names, and knows which files
+/// exist. The default is the local machine, as for `corosync -t`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Machine {
+    /// Addresses and host names that the user has supplied. They take precedence over the system's
+    /// resolver.
     hosts: Vec<(IpAddr, String)>,
+    /// Whether the configuration is meant for other machines, whose host names and files can't be
+    /// checked here.
     other: bool,
     remembers_lookups: bool,
 }
 
 impl Machine {
-    /// Adds the host names of a file like `/etc/hosts`, which come before this machine's.
+    /// Adds host names from a text in the format of `/etc/hosts`. These names take precedence over
+    /// the system's resolver.
     #[must_use]
     pub fn with_hosts(mut self, text: &str) -> Self {
         for line in text.lines() {
@@ -81,7 +79,9 @@ impl Machine {
         self
     }
 
-    /// Like [`Self::with_hosts`], for a file as it was saved. Also returns a warning for each line that is ignored.
+    /// Adds host names from the raw bytes of a file in the format of `/etc/hosts`, which may be
+    /// UTF-16. Also returns a warning for each line that is ignored. The warnings use the name
+    /// `file`.
     #[must_use]
     pub fn with_hosts_file(self, file: &str, bytes: &[u8]) -> (Self, Vec<String>) {
         let bytes = crate::input::as_utf8(bytes);
@@ -98,32 +98,37 @@ impl Machine {
         (self.with_hosts(&text), warnings)
     }
 
-    /// The configuration is for other machines: unknown host names get made-up addresses, and the
-    /// files, directories and accounts that it names are taken to exist there.
+    /// Declares that the configuration is meant for other machines than the local one. Unknown host
+    /// names then get made-up addresses, and the files, directories and accounts that the
+    /// configuration names are assumed to exist.
     #[must_use]
     pub fn other(mut self) -> Self {
         self.other = true;
         self
     }
 
-    /// Whether it is not this one.
+    /// Returns whether the configuration is meant for other machines, whose files and accounts
+    /// can't be checked here.
     pub(super) fn is_other(&self) -> bool {
         self.other
     }
 
-    /// Whether a name has resolved to this address only because the machine is another one.
+    /// Returns whether `address` is not a real address of the host `name`, but was made up because
+    /// only the cluster's machines can resolve the name.
     pub(super) fn has_made_up(&self, name: &str, address: IpAddr) -> bool {
         let made_up = [IpVersion::V4, IpVersion::V6].map(|version| made_up_address(name, version));
         self.other && is_host_name(name) && made_up.contains(&address)
     }
 
-    /// Asks the system's resolver only once for each name, for a command that reads many versions of a file.
+    /// Caches the answers of the system's resolver for the rest of the process. This is for
+    /// commands that read many versions of a file.
     #[must_use]
     pub fn remembering_lookups(mut self) -> Self {
         self.remembers_lookups = true;
         self
     }
 
+    /// Returns the addresses that the system's resolver has for a host name.
     fn look_up(&self, name: &str) -> Vec<IpAddr> {
         static ANSWERS: Mutex<BTreeMap<String, Vec<IpAddr>>> = Mutex::new(BTreeMap::new());
 
@@ -138,7 +143,8 @@ impl Machine {
         answers.entry(name.to_owned()).or_insert_with(ask).clone()
     }
 
-    /// The address of a host name, by the added names only, or of an address as text.
+    /// Returns the address for `name` without asking the system's resolver. `name` must be a
+    /// literal address, or a host name that [`Self::with_hosts`] has added.
     #[must_use]
     pub fn listed_address(&self, name: &str) -> Option<IpAddr> {
         let listed = self
@@ -148,7 +154,9 @@ impl Machine {
         literal_address(name).or(listed.map(|(address, _)| *address))
     }
 
-    /// The address of a host name or of an address as text, as corosync chooses it.
+    /// Returns the address that corosync would use for a host name or a literal address. A name is
+    /// looked up in the supplied hosts and then by the system's resolver. For another machine, a
+    /// name that is still unknown gets a made-up address.
     pub(super) fn resolve(&self, name: &str, version: IpVersion) -> Option<IpAddr> {
         if let Ok(address) = name.parse::<IpAddr>() {
             return version.choose([address]);
@@ -158,29 +166,16 @@ impl Machine {
         let listed = version.choose(listed);
         let system = || version.choose(self.look_up(name));
         let made_up = || match literal_address(name) {
-            // Its interface is that of the other machine.
+            // In an address such as fe80::1%eth0, the interface need only exist on the other
+            // machine.
             Some(address) if self.other => version.choose([address]),
             _ => (self.other && is_host_name(name)).then(|| made_up_address(name, version)),
         };
         listed.or_else(system).or_else(made_up)
     }
 
-    /// Whether the authentication key can be read and is long enough.
-    pub(super) fn check_key(&self, file: Option<&str>) -> Result<(), (String, KeyFileError)> {
-        let file = file.unwrap_or(KEY_FILE);
-        let error = match std::fs::metadata(file) {
-            _ if self.other => return Ok(()),
-            Ok(metadata) if metadata.is_dir() => KeyFileError::Unreadable(strerror(libc::EISDIR)),
-            Ok(metadata) if metadata.len() < KEY_MIN => KeyFileError::Short(metadata.len()),
-            // corosync is root and can read a file that this process can't.
-            Ok(_) => return Ok(()),
-            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => return Ok(()),
-            Err(error) => KeyFileError::Missing(strerror(error.raw_os_error().unwrap_or(0))),
-        };
-        Err((file.to_owned(), error))
-    }
-
-    /// Whether corosync can write this log file; otherwise the error number.
+    /// Checks that a log file can be created at this path: the path is not a directory, and its
+    /// parent exists. The error is the `errno` that corosync would get.
     pub(super) fn check_log(&self, file: &str) -> Result<(), i32> {
         let path = Path::new(file);
         match path.parent() {
@@ -192,7 +187,8 @@ impl Machine {
         }
     }
 
-    /// Whether a directory exists; otherwise the error number.
+    /// Checks that a directory exists. The error is the `errno` that corosync would get. A lack of
+    /// permission is no error, because corosync runs as root.
     pub(super) fn check_directory(&self, directory: &Path) -> Result<(), i32> {
         match std::fs::metadata(directory) {
             _ if self.other => Ok(()),
@@ -204,7 +200,8 @@ impl Machine {
     }
 }
 
-/// An address as text. corosync accepts an interface after a link-local one, as in `fe80::1%eth0`, and then ignores it.
+/// Parses an IP address, without resolving host names. corosync accepts an interface after a
+/// link-local address, as in `fe80::1%eth0`, and then ignores the interface. So does this function.
 #[must_use]
 pub fn literal_address(text: &str) -> Option<IpAddr> {
     let Some((address, interface)) = text.split_once('%') else {
@@ -212,12 +209,13 @@ pub fn literal_address(text: &str) -> Option<IpAddr> {
     };
     let address: Ipv6Addr = address.parse().ok()?;
     let is_number = interface.parse::<u32>().is_ok();
-    // The kernel's rule.
+    // This is the kernel's rule for the names of interfaces.
     let is_name = (1..16).contains(&interface.len()) && !interface.contains(['/', ':', ' ', '\t']);
     (is_number || (is_name && address.is_unicast_link_local())).then_some(address.into())
 }
 
-/// Whether some machine could have this name. By RFC 1123 the last label is not a number; resolvers also accept `_`.
+/// Returns whether `text` has the syntax of a host name. By RFC 1123, the last label must not be a
+/// number. `_` is permitted, because resolvers accept it.
 pub(super) fn is_host_name(text: &str) -> bool {
     let text = text.strip_suffix('.').unwrap_or(text);
     let is_label = |label: &str| {
@@ -233,14 +231,16 @@ pub(super) fn is_host_name(text: &str) -> bool {
         && !last.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// The text of an error number, as in corosync's messages.
+/// Returns the text for an `errno` as corosync prints it, without Rust's suffix "(os error N)".
 pub(super) fn strerror(number: i32) -> String {
     let text = io::Error::from_raw_os_error(number).to_string();
     let end = text.find(" (os error").unwrap_or(text.len());
     text[..end].to_owned()
 }
 
-/// An address in a network for documentation or tests, made of the name.
+/// Invents an address for a host name that can't be resolved here. The address is a hash (FNV-1a)
+/// of the name in a network that is reserved for documentation or tests: 2001:db8::/32 or
+/// 198.18.0.0/15.
 fn made_up_address(name: &str, version: IpVersion) -> IpAddr {
     let hash = name.bytes().fold(0x811c_9dc5_u32, |hash, byte| {
         (hash ^ u32::from(byte.to_ascii_lowercase())).wrapping_mul(0x0100_0193)

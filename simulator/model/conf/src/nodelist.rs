@@ -1,4 +1,5 @@
-//! Derives nodes and votequorum's configuration from cmap keys.
+//! Reads the section `nodelist` from cmap keys, and generates a node list for clusters that have no
+//! file.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -7,45 +8,48 @@ use quorate_engine::NodeId;
 
 use crate::error::Rejection;
 use crate::error_messages::Problem;
-use crate::keys::{Keys, Value};
+use crate::keys::{Keys, Value, node_key};
 use crate::totem::Totem;
 
-/// An entry of the node list.
+/// One node of the section `nodelist` of corosync.conf.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct NodeConfig {
-    /// The `N` of `nodelist.node.N`.
+    /// The node's index in the node list, counted from 0: the `N` of the cmap keys
+    /// `nodelist.node.N.…`.
     pub position: usize,
-    /// `nodeid`.
+    /// The node's `nodeid`, or the id that corosync derives from the node's address.
     pub id: NodeId,
-    /// `name`, `ring0_addr` or the id, whichever is set first.
+    /// The name by which messages refer to the node: its `name`, else its `ring0_addr`, else its
+    /// id.
     pub name: String,
-    /// The address on each link that the node has, by the link's number.
+    /// The node's address on each link, indexed by link number, or `None` where the node lacks the
+    /// link. The address of an unresolved host name is made up.
     pub addresses: Vec<Option<IpAddr>>,
 }
 
 impl NodeConfig {
-    /// The numbers and addresses of the node's links.
+    /// Returns the number of each link that the node has, with the node's address on that link.
     pub fn links(&self) -> impl Iterator<Item = (usize, IpAddr)> {
         let links = self.addresses.iter().enumerate();
         links.filter_map(|(number, address)| Some((number, (*address)?)))
     }
 }
 
-/// The node list. Nodes without an id are not part of it.
+/// Returns the nodes of the node list in their order, and skips nodes without an id. Fails if two
+/// nodes have the same id, or if no node remains.
 pub(super) fn nodes(keys: &Keys, totem: &Totem) -> Result<Vec<NodeConfig>, Rejection> {
     let mut nodes = Vec::new();
     let mut known = BTreeSet::new();
     for position in keys.node_positions() {
-        let key = |name: &str| format!("nodelist.node.{position}.{name}");
+        let key = |name: &str| node_key(position, name);
         let Some(id) = keys.u32(&key("nodeid")).filter(|&id| id != 0) else {
             continue;
         };
         if !known.insert(id) {
-            // In a list of more than ten nodes, corosync overlooks some of these.
+            // corosync's own check overlooks some duplicates in a list of more than ten nodes.
             return Err(Rejection::new(Problem::DuplicateId, [id.to_string()]).at(key("nodeid")));
         }
-        let names = ["name", "ring0_addr"].into_iter();
-        let name = names.filter_map(|name| keys.get(&key(name))).next();
+        let name = keys.get(&key("name")).or(keys.get(&key("ring0_addr")));
         nodes.push(NodeConfig {
             position,
             id: NodeId(id),
@@ -59,24 +63,21 @@ pub(super) fn nodes(keys: &Keys, totem: &Totem) -> Result<Vec<NodeConfig>, Rejec
     Ok(nodes)
 }
 
-/// Sets the keys of a file with these nodes and votequorum.
+/// Sets the keys of a minimal configuration that uses votequorum and has nodes with these ids. The
+/// node with id 5, for example, gets the name `node5` and the address 192.0.0.5.
 pub(super) fn write_nodes(keys: &mut Keys, nodes: impl IntoIterator<Item = u32>) {
-    let mut set = |key: String, value| {
+    let mut set = |key: &str, value| {
         // The names are valid.
-        let _ = keys.set(&key, value);
+        let _ = keys.set(key, value);
     };
-    let text = |text: &str| Value::Str(text.to_owned());
-    set("totem.version".to_owned(), Value::U32(2));
-    set("totem.cluster_name".to_owned(), text("quorate"));
-    set("quorum.provider".to_owned(), text("corosync_votequorum"));
+    set("totem.version", Value::U32(2));
+    set("totem.cluster_name", Value::from("quorate"));
+    set("quorum.provider", Value::from("corosync_votequorum"));
     for (position, id) in nodes.into_iter().enumerate() {
-        let node = format!("nodelist.node.{position}");
         let [_, _, c, d] = id.to_be_bytes();
-        set(format!("{node}.nodeid"), Value::U32(id));
-        set(format!("{node}.name"), Value::Str(format!("node{id}")));
-        set(
-            format!("{node}.ring0_addr"),
-            Value::Str(format!("192.0.{c}.{d}")),
-        );
+        let key = |name: &str| node_key(position, name);
+        set(&key("nodeid"), Value::U32(id));
+        set(&key("name"), Value::Str(format!("node{id}")));
+        set(&key("ring0_addr"), Value::Str(format!("192.0.{c}.{d}")));
     }
 }

@@ -1,5 +1,32 @@
-//! Parses corosync.conf (`name {`, `name: value`, `}`, `# comment`) into cmap keys, byte by byte as
-//! corosync 3.1.7.
+//! Parses the text of corosync.conf into cmap keys.
+//!
+//! The syntax has four kinds of lines: `name {`, `name: value`, `}` and `# comment`. corosync's
+//! parser has many quirks, and a file must get the same keys and errors here as in corosync 3.1.7.
+//! So this parser follows corosync byte by byte, including the sizes of its buffers.
+//!
+//! A key's name in cmap is usually its *path*: the names of the open sections and of the key,
+//! joined by dots. Sections that can be repeated add a number or a name to the path:
+//!
+//! ```text
+//! totem {
+//!     token: 5000           totem.token
+//!     interface {
+//!         mcastport: 5407   totem.interface.1.mcastport
+//!         linknumber: 1
+//!     }
+//! }
+//! nodelist {
+//!     node {
+//!         nodeid: 7         nodelist.node.0.nodeid
+//!     }
+//! }
+//! ```
+//!
+//! As the interface shows, that number or name can stand after the keys that need it. The parser
+//! therefore holds such keys back until their section closes.
+//!
+//! corosync stops at the first error. This parser continues, so that the user sees all errors at
+//! once, and omits errors that are probably the consequence of an earlier syntax error.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -7,52 +34,67 @@ use std::ops::Range;
 use crate::accounts;
 use crate::error::{ConfigError, Rejection};
 use crate::error_messages::Problem;
-use crate::key_types::{Kind, Section, kind_in};
+use crate::key_types::{KeyType, Section, type_in};
 use crate::keys::{Keys, Value};
 use crate::machine::Machine;
 use crate::source_span::SourceSpan;
 
 /// The size of corosync's buffer for a line, which includes the line break and a NUL.
 const LINE_BUFFER: usize = 512;
-/// The size of its buffer for the name of a key, which includes a NUL.
+/// The size of corosync's buffer for the full name of a key, which includes a NUL.
 const KEY_BUFFER: usize = 255;
 
-/// A part of a line: its number from 0, and the bytes.
-type Place = (usize, Range<usize>);
+/// The part of a line at which an error points.
+#[derive(Clone, Debug, Default)]
+struct Place {
+    /// The line's index in the file, counted from 0.
+    line_index: usize,
+    /// The offsets of the marked bytes in the line.
+    range: Range<usize>,
+}
 
-/// The keys of a file, and the places for errors that are found later.
+/// The result of parsing a corosync.conf: its cmap keys, and where they stand in the file, so that
+/// later checks can point at a line.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Parsed {
     pub(super) keys: Keys,
-    /// Values that corosync refuses. Their keys are missing.
+    /// The errors in single keys and values, which did not prevent reading the other lines. A
+    /// refused value is either missing from `keys` or stored there as text.
     pub(super) errors: Vec<ConfigError>,
-    /// The place of each key and section.
+    /// The place in the file of each key and section, by cmap name.
     places: BTreeMap<String, Place>,
-    /// Every line with a key, in the order of the file.
-    pub(super) entries: Vec<Entry>,
+    /// Every `name: value` line in the order of the file, including lines that a later line
+    /// overrides.
+    pub(super) settings: Vec<Setting>,
 }
 
-/// A line with a key.
+/// One `name: value` line of corosync.conf.
 #[derive(Clone, Debug)]
-pub(super) struct Entry {
-    /// The sections around it and its name: `nodelist.node.name`.
+pub(super) struct Setting {
+    /// The names of the enclosing sections and of the key, without the numbers that cmap inserts:
+    /// `nodelist.node.name`.
     pub(super) path: String,
-    /// Tells sections of the same name apart: the position of a node, the line of another section that can be repeated, or 0.
+    /// Tells repeated sections apart. In a node, this is the node's position in the node list. In
+    /// an interface or logger section, it is the index of the section's first line. In `member` and
+    /// `uidgid`, where keys may be repeated, it is the index of the setting's own line. Otherwise
+    /// 0.
     pub(super) instance: usize,
-    /// From 1.
+    /// The line number, counted from 1.
     pub(super) line: usize,
     pub(super) value: String,
 }
 
 impl Parsed {
-    /// The line of a key or section, from 1.
+    /// Returns the number of the line that has this key or section, counted from 1. `key` is either
+    /// a name in cmap, or a path without numbers such as `nodelist.node.name`.
     pub(super) fn line_of(&self, key: &str) -> Option<usize> {
-        let entry = || self.entries.iter().find(|entry| entry.path == key);
-        let place = self.places.get(key).map(|(line, _)| line + 1);
-        place.or_else(|| Some(entry()?.line))
+        let setting = || self.settings.iter().find(|setting| setting.path == key);
+        let place = self.places.get(key).map(|place| place.line_index + 1);
+        place.or_else(|| Some(setting()?.line))
     }
 
-    /// The place of a key; of the section around it if it is missing.
+    /// Returns the place of a cmap key in the file. For a missing key, returns the place of the
+    /// nearest enclosing section, or else the start of the file.
     pub(super) fn place_of(&self, file: &str, text: &[u8], key: &str) -> SourceSpan {
         let mut name = key;
         loop {
@@ -61,21 +103,20 @@ impl Parsed {
             }
             match name.rsplit_once('.') {
                 Some((outer, _)) => name = outer,
-                None => return span(file, text, &(0, 0..0)),
+                None => return span(file, text, &Place::default()),
             }
         }
     }
 }
 
-fn span(file: &str, text: &[u8], (line, range): &Place) -> SourceSpan {
-    let content = text
-        .split(|byte| *byte == b'\n')
-        .nth(*line)
-        .unwrap_or_default();
-    SourceSpan::of_bytes(file, line + 1, content, range.clone())
+fn span(file: &str, text: &[u8], place: &Place) -> SourceSpan {
+    let mut lines = text.split(|byte| *byte == b'\n');
+    let content = lines.nth(place.line_index).unwrap_or_default();
+    SourceSpan::of_bytes(file, place.line_index + 1, content, place.range.clone())
 }
 
-struct Open {
+/// A section whose closing brace the parser has not reached yet.
+struct OpenSection {
     path: String,
     section: Section,
     place: Place,
@@ -84,15 +125,21 @@ struct Open {
 struct Parser<'a> {
     machine: &'a Machine,
     parsed: Parsed,
-    open: Vec<Open>,
+    /// The sections around the current line, with the innermost section last.
+    open: Vec<OpenSection>,
+    /// The position in the node list of the current or next section `node`.
     node_position: usize,
-    /// Keys of an interface or of logging, whose full names are known at the end of the section.
+    /// The keys of the current interface or logger section. They are held back because their names
+    /// in cmap depend on `linknumber`, `subsys` or `name`, which may come later in the section.
     items: Vec<(String, Value)>,
+    /// The values of `memberaddr` in the current interface section, with the latest value first.
     members: Vec<Value>,
 }
 
-/// Reads the keys of a file. Fails if a line or section can't be read, because the checks would miss
-/// its keys.
+/// Parses the text of a corosync.conf into cmap keys. Errors refer to the text by the name `file`.
+///
+/// Fails on a syntax error or after too many errors, because later checks would miss the keys of
+/// the unread lines. Errors in single values are returned in [`Parsed::errors`] instead.
 pub(super) fn parse(machine: &Machine, file: &str, text: &[u8]) -> Result<Parsed, ConfigError> {
     let mut parser = Parser {
         machine,
@@ -103,30 +150,30 @@ pub(super) fn parse(machine: &Machine, file: &str, text: &[u8]) -> Result<Parsed
         members: Vec::new(),
     };
     let mut is_readable = true;
-    let mut add = |parser: &mut Parser<'_>, rejection: Rejection, place: &Place| {
-        let follows = !is_readable && rejection.problem.may_follow_syntax();
-        is_readable &= !rejection.problem.is_syntax();
-        if !follows {
+    let mut report = |parser: &mut Parser<'_>, rejection: Rejection, place: &Place| {
+        let is_consequence = !is_readable && rejection.problem.may_follow_syntax_error();
+        is_readable &= !rejection.problem.is_syntax_error();
+        if !is_consequence {
             let error = rejection.into_error(Some(span(file, text, place)));
             parser.parsed.errors.push(error);
         }
     };
-    let mut rejections = 0;
+    let mut failed_lines = 0;
     let lines = text.split_inclusive(|byte| *byte == b'\n');
-    for (number, line) in lines.enumerate() {
-        if let Err((rejection, place)) = parser.line(number, line) {
-            add(&mut parser, rejection, &place);
-            rejections += 1;
+    for (index, line) in lines.enumerate() {
+        if let Err((rejection, place)) = parser.parse_line(index, line) {
+            report(&mut parser, rejection, &place);
+            failed_lines += 1;
         }
-        if rejections == crate::MAX_ERRORS {
-            // The keys of the other lines are missing.
+        if failed_lines == crate::MAX_ERRORS {
+            // Give up. Later checks must not run, because the keys of the unread lines are missing.
             return ConfigError::join(std::mem::take(&mut parser.parsed.errors))
                 .map_or(Ok(parser.parsed), Err);
         }
     }
     if let Some(open) = parser.open.pop() {
         let rejection = Rejection::new(Problem::MissingClosing, []);
-        add(&mut parser, rejection, &open.place);
+        report(&mut parser, rejection, &open.place);
     }
     let mut parsed = parser.parsed;
     if !is_readable {
@@ -141,47 +188,55 @@ fn is_blank(byte: u8) -> bool {
     matches!(byte, b' ' | b'\t')
 }
 
-/// The range without blanks around it; of a name also without `:` and `{` at the end, except for its
-/// first byte.
-fn trim(line: &[u8], range: Range<usize>, name: bool) -> Range<usize> {
+/// Returns `range` without the blanks that `line` has at both ends of the range. With `is_name`,
+/// trailing `:` and `{` are removed too. The first byte that is not blank always stays.
+fn trim(line: &[u8], range: Range<usize>, is_name: bool) -> Range<usize> {
     let text = &line[range.clone()];
     let blanks = text.iter().take_while(|byte| is_blank(**byte)).count();
     let start = range.start + blanks;
     let mut end = range.end;
-    let removed = |byte| is_blank(byte) || name && matches!(byte, b':' | b'{');
+    let removed = |byte| is_blank(byte) || is_name && matches!(byte, b':' | b'{');
     while end > start + 1 && removed(line[end - 1]) {
         end -= 1;
     }
     start..end
 }
 
+/// Returns the part of a line that corosync reads, without the line break and trailing blanks. If
+/// corosync finds the line too long, returns the range of bytes for the error to point at.
+fn line_content(mut line: &[u8]) -> Result<&[u8], Range<usize>> {
+    // corosync reads one buffer at a time, and skips a buffer that begins with a NUL.
+    while line.len() >= LINE_BUFFER - 1 && line[0] == 0 {
+        line = &line[LINE_BUFFER - 1..];
+    }
+    let complete = line.ends_with(b"\n");
+    // corosync treats the line as a C string. If a NUL hides the line break, corosync concludes
+    // that the line did not fit into the buffer.
+    let text = line.split(|byte| *byte == 0).next().unwrap_or_default();
+    let too_long = line.len() >= LINE_BUFFER || line.len() == LINE_BUFFER - 1 && !complete;
+    if too_long || !text.is_empty() && complete && text.len() < line.len() {
+        return Err(text.len().min(LINE_BUFFER - 2)..text.len());
+    }
+    let text = text.strip_suffix(b"\n").unwrap_or(text);
+    let text = text.strip_suffix(b"\r").unwrap_or(text);
+    let end = text.iter().rposition(|byte| !is_blank(*byte));
+    Ok(&text[..end.map_or(0, |last| last + 1)])
+}
+
 impl Parser<'_> {
-    fn line(&mut self, number: usize, mut line: &[u8]) -> Result<(), (Rejection, Place)> {
-        // corosync reads a buffer at a time, and skips one that begins with a NUL.
-        while line.len() >= LINE_BUFFER - 1 && line[0] == 0 {
-            line = &line[LINE_BUFFER - 1..];
-        }
-        let fail = |problem, range| Err((Rejection::new(problem, []), (number, range)));
-        let complete = line.ends_with(b"\n");
-        // corosync sees the end of a line at a NUL.
-        let text = line.split(|byte| *byte == 0).next().unwrap_or_default();
-        let too_long = line.len() >= LINE_BUFFER || line.len() == LINE_BUFFER - 1 && !complete;
-        if too_long || !text.is_empty() && complete && text.len() < line.len() {
-            return fail(
-                Problem::LineTooLong,
-                text.len().min(LINE_BUFFER - 2)..text.len(),
-            );
-        }
-        let text = text.strip_suffix(b"\n").unwrap_or(text);
-        let text = text.strip_suffix(b"\r").unwrap_or(text);
-        let end = text.iter().rposition(|byte| !is_blank(*byte));
-        let text = &text[..end.map_or(0, |last| last + 1)];
+    /// Parses one line, including its line break. As in corosync, a `{` anywhere in the line opens
+    /// a section, and a `}` closes a section only if the line has neither `{` nor `:`.
+    fn parse_line(&mut self, line_index: usize, line: &[u8]) -> Result<(), (Rejection, Place)> {
+        let place = |range| Place { line_index, range };
+        let error = |problem, range| (Rejection::new(problem, []), place(range));
+        let text = line_content(line).map_err(|excess| error(Problem::LineTooLong, excess))?;
         let all = trim(text, 0..text.len(), false);
         if all.is_empty() || text[all.start] == b'#' {
             return Ok(());
         }
         let find = |wanted| text.iter().position(|byte| *byte == wanted);
-        // The name before a separator, which stays a part of it if blanks follow, and the rest.
+        // Splits the line at a separator into a name and the rest. If blanks follow the separator,
+        // corosync leaves the separator in the name, from which `trim` then removes it.
         let split = |at: usize| {
             let rest = trim(text, at + 1..text.len(), false);
             let name = trim(text, 0..rest.start - 1, true);
@@ -190,41 +245,39 @@ impl Parser<'_> {
         let string = |range: Range<usize>| String::from_utf8_lossy(&text[range]).into_owned();
         let (result, range) = if let Some(at) = find(b'{') {
             let (name, rest) = split(at);
-            let place = (number, name.clone());
-            let section = self.section(&string(name.clone()), place);
+            // Open the section even if the line is invalid, so that its closing brace still has a
+            // match.
+            let section = self.open_section(&string(name.clone()), place(name.clone()));
             if name.is_empty() {
-                return fail(Problem::SectionWithoutName, all);
+                return Err(error(Problem::SectionWithoutName, all));
             }
             if !rest.is_empty() {
-                return fail(Problem::TextAfterOpening, rest);
+                return Err(error(Problem::TextAfterOpening, rest));
             }
             (section, name)
         } else if let Some(at) = find(b':') {
             let (name, value) = split(at);
             let range = if value.is_empty() { all } else { value.clone() };
-            let place = (number, range.clone());
-            let result = self.item(&string(name.clone()), &text[value], place);
-            let names_key = |rejection: &Rejection| {
-                matches!(
-                    rejection.problem,
-                    Problem::KeyName | Problem::KeyPathTooLong
-                )
-            };
-            let is_name = result.as_ref().is_err_and(names_key);
+            let result = self.add_key(&string(name.clone()), &text[value], place(range.clone()));
+            // An error points at the value, unless the name is what is wrong.
+            let problem = result.as_ref().err().map(|rejection| rejection.problem);
+            let is_name = matches!(problem, Some(Problem::KeyName | Problem::KeyPathTooLong));
             (result, if is_name { name } else { range })
         } else if find(b'}').is_some() {
-            let closed = self.close();
+            let closed = self.close_section();
             if text[all.clone()] != *b"}" {
-                return fail(Problem::TextAroundClosing, all);
+                return Err(error(Problem::TextAroundClosing, all));
             }
             (closed, all)
         } else {
-            return fail(Problem::UnknownLine, all);
+            return Err(error(Problem::UnknownLine, all));
         };
-        result.map_err(|rejection| (rejection, (number, range)))
+        result.map_err(|rejection| (rejection, place(range)))
     }
 
-    fn path(&self, name: &str, too_long: Problem) -> Result<String, Rejection> {
+    /// Returns the path of `name` inside the open sections. Fails with `too_long` if the path does
+    /// not fit into corosync's buffer.
+    fn full_path(&self, name: &str, too_long: Problem) -> Result<String, Rejection> {
         let outer = self.open.last().map_or("", |open| &open.path);
         if outer.len() + name.len() + 1 >= KEY_BUFFER {
             return Err(Rejection::new(too_long, []));
@@ -235,6 +288,7 @@ impl Parser<'_> {
         })
     }
 
+    /// Stores a cmap key, and remembers the key's place for later errors.
     fn set(&mut self, key: &str, value: Value, place: Option<&Place>) -> Result<(), Rejection> {
         let result = self.parsed.keys.set(key, value);
         result.map_err(|_| Rejection::new(Problem::KeyName, [key.to_owned()]))?;
@@ -244,27 +298,29 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Sets a key. A wrong value is kept as text, so that the key is not missing.
-    fn typed(
+    /// Converts `text` to the key's type and stores the key. An invalid value is an error, but is
+    /// still stored as text, so that later checks do not report the key as missing.
+    fn set_typed(
         &mut self,
         key: &str,
-        kind: Kind,
+        key_type: KeyType,
         text: &[u8],
         place: &Place,
     ) -> Result<(), Rejection> {
-        let value = kind.read(key, text);
+        let value = key_type.read(key, text);
         let kept = value.clone().unwrap_or_else(|_| Value::text(text));
         self.set(key, kept, Some(place))?;
         value.map(|_| ())
     }
 
-    fn section(&mut self, name: &str, place: Place) -> Result<(), Rejection> {
+    fn open_section(&mut self, name: &str, place: Place) -> Result<(), Rejection> {
         let outer = self.open.last().map_or(Section::Plain, |open| open.section);
-        let path = match self.path(name, Problem::SectionPathTooLong) {
+        let path = match self.full_path(name, Problem::SectionPathTooLong) {
             Ok(path) => path,
             Err(rejection) => {
+                // Still open a section, so that its closing brace has a match.
                 let path = self.open.last().map_or("", |open| &open.path).to_owned();
-                self.open.push(Open {
+                self.open.push(OpenSection {
                     path,
                     section: outer,
                     place,
@@ -286,7 +342,7 @@ impl Parser<'_> {
             _ => path.clone(),
         };
         self.parsed.places.entry(named).or_insert(place.clone());
-        self.open.push(Open {
+        self.open.push(OpenSection {
             path,
             section,
             place,
@@ -294,8 +350,10 @@ impl Parser<'_> {
         Ok(())
     }
 
-    fn item(&mut self, name: &str, text: &[u8], place: Place) -> Result<(), Rejection> {
-        let path = self.path(name, Problem::KeyPathTooLong)?;
+    /// Handles a `name: value` line. The enclosing section decides the key's type and name in cmap,
+    /// and whether the key is held back until the section closes.
+    fn add_key(&mut self, name: &str, text: &[u8], place: Place) -> Result<(), Rejection> {
+        let path = self.full_path(name, Problem::KeyPathTooLong)?;
         let (section, outer) = match self.open.last() {
             Some(open) => (open.section, &open.path[..]),
             None => (Section::Plain, ""),
@@ -303,15 +361,15 @@ impl Parser<'_> {
         let instance = match (section, self.open.last()) {
             (Section::Node, _) => self.node_position,
             (Section::Interface | Section::Logger | Section::LoggingDaemon, Some(open)) => {
-                open.place.0
+                open.place.line_index
             }
-            (Section::Member | Section::Uidgid, _) => place.0,
+            (Section::Member | Section::Uidgid, _) => place.line_index,
             _ => 0,
         };
-        self.parsed.entries.push(Entry {
+        self.parsed.settings.push(Setting {
             path: path.clone(),
             instance,
-            line: place.0 + 1,
+            line: place.line_index + 1,
             value: String::from_utf8_lossy(text).into_owned(),
         });
         let value = || Value::text(text);
@@ -319,18 +377,21 @@ impl Parser<'_> {
             Section::Node => {
                 let mut key = format!("nodelist.node.{}.{name}", self.node_position);
                 key.truncate(KEY_BUFFER - 1);
-                self.typed(&key, kind_in(section, name), text, &place)
+                self.set_typed(&key, type_in(section, name), text, &place)
             }
             Section::Interface => {
-                let kind = kind_in(section, name);
-                let of_link = matches!(
+                let key_type = type_in(section, name);
+                let is_per_link = matches!(
                     name,
                     "bindnetaddr" | "mcastaddr" | "broadcast" | "knet_transport"
                 );
-                if outer != "totem.interface" || kind == Kind::Str && !of_link {
+                // Keys that corosync does not know as options of a link are stored without a link
+                // number.
+                if outer != "totem.interface" || key_type == KeyType::Str && !is_per_link {
                     return self.set(&path, value(), Some(&place));
                 }
-                self.items.push((name.to_owned(), kind.read(&path, text)?));
+                self.items
+                    .push((name.to_owned(), key_type.read(&path, text)?));
                 self.parsed.places.insert(path, place);
                 Ok(())
             }
@@ -344,24 +405,26 @@ impl Parser<'_> {
                 self.items.push((name.to_owned(), value()));
                 Ok(())
             }
-            Section::Uidgid => self.account(name, text, &place),
+            Section::Uidgid => self.add_account(name, text, &place),
             Section::Resources | Section::ResourceLimits => {
-                let value = kind_in(section, name).read(&path, text)?;
+                let value = type_in(section, name).read(&path, text)?;
                 self.set(&path, value, Some(&place))
             }
             _ => {
-                // A key of a section inside is a string.
-                let kind = match Section::Plain.enter(outer) == section {
-                    true => kind_in(section, name),
-                    false => Kind::Str,
+                // A key in an unknown subsection is a string, whatever its name.
+                let key_type = if Section::Plain.enter(outer) == section {
+                    type_in(section, name)
+                } else {
+                    KeyType::Str
                 };
-                self.typed(&path, kind, text, &place)
+                self.set_typed(&path, key_type, text, &place)
             }
         }
     }
 
-    /// `uid` or `gid`, by number or name.
-    fn account(&mut self, name: &str, text: &[u8], place: &Place) -> Result<(), Rejection> {
+    /// Handles a key of the section `uidgid`, which must be `uid` or `gid`. The value is the number
+    /// or name of an account. If the file is for another machine, an unknown name is skipped.
+    fn add_account(&mut self, name: &str, text: &[u8], place: &Place) -> Result<(), Rejection> {
         let (find, problem): (fn(&str) -> Option<u32>, _) = match name {
             "uid" => (accounts::user, Problem::UnknownUser),
             "gid" => (accounts::group, Problem::UnknownGroup),
@@ -377,12 +440,13 @@ impl Parser<'_> {
         self.set(&key, Value::U8(1), Some(place))
     }
 
-    fn close(&mut self) -> Result<(), Rejection> {
+    /// Closes the innermost section, and stores the keys that were held back until its end.
+    fn close_section(&mut self) -> Result<(), Rejection> {
         let Some(open) = self.open.pop() else {
             return Err(Rejection::new(Problem::UnexpectedClosing, []));
         };
         match open.section {
-            // A section inside a node ends the node, too.
+            // As in corosync, the end of a subsection of a node also advances to the next position.
             Section::Node => self.node_position += 1,
             Section::Interface => return self.close_interface(),
             Section::Logger => {
@@ -404,16 +468,14 @@ impl Parser<'_> {
         Ok(())
     }
 
+    /// Stores the keys of an interface section below `totem.interface.N`, where N is the section's
+    /// last `linknumber`, or 0.
     fn close_interface(&mut self) -> Result<(), Rejection> {
-        let last = self
-            .items
-            .iter()
-            .rev()
-            .find(|(name, _)| name == "linknumber");
+        let last = self.items.iter().rfind(|(name, _)| name == "linknumber");
         let link = last.map_or("0".to_owned(), |(_, value)| value.to_string());
         let prefix = format!("totem.interface.{link}");
         for (name, value) in self.items.clone() {
-            // corosync keeps them as signed numbers, and a negative one is unset.
+            // corosync holds these values as signed numbers, and treats a negative number as unset.
             let unset = matches!(value, Value::U32(number) if i32::try_from(number).is_err());
             if name != "linknumber" && !unset {
                 let from = format!("totem.interface.{name}");
@@ -427,7 +489,8 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// The keys of the daemon `corosync` are keys of `logging` itself.
+    /// Stores the keys of a section `logging_daemon` below the names of its daemon and subsystem.
+    /// If the daemon is `corosync`, the keys count as keys of `logging` or `logger_subsys` instead.
     fn close_daemon(
         &mut self,
         daemon: &str,
@@ -456,7 +519,7 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Removes an item and returns its last value.
+    /// Removes all held-back keys with this name, and returns the value that came last in the file.
     fn take_item(&mut self, name: &str) -> Option<String> {
         let mut last = None;
         self.items.retain(|(other, value)| {
@@ -468,7 +531,8 @@ impl Parser<'_> {
         last
     }
 
-    /// Sets the keys of a logging section. The first of several values counts.
+    /// Stores the held-back keys of a logger section below `prefix`. `path` is the section's path
+    /// in the file. If a key is repeated, its first value counts.
     fn set_items(&mut self, prefix: &str, path: &str) -> Result<(), Rejection> {
         for (name, value) in std::mem::take(&mut self.items).into_iter().rev() {
             let place = self.parsed.places.get(&format!("{path}.{name}")).cloned();

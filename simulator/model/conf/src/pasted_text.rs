@@ -1,11 +1,18 @@
-//! Says what a text is that people paste or save in place of the bare corosync.conf.
+//! Improves the errors for a text that is not a plain corosync.conf.
+//!
+//! People paste the output of `pvecm status` in place of the file, copy the file together with a
+//! shell prompt or a forum's markup, or write a comment after a value. corosync reports only a
+//! syntax error or an invalid value then. This module recognizes these mistakes, and names them in
+//! the error.
 
 use crate::error::ConfigError;
 
+/// The end of an error message, which tells the user what to supply instead of a tool's output.
 const NEEDED: &str =
     "expected the file /etc/corosync/corosync.conf, on Proxmox /etc/pve/corosync.conf";
 
-/// Lines by which the output of a tool is known. pvecm prints that of corosync-quorumtool below its own.
+/// Headings that identify the output of a cluster tool, each with the tool's name. The first line
+/// of a text that matches decides, because pvecm prints corosync-quorumtool's output below its own.
 const HEADINGS: [(&str, &str); 7] = [
     ("Cluster information", "pvecm status"),
     ("Quorum information", "corosync-quorumtool or pvecm status"),
@@ -22,7 +29,8 @@ const HEADINGS: [(&str, &str); 7] = [
     ("Qdevice information", "corosync-qdevice-tool"),
 ];
 
-/// Rewords the errors that follow from the kind of the text. The output of a tool gets only one.
+/// Rewords the errors of a file that contains a tool's output, a shell prompt, markup or a trailing
+/// comment. For a tool's output, only the first error is kept.
 pub(super) fn explain(mut error: ConfigError, text: &[u8]) -> ConfigError {
     let text = String::from_utf8_lossy(text);
     let lines = Vec::from_iter(text.lines().map(str::trim));
@@ -43,9 +51,9 @@ pub(super) fn explain(mut error: ConfigError, text: &[u8]) -> ConfigError {
         else {
             return;
         };
-        if let Some(what) = wrapping(line) {
+        if let Some(what) = describe_stray_line(line) {
             error.reason = format!("this line is {what}, and no part of corosync.conf; remove it");
-        } else if has_remark(line) {
+        } else if has_trailing_comment(line) {
             error.reason += "; a comment needs a line of its own that begins with #";
         }
     };
@@ -54,8 +62,9 @@ pub(super) fn explain(mut error: ConfigError, text: &[u8]) -> ConfigError {
     error
 }
 
+/// Returns the name of the cluster tool that prints a line like this, if the line is recognized.
 fn tool_of(line: &str) -> Option<&'static str> {
-    // totem.token (u32) = 3000
+    // corosync-cmapctl prints lines such as "totem.token (u32) = 3000".
     let mut words = line.split(' ');
     if let (Some(key), Some(kind), Some("=")) = (words.next(), words.next(), words.next()) {
         if key.contains('.')
@@ -72,10 +81,11 @@ fn tool_of(line: &str) -> Option<&'static str> {
     heading.map(|(_, tool)| *tool)
 }
 
-/// What a line is that a terminal or a forum has put around the file.
-fn wrapping(line: &str) -> Option<&'static str> {
+/// Recognizes a line that was copied along with the file from a terminal or a forum, and returns a
+/// description such as "a shell prompt".
+fn describe_stray_line(line: &str) -> Option<&'static str> {
     let lower = line.to_lowercase();
-    // root@n1:~# cat, [root@n1 ~]$ cat, n1:~ # cat, $ cat
+    // Prompts look like "root@n1:~# cat", "[root@n1 ~]$ cat", "n1:~ # cat" or "$ cat".
     let before = line.split_once(['#', '$', '%']).map(|(before, _)| before);
     let is_prompt = before.is_some_and(|before| {
         let first = before.split(' ').next().unwrap_or_default();
@@ -96,8 +106,9 @@ fn wrapping(line: &str) -> Option<&'static str> {
     }
 }
 
-/// Whether something follows the content of a line that other formats take for a comment.
-pub(super) fn has_remark(line: &str) -> bool {
+/// Returns whether a line has something that other file formats treat as a comment, such as `# …`
+/// after a value or `// …`. corosync knows only comments that begin a line with `#`.
+pub(super) fn has_trailing_comment(line: &str) -> bool {
     let marks = ["#", " //", "\t//", " ;", " <-", " /*"];
     !line.starts_with('#')
         && (line.starts_with("//") || marks.iter().any(|mark| line.contains(mark)))

@@ -1,25 +1,33 @@
-//! The quorum device: what corosync-qdevice 3.0 refuses at its start, where its server is, and advice on it.
+//! Checks the section `quorum.device`, which configures the quorum device.
+//!
+//! corosync-qdevice runs on every node and asks a server, corosync-qnetd, which partition gets the
+//! device's votes. corosync does not validate most of these keys, so a cluster can start while its
+//! device exits at once or never reaches the server. This module finds the settings that
+//! corosync-qdevice 3.0 refuses, locates the server, and warns about dangerous settings.
 
 use std::net::IpAddr;
 
 use quorate_engine::{DeviceConfig, NodeId};
 
 use crate::ClusterConfig;
-use crate::addresses::is_local;
+use crate::addresses::is_host_only;
 use crate::advice::Advice;
 use crate::key_types::strtoll;
 use crate::machine::{IpVersion, is_host_name};
 use crate::nodelist::NodeConfig;
 use crate::quorum_config::quorum_config;
 
-/// A quorum device that runs.
+/// A quorum device whose configuration works: corosync-qdevice starts, and can reach its server.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Device {
-    /// The node on which its server runs; `None` for another machine.
+    /// The cluster node that also runs the server corosync-qnetd, or `None` if the server is
+    /// outside the cluster.
     pub server: Option<NodeId>,
-    /// The link in whose network that node has the server's address.
+    /// The link on which a cluster node has the server's address, or `None` if no node has that
+    /// address.
     pub server_link: Option<u8>,
-    /// Whether commands on the nodes take part in the server's decision.
+    /// Whether heuristics are active: commands that each node runs, and whose results influence the
+    /// server's decision.
     pub has_heuristics: bool,
 }
 
@@ -27,10 +35,12 @@ const HOST: &str = "quorum.device.net.host";
 const ALGORITHM: &str = "quorum.device.net.algorithm";
 const VOTES: &str = "quorum.device.votes";
 const MODE: &str = "quorum.device.heuristics.mode";
-/// With more commands, corosync-qdevice disables heuristics.
+/// The most heuristics commands (`exec_NAME`). With more commands, corosync-qdevice disables
+/// heuristics.
 const COMMANDS_MAX: usize = 32;
 
-/// Keys of `quorum.device` with numbers, and their ranges.
+/// The numeric keys of `quorum.device`, each with the lowest and the highest value that
+/// corosync-qdevice accepts.
 const RANGES: [(&str, i64, i64); 5] = [
     ("heuristics.timeout", 1000, 120_000),
     ("heuristics.sync_timeout", 1000, 120_000),
@@ -39,14 +49,16 @@ const RANGES: [(&str, i64, i64); 5] = [
     ("net.connect_timeout", 1000, 120_000),
 ];
 
-/// Keys that are on or off, and their third value.
+/// The keys of `quorum.device` that are on or off, each with the third value that the key accepts,
+/// if there is a third value.
 const SWITCHES: [(&str, Option<&str>); 3] = [
     ("heuristics.mode", Some("sync")),
     ("net.tls", Some("required")),
     ("net.keep_active_partition_tie_breaker", None),
 ];
 
-/// A switch as corosync-qdevice reads it.
+/// Parses a boolean value as corosync-qdevice does. Returns `None` if the text is neither on nor
+/// off.
 #[must_use]
 pub fn is_on(text: &str) -> Option<bool> {
     match &text.to_lowercase()[..] {
@@ -57,22 +69,27 @@ pub fn is_on(text: &str) -> Option<bool> {
 }
 
 impl ClusterConfig {
+    /// Returns votequorum's settings for the quorum device, or `None` if `quorum.device.model` is
+    /// missing or empty.
     fn device_config(&self) -> Option<DeviceConfig> {
         let device = quorum_config(&self.keys).device;
         device.filter(|device| !device.model.is_empty())
     }
 
-    /// Whether the file has a quorum device, even one that [does not run](Self::device).
+    /// Returns whether the file configures a quorum device, even if the device [does not
+    /// work](Self::device).
     #[must_use]
     pub fn has_device(&self) -> bool {
         self.keys.get("quorum.device.model").is_some()
     }
 
+    /// Returns the value of a key of any type as text.
     fn text(&self, key: &str) -> Option<String> {
         self.keys.get(key).map(ToString::to_string)
     }
 
-    /// The reasons why corosync-qdevice exits at its start; none without a device.
+    /// Returns the reasons why corosync-qdevice would exit at its start. The list is empty if the
+    /// device starts, or if no device is configured.
     #[must_use]
     pub fn device_refusals(&self) -> Vec<Advice> {
         let Some(device) = self.device_config() else {
@@ -83,7 +100,7 @@ impl ClusterConfig {
             let (key, reason) = ("quorum.device.model", "its only model is net");
             found.push(Advice::new(key, reason, "set it to net").sets(key, "net"));
         }
-        self.refuse_values(&mut found);
+        self.validate_device_values(&mut found);
         if self.text(HOST).is_none_or(|host| host.is_empty()) {
             let change = "set it to the host of corosync-qnetd";
             found.push(Advice::new(HOST, "it requires this key", change));
@@ -124,8 +141,10 @@ impl ClusterConfig {
         found
     }
 
-    fn refuse_values(&self, found: &mut Vec<Advice>) {
-        let mut examine = |name: &str, expected: String, is_valid: &dyn Fn(&str) -> bool| {
+    /// Adds advice to `found` for each key of `quorum.device` whose value corosync-qdevice can't
+    /// parse or finds out of range.
+    fn validate_device_values(&self, found: &mut Vec<Advice>) {
+        let mut validate = |name: &str, expected: String, is_valid: &dyn Fn(&str) -> bool| {
             let key = format!("quorum.device.{name}");
             if let Some(text) = self.text(&key).filter(|text| !is_valid(text)) {
                 let reason = format!("expected {expected}, found '{text}'");
@@ -136,47 +155,42 @@ impl ClusterConfig {
             strtoll(text.as_bytes()).is_some_and(|number| (min..=max).contains(&number))
         };
         for (name, min, max) in RANGES {
-            examine(name, format!("{min} to {max}"), &|text| {
+            validate(name, format!("{min} to {max}"), &|text| {
                 is_in(text, min, max)
             });
         }
         for (name, third) in SWITCHES {
             let expected =
                 third.map_or("on or off".to_owned(), |word| format!("on, off or {word}"));
-            examine(name, expected, &|text| {
+            validate(name, expected, &|text| {
                 is_on(text).is_some() || third.is_some_and(|word| word.eq_ignore_ascii_case(text))
             });
         }
-        examine("net.force_ip_version", "0, 4 or 6".to_owned(), &|text| {
+        validate("net.force_ip_version", "0, 4 or 6".to_owned(), &|text| {
             matches!(strtoll(text.as_bytes()), Some(0 | 4 | 6))
         });
-        examine(
+        validate(
             "net.tie_breaker",
             "lowest, highest or a node id".to_owned(),
             &|text| matches!(text, "lowest" | "highest") || is_in(text, 1, u32::MAX.into()),
         );
     }
 
-    /// An address with which the devices start, and never reach one server.
+    /// Returns a warning if the devices start, but can never reach a common server at
+    /// `quorum.device.net.host`.
     fn unreachable_server(&self) -> Option<Advice> {
         let host = self.text(HOST)?;
         let address = self.machine.listed_address(&host);
-        if host == "localhost" || address.is_some_and(is_local) {
+        if host == "localhost" || address.is_some_and(is_host_only) {
             let reason = format!("{host} is a loopback address: the nodes reach no common server");
-            return Some(Advice::new(
-                HOST,
-                reason,
-                "write the server's address in the network",
-            ));
+            let change = "write the server's address in the network";
+            return Some(Advice::new(HOST, reason, change));
         }
         if address.is_none() && !is_host_name(&host) {
             let reason =
                 format!("'{host}' is not a host name or address: no device finds the server");
-            return Some(Advice::new(
-                HOST,
-                reason,
-                "correct it, and write nothing else in the line",
-            ));
+            let change = "correct it, and write nothing else in the line";
+            return Some(Advice::new(HOST, reason, change));
         }
         let key = "quorum.device.net.force_ip_version";
         let other = if host.parse::<IpAddr>().ok()?.is_ipv4() {
@@ -189,11 +203,14 @@ impl ClusterConfig {
             .then(|| Advice::removal(key, reason, "remove it"))
     }
 
-    /// The quorum device; `None` if there is none, or if it does not run.
+    /// Returns the quorum device. Returns `None` if no device is configured, or if the device does
+    /// not start or can't reach its server.
     #[must_use]
     pub fn device(&self) -> Option<Device> {
-        self.device_config()
-            .filter(|_| self.device_refusals().is_empty() && self.unreachable_server().is_none())?;
+        self.device_config()?;
+        if !self.device_refusals().is_empty() || self.unreachable_server().is_some() {
+            return None;
+        }
         let host = self.text(HOST)?.to_lowercase();
         let versions = [IpVersion::PreferV4, IpVersion::PreferV6];
         let addresses = versions.map(|version| self.machine.resolve(&host, version));
@@ -202,7 +219,7 @@ impl ClusterConfig {
             let (link, _) = links.find(|(_, address)| addresses.contains(&Some(*address)))?;
             Some(link as u8)
         };
-        // A name with its domain and one without are the same machine.
+        // A host name with a domain and the same name without a domain mean the same machine.
         let is_named = |node: &NodeConfig| {
             let name = node.name.to_lowercase();
             let extends = |long: &str, short: &str| {
@@ -218,22 +235,26 @@ impl ClusterConfig {
             server: server.map(|node| node.id),
             server_link: server.and_then(link_of),
             has_heuristics: self.wants_heuristics()
-                && (1..=COMMANDS_MAX).contains(&self.commands()),
+                && (1..=COMMANDS_MAX).contains(&self.command_count()),
         })
     }
 
+    /// Returns whether `quorum.device.heuristics.mode` is set to anything but off.
     fn wants_heuristics(&self) -> bool {
         self.text(MODE)
             .is_some_and(|mode| is_on(&mode) != Some(false))
     }
 
-    fn commands(&self) -> usize {
+    /// Returns the number of heuristics commands, which are the keys
+    /// `quorum.device.heuristics.exec_NAME`.
+    fn command_count(&self) -> usize {
         let commands = self.keys.below("quorum.device.heuristics.exec_");
         commands
             .filter(|(name, _)| !name.is_empty() && !name.contains('.'))
             .count()
     }
 
+    /// Appends all warnings about the quorum device to `advice`.
     pub(super) fn advise_on_device(&self, advice: &mut Vec<Advice>) {
         let Some(device) = self.device_config() else {
             return;
@@ -244,15 +265,14 @@ impl ClusterConfig {
         if let Some(NodeConfig { name, .. }) = server {
             let reason =
                 format!("the server runs on {name}, whose loss takes the device's votes with it");
-            advice.push(Advice::new(
-                HOST,
-                reason,
-                "run corosync-qnetd on a machine outside of the cluster",
-            ));
+            let change = "run corosync-qnetd on a machine outside of the cluster";
+            advice.push(Advice::new(HOST, reason, change));
         }
         let timing = self.timing();
         let detected = (timing.token + timing.consensus).as_millis();
-        // corosync-qnetd gives a silent node up after 1.5 intervals of 80 % of the timeout.
+        // corosync-qnetd declares a silent node dead after 1.5 heartbeat intervals, each of which
+        // is 80 % of the timeout. The other nodes must wait at least that long for the device's
+        // vote.
         let given_up = u128::from(device.timeout) * 6 / 5;
         if detected + u128::from(device.sync_timeout) < given_up {
             let (key, least) = ("quorum.device.sync_timeout", given_up - detected);
@@ -262,11 +282,7 @@ impl ClusterConfig {
                 Advice::new(key, reason, format!("set it to at least {least}")).sets(key, least),
             );
         }
-        if self
-            .keys
-            .u8("quorum.wait_for_all")
-            .is_some_and(|on| on != 0)
-        {
+        if self.keys.u8("quorum.wait_for_all").unwrap_or(0) != 0 {
             advice.push(Advice::removal(
                 "quorum.wait_for_all",
                 "with a quorum device, a short loss of the device while a node is down stops the \
@@ -289,6 +305,8 @@ impl ClusterConfig {
         advice.extend(self.advise_on_heuristics());
     }
 
+    /// Warns if the server's algorithm does not suit the number of nodes or the device's votes, or
+    /// is not meant for production.
     fn advise_on_algorithm(&self, device: &DeviceConfig) -> Option<Advice> {
         let nodes = self.nodes.len();
         match self.text(ALGORITHM).as_deref() {
@@ -311,8 +329,10 @@ impl ClusterConfig {
         }
     }
 
+    /// Warns if heuristics have commands but no mode, or are on with no commands or too many
+    /// commands.
     fn advise_on_heuristics(&self) -> Option<Advice> {
-        match (self.keys.get(MODE), self.commands()) {
+        match (self.keys.get(MODE), self.command_count()) {
             (None, 1..) => {
                 let reason = "missing, so the commands of the heuristics never run";
                 Some(Advice::new(MODE, reason, "set it to on").sets(MODE, "on"))
@@ -327,7 +347,9 @@ impl ClusterConfig {
         }
     }
 
-    /// The price of lms, which an administrator may have chosen to pay.
+    /// Returns a note on the drawback of the algorithm lms (last man standing): while the server is
+    /// down, the cluster survives no loss of a node. This is no warning, because an administrator
+    /// may have accepted the drawback.
     pub(super) fn note_on_lms(&self) -> Option<Advice> {
         let (nodes, votes) = (self.nodes.len(), self.device_config()?.votes);
         let is_lms = self.text(ALGORITHM).as_deref() == Some("lms") && self.has_single_votes();

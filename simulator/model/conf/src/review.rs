@@ -1,33 +1,41 @@
-//! Everything that can be said about a file without simulating its cluster.
+//! Reviews a corosync.conf as a linter does: collects all errors, advice and notes that can be
+//! found without simulating the cluster.
+//!
+//! A file for corosync 2 that corosync 3 rejects is translated first, so that the review can still
+//! describe the file's cluster.
 
 use crate::ClusterConfig;
 use crate::advice::Advice;
 use crate::error::ConfigError;
 use crate::machine::Machine;
 use crate::parser::{self, Parsed};
-use crate::pasted_text::has_remark;
+use crate::pasted_text::has_trailing_comment;
 use crate::{deprecations, unused_keys, upgrade};
 
-/// The errors, advice and notes of a corosync.conf.
+/// The errors, advice and notes that a static check finds in a corosync.conf.
 #[derive(Clone, Debug)]
 pub struct Review {
-    /// Why corosync 3.1.7 does not start with the file.
+    /// The reasons why corosync 3.1.7 does not start with the file. The list is empty for a valid
+    /// file.
     pub errors: Vec<ConfigError>,
-    /// Whether the file is written for corosync 2.
+    /// Whether the file's settings show that it was written for corosync 2.
     pub is_for_corosync_2: bool,
-    /// The cluster of the file, or of `upgraded`.
+    /// The configuration of the file, or of its translation in `upgraded`. It is `None` if neither
+    /// is valid.
     pub config: Option<ClusterConfig>,
-    /// For a file that only corosync 2 runs: one for corosync 3 with the same nodes, quorum and timeouts.
+    /// The text of a file for corosync 3 with the same nodes, quorum and timeouts, if only corosync
+    /// 2 runs the reviewed file.
     pub upgraded: Option<String>,
-    /// Dangerous settings.
+    /// Warnings about settings that corosync accepts but that endanger the cluster.
     pub advice: Vec<Advice>,
-    /// What changes nothing about quorum or timing.
+    /// Less urgent remarks, mostly on settings that change nothing about quorum or timing.
     pub notes: Vec<Advice>,
     parsed: Parsed,
 }
 
 impl Review {
-    /// Reviews a file; `file` is its name in errors.
+    /// Reviews the text of a corosync.conf for `machine`. Errors refer to the text by the name
+    /// `file`.
     #[must_use]
     pub fn of(machine: &Machine, file: &str, text: &[u8]) -> Self {
         let (config, mut errors) = match ClusterConfig::parse_on(machine, file, text) {
@@ -55,65 +63,71 @@ impl Review {
             notes: Vec::new(),
             parsed,
         };
-        review.examine();
+        review.collect_advice();
         review
     }
 
-    fn examine(&mut self) {
-        for (advice, matters) in unused_keys::find(&self.parsed) {
-            match matters {
-                true => self.advise(advice),
-                false => self.note(advice),
+    /// Adds the advice and notes. Unused keys and trailing comments are reported even for an
+    /// invalid file.
+    fn collect_advice(&mut self) {
+        for unused in unused_keys::find(&self.parsed) {
+            if unused.is_serious {
+                self.advise(unused.advice);
+            } else {
+                self.note(unused.advice);
             }
         }
-        self.examine_remarks();
+        self.advise_on_trailing_comments();
         let Some(config) = self.config.clone() else {
             return;
         };
-        config
-            .advice()
-            .into_iter()
-            .for_each(|advice| self.advise(advice));
-        let notes = deprecations::notes(&self.parsed.keys, &self.parsed.entries);
+        for advice in config.advice() {
+            self.advise(advice);
+        }
+        let notes = deprecations::notes(&self.parsed.keys, &self.parsed.settings);
         for note in config.note_on_lms().into_iter().chain(notes) {
             self.note(note);
         }
     }
 
-    /// corosync accepts any text for many keys. With a remark, `secauth: on` is off.
-    fn examine_remarks(&mut self) {
+    /// Warns about values that end in a comment. corosync accepts any text for many keys and takes
+    /// the comment as part of the value, so `secauth: on # encrypt` turns encryption off.
+    fn advise_on_trailing_comments(&mut self) {
         let is_reported = |line| self.errors.iter().any(|error| error.line() == Some(line));
-        let entries = self.parsed.entries.iter().filter(|entry| {
-            let is_free_text = entry.path.contains(".exec_") || entry.path == "totem.key";
-            entry.value.contains([' ', '\t'])
-                && has_remark(&entry.value)
+        let settings = self.parsed.settings.iter().filter(|setting| {
+            let is_free_text = setting.path.contains(".exec_") || setting.path == "totem.key";
+            setting.value.contains([' ', '\t'])
+                && has_trailing_comment(&setting.value)
                 && !is_free_text
-                && !is_reported(entry.line)
+                && !is_reported(setting.line)
         });
-        let advice = entries.take(crate::MAX_ERRORS).map(|entry| Advice {
-            line: Some(entry.line),
+        let advice = settings.take(crate::MAX_ERRORS).map(|setting| Advice {
+            line: Some(setting.line),
             ..Advice::new(
-                &entry.path,
+                &setting.path,
                 "corosync takes the remark for a part of the value",
                 "a comment needs a line of its own that begins with #",
             )
         });
-        let mut advice = Vec::from_iter(advice);
-        self.advice.append(&mut advice);
+        self.advice.extend(advice);
     }
 
-    /// Adds advice, with its line and with the weaknesses that its fix brings.
+    /// Adds a warning to the review. Fills in the line of the warning's key, and the weaknesses
+    /// that its fix would introduce.
     pub fn advise(&mut self, mut advice: Advice) {
         advice.line = advice.line.or_else(|| self.parsed.line_of(&advice.key));
-        let is_followed = !advice.fix.is_empty() && self.advice.len() < crate::MAX_ERRORS;
-        if let Some(config) = self.config.as_ref().filter(|_| is_followed) {
-            advice.brings = brings(config, &advice);
+        // Trying a fix validates the whole configuration again, so limit how often that happens.
+        let tries_fix = !advice.fix.is_empty() && self.advice.len() < crate::MAX_ERRORS;
+        match &self.config {
+            Some(config) if tries_fix => advice.brings = new_weaknesses(config, &advice),
+            _ => {}
         }
         self.advice.push(advice);
     }
 
-    /// Says how the token timeout of `config` comes about. An upgraded file has the key `token` even
-    /// if the user's file lacks it.
+    /// Returns a sentence for users that says how the token timeout of `config` is calculated. If
+    /// only the translation for corosync 3 has the key `token`, the sentence names corosync 2's
+    /// default as the source.
     #[must_use]
     pub fn explain_token(&self, config: &ClusterConfig) -> String {
         if self.upgraded.is_some() && self.parsed.keys.get("totem.token").is_none() {
@@ -122,14 +136,16 @@ impl Review {
         config.explain_token()
     }
 
-    /// Adds a note, with its line.
+    /// Adds a note to the review, and fills in the line of the note's key.
     pub fn note(&mut self, mut note: Advice) {
         note.line = note.line.or_else(|| self.parsed.line_of(&note.key));
         self.notes.push(note);
     }
 }
 
-fn brings(config: &ClusterConfig, advice: &Advice) -> Vec<String> {
+/// Applies the fix of `advice` to a copy of `config`, and returns the warnings that only the fixed
+/// configuration gets. If corosync would refuse the fixed configuration, returns that error.
+fn new_weaknesses(config: &ClusterConfig, advice: &Advice) -> Vec<String> {
     let weaknesses = |config: &ClusterConfig| {
         let all = config.advice().into_iter().chain(config.note_on_lms());
         Vec::from_iter(all.map(|advice| format!("{}: {}", advice.key, advice.reason)))

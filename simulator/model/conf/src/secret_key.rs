@@ -1,13 +1,14 @@
 //! Removes the cluster's secret from a copy of corosync.conf that others will read.
 
-/// Every placeholder begins with this.
+/// The prefix of the text that replaces a secret key. It marks a key as already replaced.
 const PLACEHOLDER: &[u8] = b"placeholder-";
 
-/// Replaces each inline `totem.key` of a file, also one in a comment, by a placeholder.
+/// Returns a copy of a corosync.conf in which each value of `totem.key` is replaced by a
+/// placeholder, even in a comment.
 ///
-/// Corosync treats the result as it treats the file: a placeholder has the length of its key, and
-/// different keys get different placeholders. A placeholder stays as it is, so that it still equals
-/// that of the same key in another file.
+/// corosync treats the copy as it treats the original: a placeholder has the length of its key, and
+/// different keys get different placeholders. An existing placeholder stays as it is, so that it
+/// still equals the placeholder for the same key in another file.
 #[must_use]
 pub fn without_secret_key(file: &[u8]) -> Vec<u8> {
     let mut file = file.to_vec();
@@ -16,6 +17,7 @@ pub fn without_secret_key(file: &[u8]) -> Vec<u8> {
             continue;
         };
         let (name, value) = line.split_at_mut(colon);
+        // Skip comment signs, because a key that is commented out is still a secret.
         let name = name.rsplit(|byte| *byte == b'#').next().unwrap_or_default();
         if matches!(name.trim_ascii(), b"key" | b"totem.key") {
             let start = value.len() - value[1..].trim_ascii_start().len();
@@ -26,6 +28,7 @@ pub fn without_secret_key(file: &[u8]) -> Vec<u8> {
     file
 }
 
+/// Overwrites a secret key with [`PLACEHOLDER`], followed by the repeated digits of the key's hash.
 fn replace(key: &mut [u8]) {
     if key.starts_with(PLACEHOLDER) {
         return;

@@ -1,30 +1,31 @@
-//! Places in source files, and their display in errors.
+//! Locates an error in a source file, and shows the line with carets below the mistake.
 
 use std::fmt;
 
 use crate::escape;
 
-/// The most characters that an error shows on each side of its place.
-const SHOWN: usize = 512;
+/// The most characters of a long line that an error shows before the marked column, and the most
+/// characters that it marks. The whole excerpt is at most twice as long.
+const MAX_CONTEXT: usize = 512;
 
-/// A part of a line of a file.
+/// The part of a line in a source file at which an error points.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SourceSpan {
     /// The file's name as given by the user.
     pub file: String,
-    /// The line, from 1.
+    /// The line number, counted from 1.
     pub line: usize,
-    /// The column, from 1, in characters.
+    /// The column of the first marked character, counted in characters from 1.
     pub column: usize,
-    /// The number of characters, at least 1.
+    /// The number of marked characters, which is at least 1.
     pub width: usize,
-    /// The whole line.
+    /// The text of the whole line, without the line break.
     pub text: String,
 }
 
 impl SourceSpan {
-    /// The place of a byte range in a text. The range is cut at the end of its first line and at
-    /// the end of the text.
+    /// Locates a byte range in the whole text of a file. The range is cut off at the end of its
+    /// first line and at the end of the text.
     #[must_use]
     pub fn of_span(file: &str, text: &str, span: std::ops::Range<usize>) -> Self {
         let start = floor_char_boundary(text, span.start);
@@ -38,7 +39,8 @@ impl SourceSpan {
         Self::of_bytes(file, line, &text.as_bytes()[line_start..line_end], range)
     }
 
-    /// The place of a byte range in a line that is not necessarily UTF-8.
+    /// Locates a byte range in one line. `line` is the line's number, and `content` has the line's
+    /// bytes, which need not be UTF-8.
     #[must_use]
     pub fn of_bytes(
         file: &str,
@@ -60,10 +62,11 @@ impl SourceSpan {
         }
     }
 
-    /// The message with file, line, column and the source line, with carets below the place.
+    /// Formats an error message with the file, line and column, followed by the source line with
+    /// carets below the marked part:
     ///
     /// ```text
-    /// corosync.conf:3:14: not a number
+    /// corosync.conf:3:15: not a number
     ///   |
     /// 3 |     two_node: yes
     ///   |               ^^^
@@ -72,10 +75,15 @@ impl SourceSpan {
     pub fn render(&self, message: &dyn fmt::Display) -> String {
         let number = self.line.to_string();
         let gutter = " ".repeat(number.len());
-        // Of a long line only the part around the place.
-        let skipped = (self.column - 1).saturating_sub(SHOWN);
-        let text: String = self.text.chars().skip(skipped).take(2 * SHOWN).collect();
-        let width = self.width.min(SHOWN);
+        // Show only the part of a long line that surrounds the marked column.
+        let skipped = (self.column - 1).saturating_sub(MAX_CONTEXT);
+        let text: String = self
+            .text
+            .chars()
+            .skip(skipped)
+            .take(2 * MAX_CONTEXT)
+            .collect();
+        let width = self.width.min(MAX_CONTEXT);
         let marked = text.char_indices().nth(self.column - 1 - skipped);
         let (before, rest) = text.split_at(marked.map_or(text.len(), |(at, _)| at));
         // Tabs stay tabs to align the carets in any terminal.
@@ -93,6 +101,7 @@ impl fmt::Display for SourceSpan {
     }
 }
 
+/// Returns the highest offset up to `at` that is a character boundary of `text`.
 fn floor_char_boundary(text: &str, at: usize) -> usize {
     let mut at = at.min(text.len());
     while !text.is_char_boundary(at) {

@@ -1,75 +1,91 @@
-//! totem's parameters: their defaults, and those that follow from others (`totemconfig.c` of
-//! corosync 3.1.7).
+//! Computes the effective timeouts and other parameters of totem, corosync's membership protocol
+//! (`totemconfig.c` of corosync 3.1.7).
+//!
+//! Some defaults follow from other parameters, and the token timeout grows with the cluster. For
+//! five nodes and a file that sets nothing:
+//!
+//! ```text
+//! token            = 3000 + (5 - 2) * 650  = 4950 ms
+//! token_retransmit = 4950 / (4 + 0.2)      = 1178 ms
+//! hold             = 1178 * 0.8 - 10       =  932 ms
+//! consensus        = 4950 * 1.2            = 5940 ms
+//! ```
 
 use std::time::Duration;
 
 use crate::keys::{Keys, Value};
 
-/// The lowest timeout in milliseconds.
+/// The lowest value in milliseconds that corosync accepts for `totem.token` and most other
+/// timeouts.
 pub(super) const MIN_TIMEOUT: u32 = 30;
-/// The lowest `totem.hold` in milliseconds.
+/// The lowest value in milliseconds that corosync accepts for `totem.hold`.
 pub(super) const MIN_HOLD: u32 = 14;
 
-/// The value of a parameter that is unset.
+/// The rule for the default of a totem parameter. A parameter that is set to 0 also gets its
+/// default, except with `ZeroAllowed`.
 #[derive(Clone, Copy, Debug)]
-enum Default {
-    /// This one. 0 is the same as unset.
+enum Fallback {
+    /// The default is this constant.
     Fixed(u32),
-    /// 0.
-    Zero,
-    /// This one; 0 is a value.
-    OrZero(u32),
-    /// The token timeout divided by the number of retransmits.
+    /// The default is this constant, but a parameter that is set to 0 stays 0.
+    ZeroAllowed(u32),
+    /// The default is the token timeout, divided by the number of retransmits plus 0.2.
     TokenRetransmit,
-    /// 80 % of `token_retransmit`, less a tick of the clock.
+    /// The default is 80 % of `token_retransmit`, less a clock tick of 10 ms.
     Hold,
-    /// 1.2 times the token timeout.
+    /// The default is 1.2 times the token timeout.
     Consensus,
 }
 
-/// The parameters in the order in which corosync reads them.
-const PARAMETERS: [(&str, Default); 20] = [
-    ("token_retransmits_before_loss_const", Default::Fixed(4)),
-    ("token", Default::Fixed(3000)),
-    ("token_warning", Default::OrZero(75)),
-    ("max_network_delay", Default::Fixed(50)),
-    ("window_size", Default::Fixed(50)),
-    ("max_messages", Default::Fixed(17)),
-    ("miss_count_const", Default::Fixed(5)),
-    ("knet_pmtud_interval", Default::Fixed(30)),
-    ("knet_mtu", Default::Zero),
-    ("token_retransmit", Default::TokenRetransmit),
-    ("hold", Default::Hold),
-    ("join", Default::Fixed(50)),
-    ("consensus", Default::Consensus),
-    ("merge", Default::Fixed(200)),
-    ("downcheck", Default::Fixed(1000)),
-    ("fail_recv_const", Default::Fixed(2500)),
-    ("seqno_unchanged_const", Default::Fixed(30)),
-    ("send_join", Default::Zero),
-    ("heartbeat_failures_allowed", Default::Zero),
-    ("knet_compression_threshold", Default::Zero),
+/// The numeric keys of the section `totem` with their defaults, in the order in which corosync
+/// reads them. A default can depend only on parameters earlier in this list.
+const PARAMETERS: [(&str, Fallback); 20] = [
+    ("token_retransmits_before_loss_const", Fallback::Fixed(4)),
+    ("token", Fallback::Fixed(3000)),
+    ("token_warning", Fallback::ZeroAllowed(75)),
+    ("max_network_delay", Fallback::Fixed(50)),
+    ("window_size", Fallback::Fixed(50)),
+    ("max_messages", Fallback::Fixed(17)),
+    ("miss_count_const", Fallback::Fixed(5)),
+    ("knet_pmtud_interval", Fallback::Fixed(30)),
+    ("knet_mtu", Fallback::Fixed(0)),
+    ("token_retransmit", Fallback::TokenRetransmit),
+    ("hold", Fallback::Hold),
+    ("join", Fallback::Fixed(50)),
+    ("consensus", Fallback::Consensus),
+    ("merge", Fallback::Fixed(200)),
+    ("downcheck", Fallback::Fixed(1000)),
+    ("fail_recv_const", Fallback::Fixed(2500)),
+    ("seqno_unchanged_const", Fallback::Fixed(30)),
+    ("send_join", Fallback::Fixed(0)),
+    ("heartbeat_failures_allowed", Fallback::Fixed(0)),
+    ("knet_compression_threshold", Fallback::Fixed(0)),
 ];
 
-/// The default of `totem.token_coefficient`: milliseconds for each node beyond two.
+/// The default of `totem.token_coefficient`: the milliseconds that each node beyond two adds to the
+/// token timeout.
 const TOKEN_COEFFICIENT: u32 = 650;
 
-/// totem's parameters.
+/// The effective values of the timeouts and other tunable keys of the section `totem`, with
+/// defaults filled in.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Parameters {
-    /// In the order of [`PARAMETERS`].
+    /// The value of each entry of [`PARAMETERS`], at the entry's index.
     values: [u32; PARAMETERS.len()],
+    /// The switches and compression settings, by name. They are only needed for
+    /// `runtime.config.totem.*`.
     others: [(&'static str, Value); 4],
 }
 
-impl std::default::Default for Parameters {
+impl Default for Parameters {
     fn default() -> Self {
         Self::read(&Keys::default(), 0)
     }
 }
 
 impl Parameters {
-    /// Reads the parameters of a cluster with this number of nodes on link 0.
+    /// Reads totem's parameters from cmap keys. `nodes` is the number of nodes on link 0, with
+    /// which the token timeout grows.
     pub(super) fn read(keys: &Keys, nodes: usize) -> Self {
         let flag = |name: &str, default| {
             let value = match keys.str(&format!("totem.{name}")) {
@@ -99,22 +115,19 @@ impl Parameters {
         for (index, (name, default)) in PARAMETERS.into_iter().enumerate() {
             let set = keys.u32(&format!("totem.{name}"));
             let get = |name| f64::from(parameters.get(name));
-            let value = match default {
-                Default::OrZero(default) => set.unwrap_or(default),
-                _ => set
-                    .filter(|&value| value != 0)
-                    .unwrap_or_else(|| match default {
-                        Default::Fixed(value) | Default::OrZero(value) => value,
-                        Default::Zero => 0,
-                        Default::TokenRetransmit => {
-                            let times = get("token_retransmits_before_loss_const");
-                            truncate(get("token") / (times + 0.2))
-                        }
-                        Default::Hold => truncate(get("token_retransmit") * 0.8 - 10.0),
-                        Default::Consensus => truncate(f64::from((1.2 * get("token")) as f32)),
-                    }),
+            let value = match (set, default) {
+                (Some(0), Fallback::ZeroAllowed(_)) => 0,
+                (Some(value @ 1..), _) => value,
+                (_, Fallback::Fixed(value) | Fallback::ZeroAllowed(value)) => value,
+                (_, Fallback::TokenRetransmit) => {
+                    let times = get("token_retransmits_before_loss_const");
+                    truncate(get("token") / (times + 0.2))
+                }
+                (_, Fallback::Hold) => truncate(get("token_retransmit") * 0.8 - 10.0),
+                (_, Fallback::Consensus) => truncate(f64::from((1.2 * get("token")) as f32)),
             };
             parameters.values[index] = value;
+            // The defaults that follow are derived from the token timeout including this addition.
             if name == "token" {
                 let coefficient = keys.u32("totem.token_coefficient");
                 let more = u32::try_from(nodes.saturating_sub(2)).unwrap_or(u32::MAX);
@@ -125,13 +138,15 @@ impl Parameters {
         parameters
     }
 
-    /// The value of `totem.NAME`.
+    /// Returns the effective value of `totem.NAME`, or 0 if [`PARAMETERS`] does not list the name.
     pub(super) fn get(&self, name: &str) -> u32 {
         let index = PARAMETERS.iter().position(|(other, _)| *other == name);
         index.map_or(0, |index| self.values[index])
     }
 
-    /// Says in a sentence how the token timeout follows from the keys and the number of nodes.
+    /// Returns a sentence for users that says how the token timeout follows from the keys and the
+    /// number of nodes. `origin` names the source of the base timeout, for example "the default of
+    /// token".
     pub(super) fn explain_token(&self, keys: &Keys, origin: &str) -> String {
         let token = self.get("token");
         let base = Self::read(keys, 0).get("token");
@@ -148,7 +163,8 @@ impl Parameters {
         format!("the token timeout is {token} ms: {base} ms from {origin}, {addition}")
     }
 
-    /// `runtime.config.totem.*`.
+    /// Returns the parameters as the cmap keys `runtime.config.totem.*`, in which corosync
+    /// publishes them.
     pub(super) fn runtime_keys(&self) -> Vec<(String, Value)> {
         let numbers = PARAMETERS.iter().zip(self.values);
         let numbers = numbers.map(|((name, _), value)| (*name, Value::U32(value)));
@@ -158,7 +174,8 @@ impl Parameters {
     }
 }
 
-/// Converts a number as C does on x86: one that is out of range becomes the lowest.
+/// Converts a floating-point number as C's cast to `int` does on x86, where a number that is out of
+/// range becomes `i32::MIN`. Returns the resulting bits as an unsigned number.
 fn truncate(number: f64) -> u32 {
     let range = f64::from(i32::MIN)..=f64::from(i32::MAX);
     let number = if range.contains(&number) {
@@ -169,19 +186,24 @@ fn truncate(number: f64) -> u32 {
     number as u32
 }
 
-/// totem's timeouts.
+/// The effective timeouts of totem, the protocol by which corosync's nodes pass a token around
+/// their ring and agree on the membership.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Timing {
-    /// Token timeout: `totem.token` (3000 ms), plus `totem.token_coefficient` (650 ms) for each
-    /// node beyond two.
+    /// How long a node waits for the token before it declares a failure: `totem.token` (3000 ms by
+    /// default), plus `totem.token_coefficient` (650 ms) for each node beyond two.
     pub token: Duration,
-    /// Consensus timeout: `totem.consensus`, or 1.2 times the token timeout.
+    /// How long the nodes wait to agree on a new membership: `totem.consensus`, by default 1.2
+    /// times the token timeout.
     pub consensus: Duration,
-    /// Merge detection interval: `totem.merge` (200 ms).
+    /// The interval at which a ring looks for other partitions to merge with: `totem.merge`, by
+    /// default 200 ms.
     pub merge: Duration,
-    /// Join timeout: `totem.join` (50 ms).
+    /// How long a node waits for join messages while a membership forms: `totem.join`, by default
+    /// 50 ms.
     pub join: Duration,
-    /// How long the token of an idle ring waits: `totem.hold`.
+    /// How long the token is held before it is passed on while the ring has no messages:
+    /// `totem.hold`.
     pub hold: Duration,
 }
 

@@ -1,142 +1,171 @@
-//! Keys without effect, and the keys that were probably meant.
+//! Finds the keys of a corosync.conf that have no effect, and suggests the keys that were probably
+//! meant.
+//!
+//! corosync silently accepts unknown keys, so a typo such as `two_nodes: 1` goes unnoticed until a
+//! node fails. A key also has no effect if it is repeated, or if the option that it belongs to is
+//! off.
 
 use std::collections::BTreeMap;
 
 use crate::advice::Advice;
-use crate::known_keys::{all, matters, older};
-use crate::parser::{Entry, Parsed};
+use crate::known_keys::{self, affects_quorum_or_timing};
+use crate::parser::{Parsed, Setting};
 
-/// Each key without effect, and whether it was meant to change quorum or timing.
-pub(super) fn find(parsed: &Parsed) -> Vec<(Advice, bool)> {
+/// The search for unused keys stops after this number of results.
+const MAX_UNUSED_KEYS: usize = crate::MAX_ERRORS * 10;
+
+/// A line of corosync.conf that has no effect.
+pub(super) struct UnusedKey {
+    pub(super) advice: Advice,
+    /// Whether the line was meant to change quorum or timing, so that it deserves a warning and not
+    /// just a note.
+    pub(super) is_serious: bool,
+}
+
+/// Returns the settings of a file that have no effect because they are unknown, repeated or
+/// ignored.
+pub(super) fn find(parsed: &Parsed) -> Vec<UnusedKey> {
     let mut found = Vec::new();
-    let mut seen: BTreeMap<(&str, usize), &Entry> = BTreeMap::new();
-    let known = Vec::from_iter(all());
-    for entry in &parsed.entries {
-        let before = seen.insert((&entry.path, entry.instance), entry);
-        let finding = match (matters(&entry.path), before) {
-            (None, _) => Some(at(entry, unknown(entry, &known))),
-            (Some(matters), Some(before)) => Some(repeated(before, entry, matters)),
-            (Some(_), None) => overruled(entry, parsed).map(|finding| at(entry, finding)),
-        };
-        found.extend(finding);
-        if found.len() == crate::MAX_ERRORS * 10 {
+    let mut seen: BTreeMap<(&str, usize), &Setting> = BTreeMap::new();
+    let known = Vec::from_iter(known_keys::all());
+    for setting in &parsed.settings {
+        let before = seen.insert((&setting.path, setting.instance), setting);
+        found.extend(match (affects_quorum_or_timing(&setting.path), before) {
+            (None, _) => Some(unknown(setting, &known)),
+            (Some(affects), Some(before)) => Some(repeated(before, setting, affects)),
+            (Some(_), None) => ignored(setting, parsed),
+        });
+        if found.len() == MAX_UNUSED_KEYS {
             break;
         }
     }
     found
 }
 
-fn at(entry: &Entry, (advice, matters): (Advice, bool)) -> (Advice, bool) {
-    let line = Some(entry.line);
-    (Advice { line, ..advice }, matters)
+/// Reports `setting` as unused, and gives the advice the setting's line.
+fn unused(setting: &Setting, mut advice: Advice, is_serious: bool) -> UnusedKey {
+    advice.line = Some(setting.line);
+    UnusedKey { advice, is_serious }
 }
 
-fn repeated(first: &Entry, second: &Entry, matters: bool) -> (Advice, bool) {
-    // In the sections inside logging, the first value counts.
-    let (lost, kept) = match first.path.starts_with("logging.logg") && first.instance > 0 {
-        true => (second, first),
-        false => (first, second),
+/// Reports the ineffective one of two lines that set the same key. `affects_cluster` says whether
+/// the key affects quorum or timing.
+fn repeated(first: &Setting, second: &Setting, affects_cluster: bool) -> UnusedKey {
+    // In the sections inside logging, the first value counts. Elsewhere the last value does.
+    let (lost, kept) = if first.path.starts_with("logging.logg") && first.instance > 0 {
+        (second, first)
+    } else {
+        (first, second)
     };
     let reason = format!("given twice; '{}' in line {} counts", kept.value, kept.line);
     let advice = Advice::new(&lost.path, reason, "remove one of them");
-    at(lost, (advice, matters && lost.value != kept.value))
+    unused(lost, advice, affects_cluster && lost.value != kept.value)
 }
 
-/// A key that is read, and has no effect in this file.
-fn overruled(entry: &Entry, parsed: &Parsed) -> Option<(Advice, bool)> {
+/// Reports a known key that has no effect with its value or beside the file's other settings.
+fn ignored(setting: &Setting, parsed: &Parsed) -> Option<UnusedKey> {
     let keys = &parsed.keys;
-    let note = |reason, change, matters| Some((Advice::new(&entry.path, reason, change), matters));
-    match &entry.path[..] {
-        "quorum.votes" if !keys.node_positions().is_empty() => note(
+    let has_last_man_standing = keys.u8("quorum.last_man_standing").unwrap_or(0) != 0;
+    let has_device = keys.get("quorum.device.model").is_some();
+    let (reason, change, is_serious) = match &setting.path[..] {
+        "quorum.votes" if !keys.node_positions().is_empty() => (
             "ignored beside a node list",
             "nodelist.node.quorum_votes was probably meant",
-            entry.value != "1",
+            setting.value != "1",
         ),
-        "quorum.last_man_standing_window"
-            if keys.u8("quorum.last_man_standing").unwrap_or(0) == 0 =>
-        {
-            note(
-                "ignored without quorum.last_man_standing",
-                "remove it",
-                false,
-            )
-        }
-        "totem.secauth" if !matches!(&entry.value[..], "on" | "off") => note(
+        "quorum.last_man_standing_window" if !has_last_man_standing => (
+            "ignored without quorum.last_man_standing",
+            "remove it",
+            false,
+        ),
+        "totem.secauth" if !matches!(&setting.value[..], "on" | "off") => (
             "any value but 'on' turns encryption off",
             "write on or off",
             false,
         ),
-        "totem.nodeid" => note(
+        "totem.nodeid" => (
             "deprecated and ignored",
             "nodelist.node.nodeid was probably meant",
             false,
         ),
-        path if path.starts_with("quorum.device.") && keys.get("quorum.device.model").is_none() => {
-            note(
-                "ignored without quorum.device.model",
-                "add 'model: net'",
-                true,
-            )
-        }
-        _ => None,
-    }
+        path if path.starts_with("quorum.device.") && !has_device => (
+            "ignored without quorum.device.model",
+            "add 'model: net'",
+            true,
+        ),
+        _ => return None,
+    };
+    let advice = Advice::new(&setting.path, reason, change);
+    Some(unused(setting, advice, is_serious))
 }
 
-fn unknown(entry: &Entry, known: &[(String, bool)]) -> (Advice, bool) {
-    let path = &entry.path[..];
-    let note = |reason: &str, change: String| (Advice::new(path, reason, change), false);
-    if let Some(new) = older(path) {
-        let change = new.map_or("remove it for corosync 3".to_owned(), |new| {
-            format!("corosync 3 has {new}")
-        });
-        return note(
-            "a key of corosync 2 or earlier, which corosync 3 ignores",
-            change,
-        );
+/// Reports a key that corosync 3.1.7 does not read. The advice says which version has the key, or
+/// which of the `known` keys was probably meant.
+fn unknown(setting: &Setting, known: &[String]) -> UnusedKey {
+    let path = &setting.path[..];
+    let note = |reason, change: &str| unused(setting, Advice::new(path, reason, change), false);
+    if known_keys::is_obsolete(path) {
+        let reason = "a key of corosync 2 or earlier, which corosync 3 ignores";
+        return match known_keys::replacement(path) {
+            Some(new) => note(reason, &format!("corosync 3 has {new}")),
+            None => note(reason, "remove it for corosync 3"),
+        };
     }
     if path == "totem.ip_dscp" {
-        return note(
-            "a key of later versions, which corosync 3.1.7 ignores",
-            "remove it, or upgrade".into(),
-        );
+        let reason = "a key of later versions, which corosync 3.1.7 ignores";
+        return note(reason, "remove it, or upgrade");
     }
     if matches!(path, "quorum.leaving_timeout" | "quorum.device.master_wins") {
-        return (
-            Advice::removal(path, "corosync accepts it, and never uses it", "remove it"),
-            true,
-        );
+        let advice = Advice::removal(path, "corosync accepts it, and never uses it", "remove it");
+        return unused(setting, advice, true);
     }
     let lower = path.to_lowercase();
-    let Some(meant) = meant(&lower, known) else {
+    let Some(meant) = most_similar_key(&lower, known) else {
         let advice = Advice::new(path, "unknown, and ignored", "correct or remove it");
-        return (advice, lower.starts_with("quorum."));
+        return unused(setting, advice, lower.starts_with("quorum."));
     };
-    let reason = match name_of(&meant) == name_of(path) {
-        _ if lower == meant => "ignored, because keys and sections are in lower case",
-        true => "ignored in this section",
-        false => "unknown, and ignored",
+    let reason = if lower == meant {
+        "ignored, because keys and sections are in lower case"
+    } else if name_of(&meant) == name_of(path) {
+        "ignored in this section"
+    } else {
+        "unknown, and ignored"
     };
     let mut advice = Advice::new(path, reason, format!("{meant} was probably meant"));
+    // The fix needs the names in cmap, which include a node's position or a link's number. There is
+    // no fix if that number is unknown.
     let in_cmap = |path: &str| match path.strip_prefix("nodelist.node.") {
-        Some(name) if entry.path.starts_with("nodelist.node.") => {
-            Some(format!("nodelist.node.{}.{name}", entry.instance))
+        Some(name) if setting.path.starts_with("nodelist.node.") => {
+            Some(format!("nodelist.node.{}.{name}", setting.instance))
         }
         Some(_) => None,
         None => (!path.starts_with("totem.interface.")).then(|| path.to_owned()),
     };
     if let (Some(wrong), Some(right)) = (in_cmap(path), in_cmap(&meant)) {
-        advice = advice.removes(&wrong).sets(&right, &entry.value);
+        advice = advice.removes(&wrong).sets(&right, &setting.value);
     }
-    (advice, matters(&meant) == Some(true))
+    let is_serious = affects_quorum_or_timing(&meant) == Some(true);
+    unused(setting, advice, is_serious)
 }
 
+/// Returns a key's name without its sections: `token` for `totem.token`.
 fn name_of(path: &str) -> &str {
     path.rsplit('.').next().unwrap_or(path)
 }
 
-/// The known key with the most similar name, and of those the one with the most similar section.
-fn meant(path: &str, known: &[(String, bool)]) -> Option<String> {
-    if matters(path).is_some() {
+/// Returns the known key that a user probably meant by the unknown `path`, or `None` if no key is
+/// similar.
+///
+/// The candidate with the lowest score wins. Among equal scores, the most similar section wins:
+///
+/// ```text
+/// 2 per edit   a typo; long names allow up to three edits   totem.tokn
+/// 2            a shortened name, in the right section       nodelist.node.votes
+/// 7            an extended name, in the right section       totem.token_timeout
+/// plus 3       the known key is in another section          quorum.token
+/// ```
+fn most_similar_key(path: &str, known: &[String]) -> Option<String> {
+    if affects_quorum_or_timing(path).is_some() {
         return Some(path.to_owned());
     }
     let name = name_of(path);
@@ -147,26 +176,23 @@ fn meant(path: &str, known: &[(String, bool)]) -> Option<String> {
     let rank = |key: &String| {
         let other = name_of(key);
         let other_section = &key[..key.len() - other.len()];
-        let is_beside = section == other_section;
-        // As `votes` for `quorum_votes`, or `token_timeout` for `token`.
+        let same_section = section == other_section;
+        // A name can be part of another: `votes` of `quorum_votes`, or `token` of `token_timeout`.
         let is_part = |long: &str, short: &str| {
             long.starts_with(&format!("{short}_")) || long.ends_with(&format!("_{short}"))
         };
         let edits = strsim::osa_distance(name, other);
         let distance = match edits {
             _ if edits <= (other.len() / 4).clamp(1, 3) => edits * 2,
-            _ if is_beside && is_part(other, name) => 2,
-            _ if is_beside && is_part(name, other) => 7,
+            _ if same_section && is_part(other, name) => 2,
+            _ if same_section && is_part(name, other) => 7,
             _ => return None,
         };
-        let elsewhere = if is_beside { 0 } else { 3 };
-        Some((
-            distance + elsewhere,
-            strsim::osa_distance(section, other_section),
-            edits,
-        ))
+        let elsewhere = if same_section { 0 } else { 3 };
+        let section_edits = strsim::osa_distance(section, other_section);
+        Some((distance + elsewhere, section_edits, edits))
     };
-    let ranked = known.iter().filter_map(|(key, _)| Some((rank(key)?, key)));
+    let ranked = known.iter().filter_map(|key| Some((rank(key)?, key)));
     ranked
         .min_by_key(|(rank, _)| *rank)
         .map(|(_, key)| key.clone())

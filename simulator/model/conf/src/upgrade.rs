@@ -1,4 +1,9 @@
-//! Files for corosync 2, and what corosync's main branch no longer accepts.
+//! Recognizes a corosync.conf for corosync 2, and translates it for corosync 3.
+//!
+//! Many clusters still run corosync 2, whose files corosync 3 often rejects. Their users need two
+//! things. The errors are reworded as the steps of an upgrade. And the file is translated into a
+//! valid file with the same nodes, quorum and timeouts, whose cluster can be reviewed and
+//! simulated.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -6,16 +11,17 @@ use std::fmt::Write as _;
 use crate::error::ConfigError;
 use crate::error_messages::Problem;
 use crate::keys::Value;
-use crate::known_keys::{matters, older};
+use crate::known_keys::{affects_quorum_or_timing, is_obsolete};
 use crate::machine::{IpVersion, Machine};
-use crate::parser::{Entry, Parsed};
+use crate::parser::{Parsed, Setting};
 
-/// corosync 2's default of `totem.token`.
-const TOKEN: u32 = 1000;
+/// The default of `totem.token` in corosync 2, in milliseconds.
+const COROSYNC_2_TOKEN: u32 = 1000;
 /// The highest number of nodes that corosync supports.
 const NODES_MAX: u32 = 384;
 
-/// What an upgrade requires in place of each error.
+/// The errors that a valid file for corosync 2 can have in corosync 3, each with the upgrade step
+/// that is shown in place of the usual explanation.
 const UPGRADES: [(&[Problem], &str); 7] = [
     (
         &[Problem::TooManyLinks],
@@ -51,52 +57,51 @@ const UPGRADES: [(&[Problem], &str); 7] = [
     ),
 ];
 
-/// Whether a file has settings that only corosync 2 has, and none of corosync 3.
+/// Returns whether a file has settings that only make sense for corosync 2, and no setting that
+/// corosync 3 has introduced. `errors` are the errors that corosync 3 finds in the file.
 pub(super) fn is_for_corosync_2(parsed: &Parsed, errors: &[ConfigError]) -> bool {
-    let is_newer = |Entry { path, value, .. }: &Entry| {
+    let is_newer = |Setting { path, value, .. }: &Setting| {
         path.contains("knet_")
             || path.ends_with(".linknumber")
             || path == "totem.link_mode"
             || value == "knet"
     };
-    let has = |path: &str| {
-        parsed
-            .entries
-            .iter()
-            .any(|entry| entry.path.ends_with(path))
+    let settings = || parsed.settings.iter();
+    let has = |path: &str| settings().any(|setting| setting.path.ends_with(path));
+    let is_older = |setting: &Setting| {
+        is_obsolete(&setting.path) || matches!(&setting.value[..], "3des" | "iba")
     };
-    let is_older =
-        |entry: &Entry| older(&entry.path).is_some() || matches!(&entry.value[..], "3des" | "iba");
-    let lacks = |problem: Problem| errors.iter().any(|error| error.rule == problem.says());
-    // corosync 3 accepts these keys, but not in place of a node list or of node ids.
+    let has_error = |problem: Problem| errors.iter().any(|error| error.rule == problem.message());
+    // corosync 3 accepts bindnetaddr and memberaddr, but not in place of a node list or of node
+    // ids.
     let finds_nodes_itself = !errors.is_empty()
         && (has(".bindnetaddr") || has(".memberaddr"))
-        && (!has(".ring0_addr") || lacks(Problem::IdMissing));
-    // Users of corosync 3 make this mistake too, and only they have the section `system`.
-    let encrypts_udp = lacks(Problem::CryptoWithoutKnet)
-        && !parsed
-            .entries
-            .iter()
-            .any(|entry| entry.path.starts_with("system."));
-    !parsed.entries.iter().any(is_newer)
-        && (parsed.entries.iter().any(is_older) || finds_nodes_itself || encrypts_udp)
+        && (!has(".ring0_addr") || has_error(Problem::IdMissing));
+    // corosync 2 could encrypt without knet. Users of corosync 3 try that too by mistake, but only
+    // their files have the section `system`.
+    let has_system_section = settings().any(|setting| setting.path.starts_with("system."));
+    let encrypts_udp = has_error(Problem::CryptoWithoutKnet) && !has_system_section;
+    !settings().any(is_newer) && (settings().any(is_older) || finds_nodes_itself || encrypts_udp)
 }
 
-/// Words an error as a step of the upgrade, if corosync 2 has no such rule.
+/// Replaces the explanation of an error by a step of the upgrade to corosync 3, if the error is one
+/// that corosync 2 does not have.
 pub(super) fn reword(error: &mut ConfigError) {
-    let is_it = |problems: &[Problem]| problems.iter().any(|problem| problem.says() == error.rule);
-    if let Some((_, step)) = UPGRADES.iter().find(|(problems, _)| is_it(problems)) {
+    let is_error = |problem: &Problem| problem.message() == error.rule;
+    let mut upgrades = UPGRADES.iter();
+    if let Some((_, step)) = upgrades.find(|(problems, _)| problems.iter().any(is_error)) {
         (*step).clone_into(&mut error.reason);
     }
 }
 
-/// A file for corosync 3 with the nodes, quorum and timeouts that corosync 2 has with this one.
+/// Translates a file for corosync 2 into the text of a file for corosync 3 with the same nodes,
+/// quorum and timeouts. Other settings, such as logging and encryption, are left out.
 pub(super) fn upgraded(parsed: &Parsed, machine: &Machine) -> String {
     let keys = &parsed.keys;
     let mut text = String::from("totem {\n");
-    let mut totem = BTreeMap::from([("token", Value::U32(TOKEN))]);
+    let mut totem = BTreeMap::from([("token", Value::U32(COROSYNC_2_TOKEN))]);
     for (name, value) in keys.below("totem.") {
-        let is_timing = matters(&format!("totem.{name}")) == Some(true);
+        let is_timing = affects_quorum_or_timing(&format!("totem.{name}")) == Some(true);
         if is_timing || matches!(name, "version" | "cluster_name" | "ip_version") {
             totem.insert(name, value.clone());
         }
@@ -116,55 +121,55 @@ pub(super) fn upgraded(parsed: &Parsed, machine: &Machine) -> String {
     text + "}\n"
 }
 
-/// Writes keys, each inside the sections that its name has.
+/// Appends keys to `text` in the syntax of corosync.conf. The dots in a key's name become nested
+/// sections, so `device.model` is written inside `device { … }`.
 fn write_keys<'a>(text: &mut String, keys: impl Iterator<Item = (&'a str, &'a Value)>) {
     for (name, value) in keys {
         let closing = "}\n".repeat(name.matches('.').count());
-        // A string can be extended.
+        // Writing to a string does not fail.
         let _ = write!(text, "{}: {value}\n{closing}", name.replace('.', " {\n"));
     }
 }
 
-/// The keys of each node. Without a node list these are the members of the first ring, or as many as votes are expected.
+/// Returns the keys of each node for the translated file.
+///
+/// corosync 2 needs no node list. Without a list, the nodes are the `memberaddr` of the first ring.
+/// Without these either, as many nodes are invented as `quorum.expected_votes` implies.
 fn nodes(parsed: &Parsed, machine: &Machine) -> Vec<BTreeMap<String, Value>> {
     let keys = &parsed.keys;
     let listed = |position| {
         let prefix = format!("nodelist.node.{position}.");
-        BTreeMap::from_iter(
-            keys.below(&prefix)
-                .map(|(name, value)| (name.to_owned(), value.clone())),
-        )
+        let owned = |(name, value): (&str, &Value)| (name.to_owned(), value.clone());
+        BTreeMap::from_iter(keys.below(&prefix).map(owned))
     };
     let mut nodes = Vec::from_iter(keys.node_positions().into_iter().map(listed));
     let votes = keys.u32("quorum.votes").unwrap_or(1).max(1);
-    let at = |address| {
+    let node_at = |address| {
         BTreeMap::from([
             ("ring0_addr".to_owned(), address),
             ("quorum_votes".to_owned(), Value::U32(votes)),
         ])
     };
     if nodes.is_empty() {
-        nodes.extend(
-            keys.below("totem.interface.0.member.")
-                .map(|(_, value)| at(value.clone())),
-        );
+        let members = keys.below("totem.interface.0.member.");
+        nodes.extend(members.map(|(_, address)| node_at(address.clone())));
     }
     if nodes.is_empty() {
         let count = keys.u32("quorum.expected_votes").unwrap_or(0) / votes;
-        let rings = parsed
-            .entries
-            .iter()
-            .filter(|entry| entry.path.ends_with(".bindnetaddr"));
-        let has_two_rings = rings.count() > 1;
-        for id in (1..=count).filter(|_| count <= NODES_MAX) {
+        let count = if count <= NODES_MAX { count } else { 0 };
+        let is_ring = |setting: &&Setting| setting.path.ends_with(".bindnetaddr");
+        let has_two_rings = parsed.settings.iter().filter(is_ring).count() > 1;
+        for id in 1..=count {
             let address = |ring| Value::Str(format!("198.{ring}.{}.{}", id / 250, id % 250 + 1));
-            let mut node = at(address(18));
+            let mut node = node_at(address(18));
             node.insert("name".to_owned(), Value::Str(format!("node{id}")));
             node.extend(has_two_rings.then(|| ("ring1_addr".to_owned(), address(19))));
             nodes.push(node);
         }
     }
-    // corosync 2 makes ids of addresses, and knet has no room for them. Their order decides ties.
+    // corosync 2 derives missing ids from addresses, but knet's ids have only 16 bits. If an id is
+    // too high, all nodes are renumbered in the order of their ids, because that order decides
+    // ties.
     let id = |node: &BTreeMap<String, Value>| match (node.get("nodeid"), node.get("ring0_addr")) {
         (Some(Value::U32(id)), _) => *id,
         (_, Some(name)) => match machine.resolve(&name.to_string(), IpVersion::V4) {

@@ -1,4 +1,5 @@
-//! Writes cmap keys as a corosync.conf.
+//! Writes cmap keys as the text of a corosync.conf, and generates the file for a cluster with one
+//! more node.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -9,14 +10,17 @@ use quorate_engine::NodeId;
 use crate::ClusterConfig;
 use crate::keys::node_key;
 
+/// A section of the corosync.conf that is being written, with its keys and subsections.
 #[derive(Default)]
-struct Section {
+struct SectionTree {
     values: Vec<(String, String)>,
-    /// By name, and by the number of those that are repeated.
-    sections: BTreeMap<(String, Option<u32>), Section>,
+    /// The subsections by name. `node` and `interface` can be repeated, so they also have their
+    /// number from cmap.
+    sections: BTreeMap<(String, Option<u32>), SectionTree>,
 }
 
-impl Section {
+impl SectionTree {
+    /// Adds a key, and creates the subsections that the dots in its name imply.
     fn insert(&mut self, key: &str, value: String) {
         let Some((name, rest)) = key.split_once('.') else {
             return self.values.push((key.to_owned(), value));
@@ -24,10 +28,11 @@ impl Section {
         let numbered = rest
             .split_once('.')
             .and_then(|(number, rest)| Some((number.parse().ok()?, rest)));
-        let (number, rest) = numbered
-            .filter(|_| ["node", "interface"].contains(&name))
-            .map_or((None, rest), |(number, rest)| (Some(number), rest));
-        // The keys member.N come from memberaddr.
+        let (number, rest) = match (name, numbered) {
+            ("node" | "interface", Some((number, rest))) => (Some(number), rest),
+            _ => (None, rest),
+        };
+        // The cmap keys member.N stand in the file as repeated lines memberaddr.
         let rest = if name == "member" { "memberaddr" } else { rest };
         self.sections
             .entry((name.to_owned(), number))
@@ -35,13 +40,14 @@ impl Section {
             .insert(rest, value);
     }
 
+    /// Appends the section's keys and then its subsections to `text`.
     fn write(&self, text: &mut String, indent: &str) -> std::fmt::Result {
         for (key, value) in &self.values {
             writeln!(text, "{indent}{key}: {value}")?;
         }
         for ((name, number), section) in &self.sections {
             writeln!(text, "{indent}{name} {{")?;
-            if let Some(number) = number.filter(|_| name == "interface") {
+            if let ("interface", Some(number)) = (&name[..], number) {
                 writeln!(text, "{indent}    linknumber: {number}")?;
             }
             section.write(text, &format!("{indent}    "))?;
@@ -51,10 +57,13 @@ impl Section {
     }
 }
 
-/// The file that has these keys and values.
+/// Returns the text of a corosync.conf that has these cmap keys. Each item is a key's name and its
+/// value as text.
 pub fn file_text<K: AsRef<str>>(keys: impl IntoIterator<Item = (K, String)>) -> String {
-    let mut file = Section::default();
+    let mut file = SectionTree::default();
     for (key, value) in keys {
+        // cmap has an account's id in the key's name, as in uidgid.config.uid.7, but the file has
+        // the id as the value.
         let account = key.as_ref().strip_prefix("uidgid.config.");
         match account.and_then(|rest| rest.split_once('.')) {
             Some((kind, id)) => file.insert(&format!("uidgid.{kind}"), id.to_owned()),
@@ -68,16 +77,15 @@ pub fn file_text<K: AsRef<str>>(keys: impl IntoIterator<Item = (K, String)>) -> 
 }
 
 impl ClusterConfig {
-    /// The id of a further node, and the file in which an administrator has added it after the last one. `None` if no
-    /// id or address is left.
+    /// Adds a node at the end of the node list as an administrator would, and returns the new
+    /// node's id and the text of the new corosync.conf. Returns `None` if no id or address is left.
+    ///
+    /// The node's id and addresses follow the highest ones in use. `two_node` is removed, and
+    /// `expected_votes` is raised by one if it is set.
     #[must_use]
     pub fn with_added_node(&self) -> Option<(NodeId, String)> {
-        let id = self
-            .nodes()
-            .iter()
-            .map(|node| node.id.0)
-            .max()?
-            .checked_add(1)?;
+        let nodes = self.nodes();
+        let id = nodes.iter().map(|node| node.id.0).max()?.checked_add(1)?;
         let position = self.keys.node_positions().into_iter().max()? + 1;
         let all = self
             .keys
@@ -93,19 +101,14 @@ impl ClusterConfig {
         }
         keys.insert(node_key(position, "nodeid"), id.to_string());
         keys.insert(node_key(position, "name"), format!("node{id}"));
-        for (link, _) in self.nodes().last()?.links() {
-            let taken = self
-                .nodes()
-                .iter()
-                .filter_map(|node| *node.addresses.get(link)?);
+        for (link, _) in nodes.last()?.links() {
+            let taken = nodes.iter().filter_map(|node| *node.addresses.get(link)?);
             let next = match taken.max()? {
                 IpAddr::V4(last) => IpAddr::V4(last.to_bits().checked_add(1)?.into()),
                 IpAddr::V6(last) => IpAddr::V6(last.to_bits().checked_add(1)?.into()),
             };
-            keys.insert(
-                node_key(position, &format!("ring{link}_addr")),
-                next.to_string(),
-            );
+            let key = node_key(position, &format!("ring{link}_addr"));
+            keys.insert(key, next.to_string());
         }
         Some((NodeId(id), file_text(keys)))
     }

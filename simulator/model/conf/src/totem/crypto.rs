@@ -1,70 +1,93 @@
-//! Checks the settings for encryption, and the cluster's key.
+//! Checks the settings for encryption, and the secret key that the nodes of a cluster share.
 
+use std::io::ErrorKind;
+
+use super::{Totem, rejection};
 use crate::error::Rejection;
 use crate::error_messages::Problem;
 use crate::keys::Keys;
-use crate::machine::{KeyFileError, Machine};
-use super::{Totem, rejection};
+use crate::machine::{Machine, strerror};
+
+/// The file from which corosync reads the secret key if the configuration names no other file.
+pub(crate) const DEFAULT_KEY_FILE: &str = "/etc/corosync/authkey";
+const MIN_KEY_BYTES: u64 = 128;
+
+const CIPHER: &str = "totem.crypto_cipher";
+const HASH: &str = "totem.crypto_hash";
+
+/// Returns whether `option`, which is [`CIPHER`] or [`HASH`], selects an algorithm. If the option
+/// is not set, `totem.secauth: on` selects the default algorithm.
+fn is_enabled(keys: &Keys, option: &str) -> bool {
+    let default = keys.text("totem.secauth").as_deref() == Some("on");
+    keys.text(option).map_or(default, |value| value != "none")
+}
+
+/// Returns whether corosync needs a secret key, because it encrypts or authenticates messages.
+pub(crate) fn needs_key(keys: &Keys) -> bool {
+    is_enabled(keys, CIPHER) || is_enabled(keys, HASH)
+}
+
+/// Returns whether corosync both encrypts and authenticates its messages.
+pub(crate) fn is_encrypted(keys: &Keys) -> bool {
+    is_enabled(keys, CIPHER) && is_enabled(keys, HASH)
+}
 
 impl Totem {
-    /// Whether messages are encrypted, and whether they are authenticated.
-    pub(crate) fn crypto(keys: &Keys) -> (bool, bool) {
-        let default = keys.text("totem.secauth").as_deref() == Some("on");
-        let is_on = |key| keys.text(key).map_or(default, |value| value != "none");
-        (is_on("totem.crypto_cipher"), is_on("totem.crypto_hash"))
-    }
-
+    /// Rejects a cipher without a hash, which would encrypt messages without authenticating them.
     pub(super) fn check_crypto(&mut self, keys: &mut Keys, _: &Machine) -> Result<(), Rejection> {
-        match Self::crypto(keys) {
-            (true, false) => Err(rejection(
-                Problem::CipherWithoutHash,
-                "totem.crypto_cipher",
-                [],
-            )),
-            _ => Ok(()),
+        if is_enabled(keys, CIPHER) && !is_enabled(keys, HASH) {
+            return Err(rejection(Problem::CipherWithoutHash, CIPHER, []));
         }
+        Ok(())
     }
 
-    pub(super) fn check_key(&mut self, keys: &mut Keys, machine: &Machine) -> Result<(), Rejection> {
-        if Self::crypto(keys) == (false, false) {
-            return Ok(());
-        }
-        let file = keys.text("totem.keyfile");
-        if let (None, Some(key)) = (&file, keys.get("totem.key")) {
-            // With its NUL.
-            let length = key.encode().1.len();
-            return match length {
-                0..128 => Err(rejection(Problem::KeyShort, "totem.key", [&(length - 1)])),
-                _ => Ok(()),
-            };
-        }
-        let Err((name, error)) = machine.check_key(file.as_deref()) else {
-            return Ok(());
-        };
-        let key = match file {
-            Some(_) => "totem.keyfile",
-            None if keys.get("totem.secauth").is_some() => "totem.secauth",
-            None => "totem.crypto_hash",
-        };
-        Err(match error {
-            KeyFileError::Missing(reason) => {
-                rejection(Problem::KeyFileMissing, key, [&name, &reason])
-            }
-            KeyFileError::Unreadable(reason) => {
-                rejection(Problem::KeyFileUnreadable, key, [&name, &reason])
-            }
-            KeyFileError::Short(bytes) => {
-                rejection(Problem::KeyFileShort, key, [&name, &(bytes * 8)])
-            }
-        })
-    }
-
-    pub(super) fn check_crypto_and_key(
+    /// Checks that the secret key exists and is long enough, if corosync needs a key. corosync
+    /// takes the key from `totem.keyfile`, else from `totem.key`, else from the default file.
+    pub(super) fn check_key(
         &mut self,
         keys: &mut Keys,
         machine: &Machine,
     ) -> Result<(), Rejection> {
-        self.check_crypto(keys, machine)?;
-        self.check_key(keys, machine)
+        if !needs_key(keys) {
+            return Ok(());
+        }
+        let file = keys.text("totem.keyfile");
+        if let (None, Some(key)) = (&file, keys.get("totem.key")) {
+            // corosync counts the string's NUL as a byte of the key.
+            let length = key.encode().1.len();
+            return match length as u64 {
+                0..MIN_KEY_BYTES => Err(rejection(Problem::KeyShort, "totem.key", [&(length - 1)])),
+                _ => Ok(()),
+            };
+        }
+        if machine.is_other() {
+            return Ok(());
+        }
+        let setting = match file {
+            Some(_) => "totem.keyfile",
+            None if keys.get("totem.secauth").is_some() => "totem.secauth",
+            None => HASH,
+        };
+        check_key_file(file.as_deref().unwrap_or(DEFAULT_KEY_FILE), setting)
     }
+}
+
+/// Checks that the file with the secret key exists on this machine and is long enough. An error
+/// points at `setting`, the cmap key because of which corosync reads the file.
+fn check_key_file(file: &str, setting: &str) -> Result<(), Rejection> {
+    let (problem, detail) = match std::fs::metadata(file) {
+        Ok(metadata) if metadata.is_dir() => (Problem::KeyFileUnreadable, strerror(libc::EISDIR)),
+        Ok(metadata) if metadata.len() < MIN_KEY_BYTES => {
+            let bits = metadata.len() * 8;
+            (Problem::KeyFileShort, bits.to_string())
+        }
+        // corosync runs as root, and can read a file that this process can't.
+        Ok(_) => return Ok(()),
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => return Ok(()),
+        Err(error) => {
+            let errno = error.raw_os_error().unwrap_or(0);
+            (Problem::KeyFileMissing, strerror(errno))
+        }
+    };
+    Err(rejection(problem, setting, [&file, &detail]))
 }

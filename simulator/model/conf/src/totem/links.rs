@@ -1,47 +1,61 @@
-//! Reads the links from `totem.interface` and the node list.
+//! Reads a cluster's links (networks) and the nodes' addresses on them, as corosync 3.1.7 does.
+//!
+//! A link is described in two places. An optional section `totem.interface` has the link's port and
+//! other options, and each node of the node list has its address on link N in `ringN_addr`.
+//! corosync reads the interface sections first, and then the node list.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+use super::{DEFAULT_PONG_COUNT, MAX_LINKS, Member, Totem, Transport, rejection};
 use crate::error::Rejection;
 use crate::error_messages::Problem;
 use crate::keys::{Keys, Value, node_key};
 use crate::machine::{IpVersion, Machine, is_host_name, literal_address};
-use super::{LINKS, Totem, Transport, rejection};
 
-/// Node ids are below this with the transport knet.
-const KNET_IDS: u32 = 65536;
-/// Link 0 uses this port, link 1 the next, and so on.
-const PORT: u16 = 5405;
+/// With the transport knet, node ids must be lower than this number.
+const KNET_ID_LIMIT: u32 = 65536;
+/// The default port of link 0. Link 1 uses the next port, and so on.
+const DEFAULT_PORT: u16 = 5405;
 
 impl Totem {
-    /// Reads `totem.interface`. The first node's addresses become `bindnetaddr`.
-    pub(super) fn read_interfaces(&mut self, keys: &mut Keys, machine: &Machine) -> Result<(), Rejection> {
+    /// Reads the sections `totem.interface` at a start, and adds the keys that corosync generates
+    /// there: `bindnetaddr`, and for the transport udp also `mcastaddr` and `mcastport`.
+    pub(super) fn read_interfaces(
+        &mut self,
+        keys: &mut Keys,
+        machine: &Machine,
+    ) -> Result<(), Rejection> {
         let address = keys.text(&node_key(0, "ring0_addr"));
         let resolves = |name: &String| machine.resolve(name, IpVersion::default()).is_some();
         self.has_local_node =
             keys.has_text(&node_key(0, "name")) || address.as_ref().is_some_and(resolves);
-        self.local = match self.has_local_node {
-            true => Some(0),
-            false => keys.node_order().last().copied(),
+        self.local = if self.has_local_node {
+            Some(0)
+        } else {
+            keys.node_order().last().copied()
         };
-        let bound = keys.has_text("totem.interface.0.bindnetaddr");
-        if !bound || address.is_some() {
+        // The local node's addresses in the node list replace the `bindnetaddr` of the file.
+        let has_bind_address = keys.has_text("totem.interface.0.bindnetaddr");
+        if !has_bind_address || address.is_some() {
             let addresses = self.local.map(|local| bind_addresses(keys, local));
             for (key, value) in addresses.unwrap_or_default() {
                 // The name is valid.
                 let _ = keys.set(&key, value);
             }
         }
-        self.interfaces(keys, machine, true)?;
+        self.read_sections(keys, machine, true)?;
         if self.broadcast {
             self.links[0].multicast = Some(Ipv4Addr::BROADCAST.into());
         }
+        // corosync publishes the multicast address and port that it has chosen by default.
         if self.transport == Transport::Udp {
             for (number, link) in self.configured() {
                 let key = |name: &str| format!("totem.interface.{number}.{name}");
-                let multicast = link.multicast.filter(|_| !keys.has_text(&key("mcastaddr")));
-                if let Some(address) = multicast {
-                    let _ = keys.set(&key("mcastaddr"), Value::Str(address.to_string()));
+                match link.multicast {
+                    Some(address) if !keys.has_text(&key("mcastaddr")) => {
+                        let _ = keys.set(&key("mcastaddr"), Value::Str(address.to_string()));
+                    }
+                    _ => {}
                 }
                 if !matches!(keys.get(&key("mcastport")), Some(Value::U16(_))) {
                     let _ = keys.set(&key("mcastport"), Value::U16(link.port));
@@ -51,84 +65,92 @@ impl Totem {
         Ok(())
     }
 
-    /// As [`read_interfaces`](Self::read_interfaces) at a reload, which ignores errors.
-    pub(super) fn reread_interfaces(&mut self, keys: &mut Keys, machine: &Machine) -> Result<(), Rejection> {
-        let _ = self.interfaces(keys, machine, false);
+    /// Reads the sections `totem.interface` at a reload. corosync then ignores errors in these
+    /// sections, and does not read their bind and multicast addresses.
+    pub(super) fn reread_interfaces(
+        &mut self,
+        keys: &mut Keys,
+        machine: &Machine,
+    ) -> Result<(), Rejection> {
+        let _ = self.read_sections(keys, machine, false);
         self.rejections.clear();
         Ok(())
     }
 
-    fn interfaces(
+    /// Reads each section `totem.interface.N` into link N.
+    fn read_sections(
         &mut self,
         keys: &Keys,
         machine: &Machine,
         at_start: bool,
     ) -> Result<(), Rejection> {
-        let mut known = Vec::new();
+        let mut seen = Vec::new();
         for (rest, _) in keys.below("totem.interface.") {
             let Some((name, rest)) = rest.split_once('.') else {
                 continue;
             };
+            // With the transport udp, a section counts only if it has a bindnetaddr.
             let skipped = self.transport == Transport::Udp && rest != "bindnetaddr";
-            if skipped || known.contains(&name) {
+            if skipped || seen.contains(&name) {
                 continue;
             }
-            known.push(name);
+            seen.push(name);
+            // Text after the leading digits is ignored, and a name without digits means link 0.
             let digits = name.bytes().take_while(u8::is_ascii_digit).count();
             let number: usize = name[..digits].parse().unwrap_or(0);
-            if number >= LINKS {
+            if number >= MAX_LINKS {
                 let key = format!("totem.interface.{name}");
                 return Err(rejection(Problem::LinkNumber, &key, [&number]));
             }
-            self.interface(keys, machine, number, at_start)?;
+            if at_start {
+                self.read_bind_and_multicast(keys, machine, number);
+            }
+            self.read_link_options(keys, number);
+            if !keys.has_text(&node_key(0, "ring0_addr")) {
+                self.read_member_section(keys, machine, number)?;
+            }
         }
         Ok(())
     }
 
-    fn interface(
-        &mut self,
-        keys: &Keys,
-        machine: &Machine,
-        number: usize,
-        at_start: bool,
-    ) -> Result<(), Rejection> {
+    /// Reads `bindnetaddr`, `mcastaddr` and `broadcast` of the link with this number. With the
+    /// transport udp, a missing multicast address is derived from the cluster's name.
+    fn read_bind_and_multicast(&mut self, keys: &Keys, machine: &Machine, number: usize) {
         let key = |name: &str| format!("totem.interface.{number}.{name}");
         let version = self.ip_version;
-        let address = |name: &str, problem| match keys.text(&key(name)) {
-            None => Ok(None),
-            Some(text) => match machine.resolve(&text, version) {
-                Some(address) => Ok(Some(address)),
-                None => Err(unresolved(problem, &key(name), &text, version)),
-            },
+        let resolve = |name: &str, problem, place: &str| {
+            let text = keys.text(&key(name))?;
+            let address = machine.resolve(&text, version);
+            Some(address.ok_or_else(|| unresolved(problem, place, &text, version)))
         };
-        if at_start {
-            // The address in the node list is the one to correct.
-            let bind = address("bindnetaddr", Problem::BindAddress);
-            let local = self.local.unwrap_or(0);
-            let listed = node_key(local, &format!("ring{number}_addr"));
-            let bind = bind.map_err(|rejection| {
-                if keys.has_text(&listed) {
-                    rejection.at(listed)
-                } else {
-                    rejection
-                }
-            });
-            let multicast = address("mcastaddr", Problem::MulticastAddress);
-            let multicast = self.or_fail(multicast).flatten();
-            let bind = self.or_fail(bind).flatten();
-            self.links[number].bind = bind.or(self.links[number].bind);
-            let v6 = matches!(self.links[0].bind, Some(IpAddr::V6(_)));
-            let generated = || {
-                let name = keys.text("totem.cluster_name")?;
-                Some(multicast_address(&name, number, v6))
-            };
-            let multicast = match self.transport {
-                Transport::Udp => multicast.or_else(generated),
-                _ => multicast,
-            };
-            self.links[number].multicast = multicast;
-            self.broadcast |= keys.text(&key("broadcast")).as_deref() == Some("yes");
+        // If bindnetaddr was copied from the node list, the user must correct the node list.
+        let mut place = node_key(self.local.unwrap_or(0), &format!("ring{number}_addr"));
+        if !keys.has_text(&place) {
+            place = key("bindnetaddr");
         }
+        let bind = resolve("bindnetaddr", Problem::BindAddress, &place);
+        let multicast = resolve("mcastaddr", Problem::MulticastAddress, &key("mcastaddr"));
+        // An address that does not resolve is recorded as an error, and then counts as unset.
+        let mut record = |result: Result<_, _>| result.map_err(|it| self.rejections.push(it)).ok();
+        let multicast = multicast.and_then(&mut record);
+        let bind = bind.and_then(record);
+        self.links[number].bind = bind.or(self.links[number].bind);
+        let is_ipv6 = matches!(self.links[0].bind, Some(IpAddr::V6(_)));
+        let generated = || {
+            let name = keys.text("totem.cluster_name")?;
+            Some(multicast_address(&name, number, is_ipv6))
+        };
+        self.links[number].multicast = match self.transport {
+            Transport::Udp => multicast.or_else(generated),
+            _ => multicast,
+        };
+        self.broadcast |= keys.text(&key("broadcast")).as_deref() == Some("yes");
+    }
+
+    /// Reads the port, the TTL and the knet options of the link with this number, and marks the
+    /// link as configured.
+    fn read_link_options(&mut self, keys: &Keys, number: usize) {
+        let key = |name: &str| format!("totem.interface.{number}.{name}");
         let transport = keys
             .text(&key("knet_transport"))
             .unwrap_or_else(|| "udp".to_owned());
@@ -139,37 +161,51 @@ impl Totem {
         }
         let u8 = |name: &str| keys.u8(&key(name)).unwrap_or(1);
         let u32 = |name: &str| keys.u32(&key(name));
-        let step = if self.broadcast { 2 } else { 1 };
+        let port_step = if self.broadcast { 2 } else { 1 };
         let link = &mut self.links[number];
         link.port = match keys.get(&key("mcastport")) {
             Some(Value::U16(port)) => *port,
-            _ => PORT + step * number as u16,
+            _ => DEFAULT_PORT + port_step * number as u16,
         };
         link.ttl = u8("ttl");
         link.priority = u8("knet_link_priority");
         link.transport = transport;
         link.ping_interval = u32("knet_ping_interval").unwrap_or(0);
         link.ping_timeout = u32("knet_ping_timeout").unwrap_or(0);
-        link.pong_count = u32("knet_pong_count").unwrap_or(2);
+        link.pong_count = u32("knet_pong_count").unwrap_or(DEFAULT_PONG_COUNT);
         link.configured = true;
-        if keys.has_text(&node_key(0, "ring0_addr")) {
-            return Ok(());
-        }
-        // Members of a configuration without a node list.
-        for (rest, value) in keys.below(&key("member.")) {
+    }
+
+    /// Reads a link's addresses from `totem.interface.member`, where a configuration without a node
+    /// list has them.
+    fn read_member_section(
+        &mut self,
+        keys: &Keys,
+        machine: &Machine,
+        number: usize,
+    ) -> Result<(), Rejection> {
+        let prefix = format!("totem.interface.{number}.member.");
+        for (rest, value) in keys.below(&prefix) {
             let text = value.to_string();
             let address = machine.resolve(&text, self.ip_version).ok_or_else(|| {
-                let key = key(&format!("member.{rest}"));
-                unresolved(Problem::NodeAddress, &key, &text, version)
+                let key = format!("{prefix}{rest}");
+                unresolved(Problem::NodeAddress, &key, &text, self.ip_version)
             })?;
-            self.links[number].members.push((0, address));
+            self.links[number].members.push(Member { id: 0, address });
         }
         Ok(())
     }
 
-    pub(super) fn read_local_node(&mut self, keys: &mut Keys, machine: &Machine) -> Result<(), Rejection> {
-        let Some(local) = self.local.filter(|_| has_node_list(keys)) else {
-            return Ok(());
+    /// Checks that the local node has a node id, or that corosync can derive an id from the node's
+    /// IPv4 address. The transport knet requires an explicit id.
+    pub(super) fn read_local_node(
+        &mut self,
+        keys: &mut Keys,
+        machine: &Machine,
+    ) -> Result<(), Rejection> {
+        let local = match self.local {
+            Some(local) if has_node_list(keys) => local,
+            _ => return Ok(()),
         };
         let key = node_key(local, "nodeid");
         if keys.u32(&key).is_some_and(|id| id != 0) {
@@ -187,8 +223,13 @@ impl Totem {
         }
     }
 
-    /// Reads the addresses in the node list, and makes missing node ids of them.
-    pub(super) fn read_members(&mut self, keys: &mut Keys, machine: &Machine) -> Result<(), Rejection> {
+    /// Reads the addresses of the node list into the links, where they replace the addresses from
+    /// `totem.interface.member`. Adds the node ids that corosync derives from addresses to `keys`.
+    pub(super) fn read_members(
+        &mut self,
+        keys: &mut Keys,
+        machine: &Machine,
+    ) -> Result<(), Rejection> {
         if !has_node_list(keys) {
             return Ok(());
         }
@@ -196,19 +237,19 @@ impl Totem {
             link.members.clear();
         }
         for position in keys.node_order() {
-            for (key, number, address) in link_addresses(keys, position) {
-                let result = self.read_member(keys, machine, position, &key, number, &address);
-                self.or_fail(result);
+            for ring in ring_addresses(keys, position) {
+                let result = self.read_member(keys, machine, position, &ring);
+                self.rejections.extend(result.err());
             }
         }
-        // The defaults of a link without an interface section.
-        let local = link_addresses(keys, 0);
-        let is_local = |link: &usize| local.iter().any(|(_, number, _)| number == link);
+        // A link without an interface section gets its defaults here, but only if the first node
+        // has an address on the link.
+        let local = ring_addresses(keys, 0);
         for (number, link) in self.links.iter_mut().enumerate() {
-            if link.configured && is_local(&number) {
+            if link.configured && local.iter().any(|ring| ring.link == number) {
                 link.priority = link.priority.max(1);
                 if link.port == 0 {
-                    link.port = PORT + number as u16;
+                    link.port = DEFAULT_PORT + number as u16;
                 }
                 if link.transport.is_empty() {
                     link.transport = "udp".to_owned();
@@ -218,50 +259,51 @@ impl Totem {
         Ok(())
     }
 
+    /// Adds one address of the node at `position` in the node list to the address's link. A node
+    /// without an id gets an id derived from its `ring0_addr`, unless the transport is knet.
     fn read_member(
         &mut self,
         keys: &mut Keys,
         machine: &Machine,
         position: usize,
-        key: &str,
-        number: usize,
-        address: &str,
+        RingAddress { key, link, text }: &RingAddress,
     ) -> Result<(), Rejection> {
-        if number >= LINKS {
-            return Err(rejection(Problem::LinkNumber, key, [&number]));
+        if *link >= MAX_LINKS {
+            return Err(rejection(Problem::LinkNumber, key, [link]));
         }
         let id_key = node_key(position, "nodeid");
         let mut id = keys.u32(&id_key).unwrap_or(0);
         let first = keys.text(&node_key(position, "ring0_addr"));
         match (self.transport, &first) {
             (Transport::Knet, _) if id == 0 => {
-                return Err(rejection(Problem::IdMissing, &id_key, [&address]));
+                return Err(rejection(Problem::IdMissing, &id_key, [text]));
             }
-            (Transport::Knet, _) if id >= KNET_IDS => {
-                return Err(rejection(Problem::IdTooHigh, &id_key, [&address, &id]));
+            (Transport::Knet, _) if id >= KNET_ID_LIMIT => {
+                return Err(rejection(Problem::IdTooHigh, &id_key, [text, &id]));
             }
             (Transport::Udp | Transport::Udpu, Some(first)) if id == 0 => {
                 let generated = generated_id(keys, machine, first);
-                id = generated
-                    .ok_or_else(|| rejection(Problem::IdIpv6, &id_key, [&address, first]))?;
+                id = generated.ok_or_else(|| rejection(Problem::IdIpv6, &id_key, [text, first]))?;
                 // The name is valid.
                 let _ = keys.set(&id_key, Value::U32(id));
             }
             _ => {}
         }
-        let resolved = machine.resolve(address, self.ip_version);
-        let resolved = resolved
-            .ok_or_else(|| unresolved(Problem::NodeAddress, key, address, self.ip_version))?;
-        if machine.has_made_up(address, resolved) {
-            self.made_up.push(resolved);
+        let resolved = machine.resolve(text, self.ip_version);
+        let address =
+            resolved.ok_or_else(|| unresolved(Problem::NodeAddress, key, text, self.ip_version))?;
+        if machine.has_made_up(text, address) {
+            self.made_up.push(address);
         }
-        self.links[number].members.push((id, resolved));
-        self.links[number].configured = true;
+        self.links[*link].members.push(Member { id, address });
+        self.links[*link].configured = true;
         Ok(())
     }
 }
 
-/// The rejection of a text that stands for no address.
+/// Builds the error for a setting whose text does not resolve to an address. The remedy depends on
+/// whether the text is a host name, an address of the wrong IP version, a link-local address with
+/// an unknown interface, or none of these.
 fn unresolved(problem: Problem, key: &str, text: &str, version: IpVersion) -> Rejection {
     let (expected, remedy) = if is_host_name(text) {
         (
@@ -278,40 +320,50 @@ fn unresolved(problem: Problem, key: &str, text: &str, version: IpVersion) -> Re
     rejection(problem, key, [&text, &expected, &remedy])
 }
 
-/// corosync reads the node list only if its first node has a name or an address.
+/// Returns whether corosync reads the node list, which it does only if the first node has a name or
+/// a `ring0_addr`.
 fn has_node_list(keys: &Keys) -> bool {
     let mut names = ["name", "ring0_addr"].iter();
     names.any(|name| keys.has_text(&node_key(0, name)))
 }
 
-/// `totem.interface.N.bindnetaddr` of the node at this position: its addresses.
+/// Returns the keys `totem.interface.N.bindnetaddr` that corosync sets when it runs on the node at
+/// this position of the node list. Their values are the node's `ringN_addr`.
 pub(crate) fn bind_addresses(keys: &Keys, position: usize) -> Vec<(String, Value)> {
-    let addresses = link_addresses(keys, position).into_iter();
-    let bind = |(key, link, _): (String, usize, _)| {
-        Some((
-            format!("totem.interface.{link}.bindnetaddr"),
-            keys.get(&key)?.clone(),
-        ))
+    let addresses = ring_addresses(keys, position).into_iter();
+    let bind = |ring: RingAddress| {
+        let key = format!("totem.interface.{}.bindnetaddr", ring.link);
+        Some((key, keys.get(&ring.key)?.clone()))
     };
     addresses.filter_map(bind).collect()
 }
 
-/// The keys `ringN_addr` of the node at this position, with N and the address.
-fn link_addresses(keys: &Keys, position: usize) -> Vec<(String, usize, String)> {
-    let prefix = format!("nodelist.node.{position}.");
-    let mut found = Vec::new();
-    for (name, value) in keys.below(&prefix) {
-        let number = name
-            .strip_prefix("ring")
-            .and_then(|rest| rest.strip_suffix("_addr"));
-        if let Some(number) = number.and_then(|number| number.parse().ok()) {
-            found.push((format!("{prefix}{name}"), number, value.to_string()));
-        }
-    }
-    found
+/// A setting `ringN_addr` of the node list: a node's address on link N, before it is resolved.
+struct RingAddress {
+    /// The full cmap key, such as `nodelist.node.0.ring1_addr`.
+    key: String,
+    link: usize,
+    /// The address or host name as the file has it.
+    text: String,
 }
 
-/// The id that corosync makes of an IPv4 address.
+/// Returns the settings `ringN_addr` of the node at this position of the node list.
+fn ring_addresses(keys: &Keys, position: usize) -> Vec<RingAddress> {
+    let prefix = format!("nodelist.node.{position}.");
+    let parse = |(name, value): (&str, &Value)| {
+        let number = name.strip_prefix("ring")?.strip_suffix("_addr")?;
+        Some(RingAddress {
+            key: format!("{prefix}{name}"),
+            link: number.parse().ok()?,
+            text: value.to_string(),
+        })
+    };
+    keys.below(&prefix).filter_map(parse).collect()
+}
+
+/// Returns the id that corosync gives a node without `nodeid`: the node's IPv4 address as a number,
+/// without the highest bit if `totem.clear_node_high_bit` is `yes`. Returns `None` if `address`
+/// does not resolve to IPv4, or is 255.255.255.255.
 fn generated_id(keys: &Keys, machine: &Machine, address: &str) -> Option<u32> {
     let Some(IpAddr::V4(address)) = machine.resolve(address, IpVersion::V4) else {
         return None;
@@ -321,14 +373,16 @@ fn generated_id(keys: &Keys, machine: &Machine, address: &str) -> Option<u32> {
     (id != u32::MAX).then_some(if clear { id & (u32::MAX >> 1) } else { id })
 }
 
-/// The multicast address that corosync makes of the cluster's name.
-fn multicast_address(name: &str, link: usize, v6: bool) -> IpAddr {
+/// Returns a link's default multicast address, which corosync derives from a hash of the cluster's
+/// name plus the link number.
+fn multicast_address(name: &str, link: usize, is_ipv6: bool) -> IpAddr {
     let hash = name.bytes().fold(0_i32, |hash, byte| {
         hash.wrapping_shl(1).wrapping_add(i32::from(byte as i8))
     });
     let id = (hash as u16).wrapping_add(link as u16);
-    match v6 {
-        true => Ipv6Addr::new(0xff15, 0, 0, 0, 0, 0, 0, id).into(),
-        false => Ipv4Addr::new(239, 192, (id >> 8) as u8, (id % 255) as u8).into(),
+    if is_ipv6 {
+        Ipv6Addr::new(0xff15, 0, 0, 0, 0, 0, 0, id).into()
+    } else {
+        Ipv4Addr::new(239, 192, (id >> 8) as u8, (id % 255) as u8).into()
     }
 }

@@ -1,7 +1,15 @@
-//! What corosync derives from `totem` and `nodelist`, and its checks of them (`totemconfig.c` of
-//! corosync 3.1.7).
+//! Derives a cluster's links and timeouts from the sections `totem` and `nodelist`, and validates
+//! them as `totemconfig.c` of corosync 3.1.7 does. Totem is corosync's membership protocol.
+//!
+//! corosync mixes reading with checking, and stops at the first error. To report the same first
+//! error, this module divides the work into steps that run in corosync's order. There is one list
+//! of steps for a start, one for a reload, and one for keys that corosync has already accepted.
+//! Most steps are implemented in `links`, `crypto` and `validate`.
+//!
+//! At a start, the remaining steps still run after an error, so that the user sees all errors at
+//! once. A check is skipped where it would only report the consequence of an earlier error.
 
-mod crypto;
+pub(super) mod crypto;
 mod links;
 mod validate;
 
@@ -17,61 +25,84 @@ use crate::keys::{Keys, Value};
 use crate::machine::{IpVersion, Machine};
 use crate::timeouts::Parameters;
 
-/// `totem.transport`.
+/// The way in which corosync sends messages between nodes, as `totem.transport` selects it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Transport {
-    /// kronosnet.
+    /// The kronosnet library, which alone supports several links and encryption.
     #[default]
     Knet,
-    /// UDP unicast.
+    /// UDP unicast to each node.
     Udpu,
-    /// UDP multicast.
+    /// UDP to a multicast or broadcast address.
     Udp,
 }
 
-/// The highest number of links.
-const LINKS: usize = 8;
+/// The most links that a cluster can have. Links are numbered from 0.
+const MAX_LINKS: usize = 8;
+/// The default of `totem.interface.knet_pong_count`.
+const DEFAULT_PONG_COUNT: u32 = 2;
 
-/// A link (network) of the cluster.
+/// One network between the nodes, as `totem.interface` and the nodes' `ringN_addr` describe it.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 struct Link {
+    /// Whether the link exists, because it has an interface section or a node has an address on it.
     configured: bool,
+    /// The resolved `bindnetaddr`. It is read only at a start.
     bind: Option<IpAddr>,
+    /// The address to which the transport udp sends. It is read only at a start.
     multicast: Option<IpAddr>,
     port: u16,
     ttl: u8,
     priority: u8,
+    /// `knet_transport`, which is `udp` or `sctp`.
     transport: String,
+    /// `knet_ping_interval` in milliseconds, or 0 to derive the interval from the token timeout.
     ping_interval: u32,
+    /// `knet_ping_timeout` in milliseconds, or 0 to derive the timeout from the token timeout.
     ping_timeout: u32,
     pong_count: u32,
-    /// Node ids and addresses.
-    members: Vec<(u32, IpAddr)>,
+    members: Vec<Member>,
 }
 
-/// The state that corosync builds while it reads the configuration.
+/// A node's address on one link.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+struct Member {
+    /// The node id, or 0 for an address from the old section `totem.interface.member`.
+    id: u32,
+    address: IpAddr,
+}
+
+/// The transport, links and timeouts of a cluster, as corosync derives them from the sections
+/// `totem` and `nodelist`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Totem {
     pub(super) transport: Transport,
     ip_version: IpVersion,
-    links: [Link; LINKS],
+    links: [Link; MAX_LINKS],
+    /// Whether an interface section has `broadcast: yes`.
     broadcast: bool,
-    /// The position of the first node; of the last one if corosync does not find itself in the list.
+    /// The position in the node list of the node on which corosync is assumed to start. This is the
+    /// first node, or the last node in key order if corosync can't identify the first node.
     local: Option<usize>,
+    /// Whether the first node has a name or a resolvable address, by which corosync can identify
+    /// it.
     has_local_node: bool,
     pub(super) parameters: Parameters,
-    /// The token timeout from which the ping timers were computed.
+    /// The token timeout in milliseconds from which knet's ping timers are computed. After a reload
+    /// this can be the old token timeout.
     pub(super) token_of_pings: u32,
-    /// The addresses that stand for unknown host names.
+    /// The addresses that were invented for host names that only the cluster's machines can
+    /// resolve.
     pub(super) made_up: Vec<IpAddr>,
-    /// Errors that do not end a check.
+    /// The errors found so far. A step adds an error here itself if the step can continue after it.
     rejections: Vec<Rejection>,
 }
 
-type Check = fn(&mut Totem, &mut Keys, &Machine) -> Result<(), Rejection>;
+/// One step of reading or validating a configuration. A step may add generated cmap keys.
+type Step = fn(&mut Totem, &mut Keys, &Machine) -> Result<(), Rejection>;
 
-/// The checks at the start, in corosync's order.
-const START: [Check; 16] = [
+/// The steps by which corosync reads and validates its configuration at a start, in its order.
+const STARTUP_STEPS: [Step; 16] = [
     Totem::read_transport,
     Totem::check_crypto,
     Totem::check_key,
@@ -85,48 +116,53 @@ const START: [Check; 16] = [
     Totem::check_version,
     Totem::check_parameters,
     Totem::check_links,
-    Totem::check_ids,
+    Totem::check_unique_ids,
     Totem::check_link_mode,
-    Totem::check_transport,
+    Totem::check_knet_features,
 ];
 
-/// What a reload checks.
-const RELOAD: [Check; 7] = [
+/// The steps by which corosync reads and validates a new configuration at a reload, in its order.
+const RELOAD_STEPS: [Step; 8] = [
     Totem::read_transport,
     Totem::reread_interfaces,
     Totem::read_members,
     Totem::read_parameters,
-    Totem::check_crypto_and_key,
+    Totem::check_crypto,
+    Totem::check_key,
     Totem::check_parameters,
     Totem::check_links,
 ];
 
-/// What the simulation needs of a configuration that a running corosync has.
-const RUNNING: [Check; 4] = [
+/// The steps that read what the simulation needs from the keys of a running corosync. That corosync
+/// has validated the keys already.
+const RUNNING_STEPS: [Step; 4] = [
     Totem::read_transport,
     Totem::reread_interfaces,
     Totem::read_members,
     Totem::read_parameters,
 ];
 
+/// Builds an error that points at the cmap key `key`. `values` fill the placeholders of the error's
+/// messages.
 fn rejection<const N: usize>(problem: Problem, key: &str, values: [&dyn ToString; N]) -> Rejection {
     Rejection::new(problem, values.map(ToString::to_string)).at(key)
 }
 
 impl Totem {
-    /// Checks a configuration as corosync does at its start, on the first node. Adds generated keys.
+    /// Reads and validates a configuration as corosync does when it starts on the first node.
+    /// Appends all errors to `rejections`, and adds the keys that corosync generates to `keys`.
     pub(super) fn start(
         keys: &mut Keys,
         machine: &Machine,
         rejections: &mut Vec<Rejection>,
     ) -> Self {
         let mut totem = Totem::default();
-        for check in START {
-            let result = check(&mut totem, keys, machine);
+        for step in STARTUP_STEPS {
+            let result = step(&mut totem, keys, machine);
             totem.rejections.extend(result.err());
-            let mut found = totem.rejections.iter();
-            // The other checks depend on it.
-            if found.any(|rejection| rejection.problem == Problem::Transport) {
+            // All other steps depend on the transport.
+            let is_fatal = |rejection: &Rejection| rejection.problem == Problem::Transport;
+            if totem.rejections.iter().any(is_fatal) {
                 break;
             }
         }
@@ -134,21 +170,24 @@ impl Totem {
         totem
     }
 
-    /// Checks a configuration as corosync does at a reload, except for changes of addresses; see
+    /// Reads and validates a configuration as corosync does at a reload. The caller must also
+    /// compare the addresses with the running configuration, by
     /// [`changed_address`](Self::changed_address).
     pub(super) fn reload(keys: &mut Keys, machine: &Machine) -> Result<Self, Rejection> {
-        Self::run(&RELOAD, keys, machine)
+        Self::run_steps(&RELOAD_STEPS, keys, machine)
     }
 
-    /// Reads the configuration of a running corosync.
+    /// Reads the links and timeouts from the keys of a running corosync, which has validated these
+    /// keys already.
     pub(super) fn running(keys: &mut Keys, machine: &Machine) -> Result<Self, Rejection> {
-        Self::run(&RUNNING, keys, machine)
+        Self::run_steps(&RUNNING_STEPS, keys, machine)
     }
 
-    fn run(checks: &[Check], keys: &mut Keys, machine: &Machine) -> Result<Self, Rejection> {
+    /// Runs the steps in order, and stops after the first step that finds an error.
+    fn run_steps(steps: &[Step], keys: &mut Keys, machine: &Machine) -> Result<Self, Rejection> {
         let mut totem = Totem::default();
-        for check in checks {
-            let result = check(&mut totem, keys, machine);
+        for step in steps {
+            let result = step(&mut totem, keys, machine);
             totem.rejections.extend(result.err());
             if let Some(rejection) = Rejection::join(std::mem::take(&mut totem.rejections)) {
                 return Err(rejection);
@@ -157,66 +196,67 @@ impl Totem {
         Ok(totem)
     }
 
-    /// The addresses of a node: for each link that it has, its number and the address.
+    /// Returns a node's address on each link, indexed by link number. The entry is `None` for a
+    /// link on which the node has no address.
     pub(super) fn addresses(&self, node: u32) -> Vec<Option<IpAddr>> {
         let address = |link: &Link| {
-            let mut members = link.members.iter();
-            members
-                .find(|(id, _)| *id == node)
-                .map(|(_, address)| *address)
+            let member = link.members.iter().find(|member| member.id == node);
+            member.map(|member| member.address)
         };
         self.links.iter().map(address).collect()
     }
 
-    /// `runtime.config.totem.*`.
+    /// Returns the cmap keys `runtime.config.totem.*`: the effective values of totem's parameters
+    /// and of each link's ping timers.
     pub(super) fn runtime_keys(&self) -> Vec<(String, Value)> {
         let mut keys = self.parameters.runtime_keys();
         for (number, link) in self.configured() {
-            let mut set = |name, value| {
+            let mut set = |name, time: Duration| {
                 let key = format!("runtime.config.totem.interface.{number}.{name}");
-                keys.push((key, Value::U32(value)));
+                keys.push((key, Value::U32(time.as_millis() as u32)));
             };
-            let [interval, timeout, _] = self.ping_values(link);
-            set("knet_ping_timeout", timeout);
-            set("knet_ping_interval", interval);
+            let pings = self.effective_pings(link);
+            set("knet_ping_timeout", pings.timeout);
+            set("knet_ping_interval", pings.interval);
         }
         keys
     }
 
-    /// The interval and the timeout of a link's pings in milliseconds, and the count of its pongs.
-    fn ping_values(&self, link: &Link) -> [u32; 3] {
+    /// Returns the settings with which knet pings on a link. Timers that the file does not set
+    /// follow from the token timeout and the pong count: with 3000 ms and 2 pongs, the interval is
+    /// 750 ms and the timeout is 1500 ms.
+    fn effective_pings(&self, link: &Link) -> Pings {
         let or = |value, default| if value == 0 { default } else { value };
         let token = self.token_of_pings;
-        let pongs = or(link.pong_count, 2);
+        let pongs = or(link.pong_count, DEFAULT_PONG_COUNT);
         let interval = token.checked_div(pongs.wrapping_mul(2)).unwrap_or(0);
-        [
-            or(link.ping_interval, interval),
-            or(link.ping_timeout, token / pongs),
+        Pings {
+            interval: Duration::from_millis(or(link.ping_interval, interval).into()),
+            timeout: Duration::from_millis(or(link.ping_timeout, token / pongs).into()),
             pongs,
-        ]
+            priority: link.priority,
+        }
     }
 
     pub(super) fn links_with_members(&self) -> impl Iterator<Item = usize> {
-        (0..LINKS).filter(|link| !self.links[*link].members.is_empty())
+        (0..MAX_LINKS).filter(|link| !self.links[*link].members.is_empty())
     }
 
+    /// Returns a link's port and its `knet_transport`, or `None` if there is no such link.
     pub(super) fn socket(&self, link: usize) -> Option<(u16, &str)> {
         let link = self.links.get(link)?;
         link.configured.then_some((link.port, &link.transport))
     }
 
+    /// Returns a link's ping settings, or `None` if there is no such link or the transport is not
+    /// knet.
     pub(super) fn pings(&self, link: usize) -> Option<Pings> {
         let link = self.links.get(link)?;
-        let [interval, timeout, pongs] = self.ping_values(link);
-        (link.configured && self.transport == Transport::Knet).then(|| Pings {
-            interval: Duration::from_millis(interval.into()),
-            timeout: Duration::from_millis(timeout.into()),
-            pongs,
-            priority: link.priority,
-        })
+        (link.configured && self.transport == Transport::Knet).then(|| self.effective_pings(link))
     }
 
-    /// The first address that a running cluster can't change to `new`, with its link and node.
+    /// Returns the error for a reload from `self` to `new`, if `new` changes a node's address or
+    /// the `knet_transport` on an existing link. Only the first change is reported.
     pub(super) fn changed_address(&self, new: &Totem) -> Option<Rejection> {
         for (number, link) in new.configured() {
             let old = &self.links[number];
@@ -228,9 +268,9 @@ impl Totem {
                 let key = format!("totem.interface.{number}.knet_transport");
                 return Some(rejection(Problem::AddressChanged, &key, [&what]));
             }
-            for (id, address) in &link.members {
-                let changed = |(other, before): &&(u32, IpAddr)| other == id && before != address;
-                if old.members.iter().any(|member| changed(&member)) {
+            for &Member { id, address } in &link.members {
+                let has_moved = |before: &Member| before.id == id && before.address != address;
+                if old.members.iter().any(has_moved) {
                     let what = format!("the address of node {id} on link {number}");
                     return Some(rejection(Problem::AddressChanged, "nodelist", [&what]));
                 }
@@ -239,18 +279,14 @@ impl Totem {
         None
     }
 
-    /// Records an error, and continues without the value.
-    fn or_fail<T>(&mut self, result: Result<T, Rejection>) -> Option<T> {
-        result
-            .map_err(|rejection| self.rejections.push(rejection))
-            .ok()
-    }
-
+    /// Returns false if an earlier error has left a node's address or id unknown. Checks that
+    /// compare nodes would then report errors that the file does not have.
     fn has_all_members(&self) -> bool {
         let mut rejections = self.rejections.iter();
-        !rejections.any(|rejection| rejection.problem.hides_member())
+        !rejections.any(|rejection| rejection.problem.loses_member())
     }
 
+    /// Returns the links that exist, with their numbers.
     fn configured(&self) -> impl Iterator<Item = (usize, &Link)> {
         self.links
             .iter()
@@ -258,6 +294,7 @@ impl Totem {
             .filter(|(_, link)| link.configured)
     }
 
+    /// Reads `totem.transport` and `totem.ip_version`, whose default depends on the transport.
     fn read_transport(&mut self, keys: &mut Keys, _: &Machine) -> Result<(), Rejection> {
         let name = keys.text("totem.transport");
         self.transport = match name.as_deref() {
@@ -279,6 +316,8 @@ impl Totem {
         Ok(())
     }
 
+    /// Reads the timeouts. This must follow `read_members`, because the token timeout grows with
+    /// the number of nodes.
     fn read_parameters(&mut self, keys: &mut Keys, _: &Machine) -> Result<(), Rejection> {
         self.parameters = Parameters::read(keys, self.links[0].members.len());
         self.token_of_pings = self.parameters.get("token");
