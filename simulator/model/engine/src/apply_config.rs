@@ -1,4 +1,12 @@
-//! Applies a configuration at startup and at runtime.
+//! Applies votequorum's configuration at startup and at a reload.
+//!
+//! Several options exclude each other. At startup, most conflicts are errors. A running daemon must
+//! go on, so a reload mostly disables the quorum device instead, and logs the conflict. A reload
+//! also changes only the votes, `two_node` and the quorum device: all other options keep their
+//! values from startup.
+//!
+//! The options are applied one after another, and an error undoes nothing. The order of the steps
+//! therefore decides which error is reported, and what a failed reload has already changed.
 
 use crate::config::{ConfigError, ConfigWarning, DeviceConfig, NodelistVotes, QuorumConfig};
 use crate::downscale::Downscale;
@@ -9,15 +17,23 @@ use crate::message::Reconfigure;
 use crate::tie_breaker::TieBreaker;
 use quorate_proto::CsError;
 
+/// The occasion on which a configuration is applied.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum ConfigSource {
-    Startup { restored_barrier: u32 },
+    /// The daemon is starting. `restored_barrier` is the value that `expected_votes_tracking`
+    /// stored in the node's previous run, or 0.
+    Startup {
+        restored_barrier: u32,
+    },
     Reload,
 }
 
 impl Engine {
+    /// Applies a changed configuration at runtime, and multicasts the resulting votes so that all
+    /// members recalculate quorum.
     pub(crate) fn reload(&mut self, config: QuorumConfig) {
-        let (votes, expected) = (self.nodes.local.votes, self.nodes.local.expected_votes);
+        let old_votes = self.nodes.local.votes;
+        let old_expected = self.nodes.local.expected_votes;
         if let Err(error) = self.apply_config(&config, ConfigSource::Reload) {
             self.log(LogLevel::Critical, error.to_string());
             self.log(LogLevel::Critical, "keeping the previous votes");
@@ -25,20 +41,20 @@ impl Engine {
         self.config = config;
         self.multicast_local_info();
         self.multicast_qdevice_votes();
-        let local = &self.nodes.local;
-        let (node, new_votes, new_expected) = (local.id, local.votes, local.expected_votes);
-        if new_votes != votes {
-            self.reconfigure_or_log(Reconfigure::NodeVotes {
-                node,
-                votes: new_votes,
-            });
+        let node = self.nodes.local.id;
+        let votes = self.nodes.local.votes;
+        if votes != old_votes {
+            self.reconfigure_or_log(Reconfigure::NodeVotes { node, votes });
         }
-        if new_expected != expected {
-            self.reconfigure_or_log(Reconfigure::ExpectedVotes(new_expected));
+        let expected = self.nodes.local.expected_votes;
+        if expected != old_expected {
+            self.reconfigure_or_log(Reconfigure::ExpectedVotes(expected));
         }
     }
 
-    /// corosync resets the key to 0, and that change triggers a reload first.
+    /// Tells all members to stop waiting for absent nodes. The configuration is reloaded first,
+    /// because corosync resets `quorum.cancel_wait_for_all` to 0, and that change of a key triggers
+    /// a reload.
     pub(crate) fn cancel_wait_for_all(&mut self) {
         self.reload(self.config.clone());
         self.reconfigure_or_log(Reconfigure::CancelWaitForAll {
@@ -55,13 +71,16 @@ impl Engine {
         }
     }
 
+    /// Copies the options and votes of `config` into the engine, and resolves conflicts between
+    /// options. The changes that precede an error stay in effect.
     pub(crate) fn apply_config(
         &mut self,
         config: &QuorumConfig,
         source: ConfigSource,
     ) -> Result<(), ConfigError> {
         if source == ConfigSource::Reload {
-            // It may have been disabled at startup because the sum of votes was odd.
+            // An odd sum of votes may have disabled the tie breaker, and the sum may have changed
+            // since.
             self.set_tie_breaker(self.configured_tie_breaker.clone());
         }
         let listed = config.nodelist_votes(self.nodes.local.id, self.compat);
@@ -95,7 +114,9 @@ impl Engine {
         Ok(())
     }
 
-    /// A registered device disables `two_node`; otherwise the device is disabled.
+    /// Resolves the conflict between `two_node` and a configured quorum device. If a device is
+    /// already registered, `two_node` is disabled. Otherwise a start fails, and a reload disables
+    /// the device.
     fn resolve_two_node_with_device(&mut self, source: ConfigSource) -> Result<(), ConfigError> {
         let error = ConfigError::TwoNodeWithDevice;
         if self.is_qdevice_registered() {
@@ -109,6 +130,8 @@ impl Engine {
         self.disable_device(error, source)
     }
 
+    /// Handles an error in the configuration of the quorum device. At startup, returns the error.
+    /// At a reload, logs the error and disables the device.
     fn disable_device(
         &mut self,
         error: ConfigError,
@@ -125,6 +148,8 @@ impl Engine {
         Ok(())
     }
 
+    /// Applies the options that a reload cannot change: `wait_for_all`, `last_man_standing`,
+    /// `auto_tie_breaker`, `allow_downscale` and `expected_votes_tracking`.
     fn apply_startup_options(&mut self, config: &QuorumConfig, restored_barrier: u32) {
         self.wait_for_all.on = config.wait_for_all.unwrap_or(false);
         self.wait_for_all.follows_two_node = config.wait_for_all.is_none();
@@ -148,6 +173,8 @@ impl Engine {
         }
     }
 
+    /// Returns the configured tie breaker, and logs a warning if `auto_tie_breaker_node` is unused
+    /// or invalid.
     fn read_tie_breaker(&mut self, config: &QuorumConfig) -> TieBreaker {
         match (
             config.auto_tie_breaker,
@@ -166,6 +193,9 @@ impl Engine {
         }
     }
 
+    /// Resolves the conflicts of `auto_tie_breaker`. The tie breaker disables `two_node`. With an
+    /// odd sum of votes and without `wait_for_all`, the tie breaker itself is disabled, or is an
+    /// error if `last_man_standing` is on.
     fn check_tie_breaker(&mut self, listed: Option<NodelistVotes>) -> Result<(), ConfigError> {
         if !self.tie_breaker.is_on() {
             return Ok(());
@@ -175,8 +205,8 @@ impl Engine {
             self.two_node = false;
             self.warn(ConfigWarning::TwoNodeOff);
         }
-        // Otherwise the smaller part without the deciding node could become quorate after a
-        // restart.
+        // Half of an odd sum is rounded down, so a minority with the deciding node counts as a tie.
+        // Without wait_for_all, the majority could restart and become quorate beside that minority.
         if listed.is_some_and(|votes| votes.sum % 2 == 1) && !self.wait_for_all.on {
             if self.last_man_standing.on {
                 return Err(ConfigError::OddTieBreakerWithLastManStanding);
@@ -187,6 +217,8 @@ impl Engine {
         Ok(())
     }
 
+    /// Returns every error that the quorum device causes in this configuration, except for the
+    /// conflict with `two_node`.
     fn device_conflicts(
         &self,
         config: &QuorumConfig,
@@ -220,6 +252,8 @@ impl Engine {
         .collect()
     }
 
+    /// Sets the local node's votes, the quorum device's votes and the expected votes from the
+    /// configuration.
     fn apply_votes(
         &mut self,
         config: &QuorumConfig,
@@ -228,9 +262,9 @@ impl Engine {
     ) {
         let explicit = config.explicit_expected_votes();
         let configured = device.and_then(|device| device.votes);
+        let needs_default = device.is_some() && configured.is_none() && explicit.is_none();
         let default_votes = listed
-            .filter(|votes| device.is_some() && configured.is_none() && votes.count == votes.sum)
-            .filter(|_| explicit.is_none())
+            .filter(|votes| needs_default && votes.count == votes.sum)
             .map(|votes| votes.sum.saturating_sub(1));
         let local = &mut self.nodes.local;
         local.votes = listed.map_or(config.votes.unwrap_or(1), |votes| votes.local);
@@ -239,7 +273,8 @@ impl Engine {
         } else if let Some(votes) = configured.or(default_votes) {
             self.nodes.qdevice.votes = votes;
         }
-        // Default device votes raise expected votes here, configured ones in recalculate().
+        // Only the device's default votes are added to the expected votes here. If its votes are
+        // configured, recalculate() raises the expected votes when the present votes exceed them.
         let sum = listed.map(|votes| {
             let device_votes = default_votes.unwrap_or(0);
             self.compat.add_votes(votes.sum, device_votes)
@@ -250,8 +285,13 @@ impl Engine {
         self.set_key("two_node", KeyValue::U8(self.two_node.into()));
     }
 
-    /// votequorum(5) calls the barrier a minimum. In the original it replaces the configured value,
-    /// and a barrier of 0, the value after every start, replaces `quorum.expected_votes` by the sum.
+    /// Returns the expected votes that follow from `quorum.expected_votes` (`explicit`), the node
+    /// list's `sum`, and the tracking barrier, which is the highest value that
+    /// `expected_votes_tracking` has seen.
+    ///
+    /// votequorum(5) calls the barrier a minimum. In corosync, and with `Compat::lost_tracking`,
+    /// the barrier replaces the configured value instead. There the barrier is 0 after every start,
+    /// and then the sum replaces `quorum.expected_votes`.
     fn expected_votes_with_barrier(&self, explicit: Option<u32>, sum: Option<u32>) -> u32 {
         let configured = explicit.or(sum).unwrap_or(0);
         let barrier = self.downscale.tracking_barrier;
@@ -266,12 +306,14 @@ impl Engine {
         }
     }
 
+    /// Begins the wait for all nodes at startup, if `wait_for_all` is on. A reload never begins the
+    /// wait, but ends it if only `two_node` implied the option and `two_node` is now off.
     fn reset_wait_for_all(&mut self, source: ConfigSource) {
         if self.wait_for_all.on {
             if source != ConfigSource::Reload {
                 self.set_wait_for_all_status(true);
             }
-        } else if self.wait_for_all.follows_two_node && self.wait_for_all.status {
+        } else if self.wait_for_all.follows_two_node && self.wait_for_all.waiting {
             self.set_wait_for_all_status(false);
         }
     }

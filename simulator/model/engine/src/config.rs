@@ -1,4 +1,5 @@
-//! The `quorum` and `nodelist` sections of corosync.conf, and errors in them.
+//! votequorum's configuration, which comes from the sections `quorum` and `nodelist` of
+//! corosync.conf, and the errors and warnings that votequorum reports about it.
 
 use thiserror::Error;
 
@@ -6,34 +7,41 @@ use crate::compat::Compat;
 use crate::effect::LogLevel;
 use crate::ids::NodeId;
 
-/// The part of corosync.conf that votequorum reads. Fields are named after the keys; see
-/// votequorum(5).
+/// The part of corosync.conf that votequorum reads. The fields are named after the keys of the
+/// section `quorum`, which votequorum(5) describes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct QuorumConfig {
-    /// `quorum.expected_votes`: overrides the sum of the node list's votes; 0 means unset.
+    /// The total of votes in the whole cluster. It overrides the sum of the node list's votes. The
+    /// value 0 counts as unset.
     pub expected_votes: Option<u32>,
-    /// `quorum.votes`: the local node's votes (default 1); only used without a node list.
+    /// The local node's votes, by default 1. The value is used only if the node list lacks the
+    /// local node.
     pub votes: Option<u32>,
-    /// `nodelist`: ignored if the local node is not in it.
+    /// The nodes of the section `nodelist`. The whole list is ignored if it lacks the local node.
     pub nodelist: Vec<NodelistEntry>,
-    /// `quorum.two_node`.
+    /// Lowers quorum to 1 in a cluster of two nodes, so that each node is quorate alone.
     pub two_node: bool,
-    /// `quorum.wait_for_all`; defaults to the value of `two_node`.
+    /// Keeps a partition from becoming quorate until all nodes are present at once. `None` means
+    /// that the option has the value of `two_node`.
     pub wait_for_all: Option<bool>,
-    /// `quorum.last_man_standing`.
+    /// Lets a quorate partition that has lost nodes lower its expected votes, so that it survives
+    /// further losses.
     pub last_man_standing: bool,
-    /// `quorum.last_man_standing_window`, in milliseconds.
+    /// The milliseconds that `last_man_standing` waits after a loss of nodes before it lowers the
+    /// expected votes.
     pub last_man_standing_window: u32,
-    /// `quorum.auto_tie_breaker`.
+    /// Keeps one half of an even split quorate: the half with the node that `auto_tie_breaker_node`
+    /// selects.
     pub auto_tie_breaker: bool,
-    /// `quorum.auto_tie_breaker_node`: `lowest` (the default), `highest`, or node ids separated
-    /// by blanks.
+    /// The node that decides a tie: `lowest` (the default), `highest`, or node ids separated by
+    /// blanks.
     pub auto_tie_breaker_node: Option<String>,
-    /// `quorum.allow_downscale`; implies `expected_votes_tracking`.
+    /// Lowers the expected votes when a node stops cleanly. This option implies
+    /// `expected_votes_tracking`.
     pub allow_downscale: bool,
-    /// `quorum.expected_votes_tracking`.
+    /// Stores the highest expected votes ever seen, as a minimum for the node's next start.
     pub expected_votes_tracking: bool,
-    /// `quorum.device`; ignored without a model.
+    /// The section `quorum.device`. The section is ignored if its model is empty.
     pub device: Option<DeviceConfig>,
 }
 
@@ -56,25 +64,29 @@ impl Default for QuorumConfig {
     }
 }
 
-/// One `nodelist.node.N`.
+/// The keys that votequorum reads from one section `node` of the node list.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct NodelistEntry {
-    /// `nodeid`.
+    /// The value of the node's key `nodeid`.
     pub node: NodeId,
-    /// `quorum_votes` (default 1).
+    /// The node's votes. `None` means the default of 1.
     pub quorum_votes: Option<u32>,
 }
 
-/// `quorum.device`.
+/// The keys that votequorum reads from the section `quorum.device`, which configures a quorum
+/// device.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DeviceConfig {
-    /// `model`, normally `net`; empty if no device is configured.
+    /// The kind of quorum device, normally `net`. An empty model means that no device is
+    /// configured.
     pub model: String,
-    /// `votes`; defaults to the number of nodes minus one if every node has one vote.
+    /// The quorum device's votes. If every node has one vote, the default is the number of nodes
+    /// minus one.
     pub votes: Option<u32>,
-    /// `timeout`: how long a poll is valid, in milliseconds.
+    /// The milliseconds for which a poll of the quorum device stays valid. Without another poll,
+    /// the device's vote is then withdrawn.
     pub timeout: u32,
-    /// `sync_timeout`: how long a membership change waits for a poll, in milliseconds.
+    /// The milliseconds for which a membership change waits for the quorum device's poll.
     pub sync_timeout: u32,
 }
 
@@ -89,18 +101,20 @@ impl Default for DeviceConfig {
     }
 }
 
+/// A summary of the votes in the node list.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct NodelistVotes {
-    /// Votes of the local node.
+    /// The local node's votes.
     pub(crate) local: u32,
-    /// Number of nodes.
+    /// The number of nodes in the list.
     pub(crate) count: u32,
-    /// Votes of all nodes.
+    /// The sum of the votes of all nodes in the list.
     pub(crate) sum: u32,
 }
 
 impl QuorumConfig {
-    /// A node list of these nodes with one vote each, and defaults for everything else.
+    /// Returns a configuration that lists these node ids with one vote each, and has defaults for
+    /// everything else.
     pub fn with_nodes(nodes: impl IntoIterator<Item = u32>) -> Self {
         let nodelist = nodes
             .into_iter()
@@ -115,7 +129,8 @@ impl QuorumConfig {
         }
     }
 
-    /// Returns `None` if the local node is not in the node list, which is then ignored.
+    /// Sums up the votes of the node list. Returns `None` if the list lacks the local node, because
+    /// votequorum then ignores the list.
     pub(crate) fn nodelist_votes(
         &self,
         local_node: NodeId,
@@ -136,8 +151,8 @@ impl QuorumConfig {
         Some(NodelistVotes { local, count, sum })
     }
 
-    /// Changes the option that causes an error, to find the next one. Returns `false` if no option
-    /// does.
+    /// Changes the option that causes `error`, so that another start can reveal the configuration's
+    /// next error. Returns `false` if changing an option cannot remove the error.
     pub fn correct(&mut self, error: ConfigError) -> bool {
         match error {
             ConfigError::NoExpectedVotes | ConfigError::NodeIdZero => return false,
@@ -158,59 +173,66 @@ impl QuorumConfig {
         true
     }
 
+    /// Returns the section `quorum.device`, unless it is missing or has an empty model.
     pub(crate) fn configured_device(&self) -> Option<&DeviceConfig> {
         self.device
             .as_ref()
             .filter(|device| !device.model.is_empty())
     }
 
+    /// Returns `quorum.expected_votes`, unless the key is missing or 0.
     pub(crate) fn explicit_expected_votes(&self) -> Option<u32> {
         self.expected_votes.filter(|&votes| votes > 0)
     }
 }
 
-/// An invalid configuration. corosync does not start with it; a reload mostly disables the quorum
-/// device instead.
+/// A mistake in votequorum's configuration with which corosync does not start. At a reload, most of
+/// these mistakes disable the quorum device instead.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
 pub enum ConfigError {
-    /// Neither `expected_votes` nor a node list with the local node is set.
+    /// The expected votes are unknown: `expected_votes` is not set, and no node list contains the
+    /// local node.
     #[error("{}: required unless nodelist contains the local node", self.key())]
     NoExpectedVotes,
-    /// Id 0 denotes the quorum device.
+    /// The local node has the id 0, which is reserved for the quorum device.
     #[error("{}: 0 is reserved; node ids start at 1", self.key())]
     NodeIdZero,
-    /// `two_node` with a device.
+    /// `two_node` is combined with a quorum device.
     #[error("{}: cannot be combined with quorum.device; remove one of them", self.key())]
     TwoNodeWithDevice,
-    /// `auto_tie_breaker` and `last_man_standing` with an odd sum of votes and no `wait_for_all`.
+    /// `auto_tie_breaker` and `last_man_standing` are combined without `wait_for_all`, and the sum
+    /// of the nodes' votes is odd.
     #[error(
         "{}: cannot be combined with quorum.last_man_standing if the number of votes is odd; set \
          quorum.wait_for_all or remove one of them",
         self.key()
     )]
     OddTieBreakerWithLastManStanding,
-    /// `last_man_standing` with a device.
+    /// `last_man_standing` is combined with a quorum device.
     #[error("{}: cannot be combined with quorum.device; remove one of them", self.key())]
     LastManStandingWithDevice,
-    /// `auto_tie_breaker` with a device.
+    /// `auto_tie_breaker` is combined with a quorum device.
     #[error("{}: cannot be combined with quorum.device; remove one of them", self.key())]
     TieBreakerWithDevice,
-    /// `allow_downscale` with a device.
+    /// `allow_downscale` is combined with a quorum device.
     #[error("{}: cannot be combined with quorum.device; remove one of them", self.key())]
     DownscaleWithDevice,
-    /// `expected_votes` without the device's votes.
+    /// `quorum.device.votes` is missing, and has no default because `expected_votes` is set.
     #[error("{}: required because quorum.expected_votes is set", self.key())]
     DeviceVotesWithExpectedVotes,
-    /// A node with other than one vote, without the device's votes.
+    /// `quorum.device.votes` is missing, and has no default because the nodes do not have one vote
+    /// each.
     #[error("{}: required unless every node has one vote", self.key())]
     DeviceVotesWithUnequalVotes,
-    /// The device has all votes, or all but one.
+    /// The quorum device's votes leave fewer than two of the configured `expected_votes` for the
+    /// nodes.
     #[error("{}: too high; quorum.expected_votes must exceed it by at least 2", self.key())]
     DeviceVotesTooHigh,
 }
 
 impl ConfigError {
-    /// All errors that corosync 3.1 reports; it has no check for [`NodeIdZero`](Self::NodeIdZero).
+    /// All errors that corosync 3.1 reports. [`NodeIdZero`](Self::NodeIdZero) is not listed,
+    /// because corosync has no such check.
     pub const ALL: &'static [ConfigError] = &[
         ConfigError::NoExpectedVotes,
         ConfigError::TwoNodeWithDevice,
@@ -223,7 +245,8 @@ impl ConfigError {
         ConfigError::DeviceVotesTooHigh,
     ];
 
-    /// corosync 3.1.7's message.
+    /// Returns the message that corosync 3.1.7 prints for this error, or an empty string if
+    /// corosync has no such check.
     #[must_use]
     pub const fn corosync_message(&self) -> &'static str {
         match self {
@@ -262,7 +285,7 @@ impl ConfigError {
         }
     }
 
-    /// The corosync.conf key to correct.
+    /// Returns the key of corosync.conf that the user must correct.
     #[must_use]
     pub const fn key(&self) -> &'static str {
         match self {
@@ -281,34 +304,35 @@ impl ConfigError {
     }
 }
 
-/// A valid configuration of which an option is ignored.
+/// The reason why votequorum ignores an option of an otherwise valid configuration.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
 pub enum ConfigWarning {
-    /// `auto_tie_breaker_node` without `auto_tie_breaker`.
+    /// `auto_tie_breaker_node` is ignored, because `auto_tie_breaker` is off.
     #[error("quorum.auto_tie_breaker_node: ignored because quorum.auto_tie_breaker is off")]
     TieBreakerNodeUnused,
-    /// `auto_tie_breaker_node` has an invalid value.
+    /// The tie breaker is disabled, because `auto_tie_breaker_node` has an invalid value.
     #[error(
         "quorum.auto_tie_breaker_node: neither 'lowest', 'highest' nor a list of node ids; the tie breaker is disabled"
     )]
     TieBreakerNodeInvalid,
-    /// `two_node` with `auto_tie_breaker`.
+    /// `two_node` is disabled, because `auto_tie_breaker` is on too.
     #[error(
         "quorum.two_node: cannot be combined with quorum.auto_tie_breaker; two_node is disabled"
     )]
     TwoNodeOff,
-    /// `auto_tie_breaker` with an odd sum of votes and no `wait_for_all`.
+    /// The tie breaker is disabled, because the sum of votes is odd and `wait_for_all` is off.
     #[error(
         "quorum.auto_tie_breaker: an odd number of votes requires quorum.wait_for_all; the tie breaker is disabled"
     )]
     TieBreakerOff,
-    /// `last_man_standing` when a node with more than one vote joins.
+    /// `last_man_standing` is disabled, because a member has announced more than one vote.
     #[error("quorum.last_man_standing: requires one vote per node; last_man_standing is disabled")]
     LastManStandingOff,
 }
 
 impl ConfigWarning {
-    /// Critical if a configured option is disabled.
+    /// Returns the level at which votequorum logs this warning. A conflict between two options is
+    /// critical.
     #[must_use]
     pub const fn level(&self) -> LogLevel {
         match self {

@@ -1,22 +1,35 @@
-//! `allow_downscale` and `expected_votes_tracking`: lower limits of expected votes.
+//! The options `allow_downscale` and `expected_votes_tracking`.
+//!
+//! With `allow_downscale`, a node that stops cleanly announces that it is leaving, and the other
+//! nodes lower their expected votes. With `expected_votes_tracking`, a node remembers the highest
+//! expected votes that it has seen, so that it does not expect too few votes after a restart.
+//!
+//! Each option has a lower limit for expected votes, which corosync calls a *barrier*.
 
 use crate::effect::{Effect, KeyValue, LogLevel};
 use crate::engine::Engine;
 use crate::node::NodeFlags;
 
+/// The state of the options `allow_downscale` and `expected_votes_tracking`, with the lower limit
+/// (barrier) that each option puts on expected votes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Downscale {
+    /// Whether `allow_downscale` is on.
     pub(crate) allowed: bool,
-    /// The last expected votes configured or set by an administrator.
+    /// The expected votes that were last configured or set by an administrator. After a clean stop,
+    /// quorum is calculated from at least this value.
     pub(crate) barrier: u32,
+    /// Whether `expected_votes_tracking` is on, explicitly or through `allow_downscale`.
     pub(crate) tracking: bool,
-    /// The highest expected votes ever seen.
+    /// The highest expected votes that this node has seen while `expected_votes_tracking` was on,
+    /// including the value restored from an earlier run.
     pub(crate) tracking_barrier: u32,
 }
 
 impl Downscale {
-    /// Expected votes for the calculation of quorum: clean stops lower expected votes, but not
-    /// quorum (observed on corosync 3.1.7).
+    /// Returns the expected votes from which quorum is calculated when only `nodes` members remain.
+    /// With `allow_downscale`, the result is at least the configured expected votes. Clean stops
+    /// thus lower the expected votes, but not quorum (observed on corosync 3.1.7).
     pub(crate) fn at_least_barrier(&self, nodes: u32) -> u32 {
         if self.allowed {
             nodes.max(self.barrier)
@@ -27,11 +40,15 @@ impl Downscale {
 }
 
 impl Engine {
+    /// Records the expected votes that were configured or set by an administrator, as the lower
+    /// limit for `allow_downscale`.
     pub(crate) fn set_barrier(&mut self, expected_votes: u32) {
         self.downscale.barrier = expected_votes;
         self.set_key("ev_barrier", KeyValue::U32(expected_votes));
     }
 
+    /// Records the local node's expected votes for `expected_votes_tracking`, if they are the
+    /// highest so far.
     pub(crate) fn raise_tracking_barrier(&mut self) {
         let expected_votes = self.nodes.local.expected_votes;
         if self.downscale.tracking && expected_votes > self.downscale.tracking_barrier {
@@ -39,6 +56,8 @@ impl Engine {
         }
     }
 
+    /// Sets the highest expected votes seen, and asks the caller to store the value for the next
+    /// start. With `Compat::lost_tracking`, logs that storing has failed instead.
     pub(crate) fn set_tracking_barrier(&mut self, barrier: u32) {
         self.downscale.tracking_barrier = barrier;
         self.set_key("ev_tracking_barrier", KeyValue::U32(barrier));
@@ -52,10 +71,11 @@ impl Engine {
         }
     }
 
-    /// Without `allow_downscale` a clean stop looks like a crash to the other nodes.
+    /// Announces the local node's clean stop if `allow_downscale` is on. Without that option, a
+    /// clean stop looks like a crash to the other nodes.
     pub(crate) fn leave(&mut self) {
         if self.downscale.allowed {
-            self.nodes.local.flags.assign(NodeFlags::LEAVING, true);
+            self.assign_local_flags(NodeFlags::LEAVING, true);
             self.multicast_local_info();
         }
     }

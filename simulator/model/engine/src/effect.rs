@@ -1,185 +1,169 @@
-//! The engine's outputs.
+//! The engine's outputs: messages to send, replies and notifications for clients, timers, cmap keys
+//! and log lines.
 
 use crate::ids::{ClientId, NodeId, RingId};
 use crate::message::Message;
 use crate::node::NodeState;
 use quorate_proto::CsError;
 
-/// An output of the engine. Apply a list of effects in its order.
+/// An action that the engine asks its caller to carry out. The caller must apply a list of effects
+/// in its order.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Effect {
     /// Send this message to all members of the ring, including the local node, in total order.
     Multicast(Message),
-    /// Queue a notification for a client.
+    /// Queue a notification for a client that has subscribed with `votequorum_trackstart`.
     Notify {
-        /// The connection.
         client: ClientId,
-        /// The context of its `trackstart`.
+        /// The value that the client has passed to `votequorum_trackstart` as its context.
         context: u64,
-        /// The content.
         notification: Notification,
     },
-    /// Reply to a client's request.
-    Reply {
-        /// The connection.
-        client: ClientId,
-        /// The reply.
-        reply: Reply,
-    },
-    /// Notify the quorum service (libquorum).
+    /// Send a client the reply to its request.
+    Reply { client: ClientId, reply: Reply },
+    /// Report the membership and quorum to corosync's quorum service, which notifies the clients of
+    /// libquorum. This effect also ends every synchronization, even if nothing has changed.
     QuorumChanged {
-        /// The ring the members belong to; `0.0` and no members before the first one.
+        /// The current ring. Before the node's first ring, the id is `0.0` and there are no
+        /// members.
         ring: RingId,
-        /// The members of the ring.
         members: Vec<NodeId>,
-        /// Whether they are quorate.
         quorate: bool,
     },
-    /// The process phase is complete on this node.
+    /// This node has completed the process phase of the synchronization, and is ready for
+    /// [`SyncActivate`](crate::Input::SyncActivate).
     SyncDone,
-    /// The process phase waits for the qdevice's poll or its timeout.
+    /// The synchronization cannot complete on this node until the quorum device polls or times out.
     SyncWait,
-    /// Repeat the process phase that returned `SyncWait`.
+    /// The wait for the quorum device is over. Pass [`SyncProcess`](crate::Input::SyncProcess)
+    /// again.
     SyncReleased,
-    /// Arm a timer, or rearm it.
-    SetTimer {
-        /// The timer.
-        timer: Timer,
-        /// Its duration in milliseconds.
-        after_ms: u32,
-    },
-    /// Disarm a timer.
+    /// Start a timer, or restart the timer if it is running. When it expires, pass
+    /// [`TimerExpired`](crate::Input::TimerExpired).
+    SetTimer { timer: Timer, after_ms: u32 },
+    /// Stop a running timer.
     CancelTimer(Timer),
-    /// Store the barrier of `expected_votes_tracking` for the node's next
-    /// [`start`](crate::Engine::start).
+    /// Store the highest expected votes that `expected_votes_tracking` has seen, and pass the value
+    /// to the node's next [`start`](crate::Engine::start).
     PersistBarrier(u32),
     /// Set the cmap key `runtime.votequorum.NAME`.
     SetRuntimeKey {
-        /// NAME.
+        /// The key's name without the prefix `runtime.votequorum.`.
         name: &'static str,
-        /// Its value and type.
         value: KeyValue,
     },
-    /// A line for the log.
+    /// Write a line to corosync's log.
     Log(LogLine),
 }
 
-/// The engine's timers.
+/// The timers that the engine asks its caller to run.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Timer {
-    /// `last_man_standing_window`.
+    /// Expires `last_man_standing_window` after a loss of nodes. A quorate partition then lowers
+    /// its expected votes.
     LastManStanding,
-    /// The qdevice's poll is overdue: `device.timeout`, or `device.sync_timeout` after a membership
-    /// change.
+    /// Expires when the quorum device's next poll is overdue: `device.timeout` after the last poll,
+    /// or `device.sync_timeout` after a membership change.
     Qdevice,
 }
 
-/// The value of a cmap key.
+/// The value of a cmap key below `runtime.votequorum`, with the type `ICMAP_VALUETYPE_UINT8` or
+/// `ICMAP_VALUETYPE_UINT32` that corosync gives the key.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum KeyValue {
-    /// `ICMAP_VALUETYPE_UINT8`.
     U8(u8),
-    /// `ICMAP_VALUETYPE_UINT32`.
     U32(u32),
 }
 
-/// A line for the log.
+/// A line that votequorum writes to corosync's log.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LogLine {
-    /// Its level.
     pub level: LogLevel,
-    /// Its text.
     pub text: String,
 }
 
-/// The levels of syslog(3).
+/// The severity of a log line, in ascending order. The variants correspond to the syslog(3) levels
+/// from `LOG_INFO` to `LOG_CRIT`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum LogLevel {
-    /// `LOG_INFO`.
     Info,
-    /// `LOG_NOTICE`.
     Notice,
-    /// `LOG_WARNING`.
     Warning,
-    /// `LOG_ERR`.
     Error,
-    /// `LOG_CRIT`.
     Critical,
 }
 
-/// A notification to a client that tracks changes.
+/// An event that votequorum reports to the clients that have called `votequorum_trackstart`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Notification {
-    /// The members of the ring; sent in the process phase.
+    /// Reports the members of the ring. At a membership change, this notification is sent in the
+    /// process phase, before the new quorum is decided.
     NodeList {
-        /// The ring.
         ring: RingId,
-        /// Its members, ascending.
+        /// The members of the ring in ascending order.
         members: Vec<NodeId>,
     },
-    /// The quorum state and all known nodes.
+    /// Reports whether the partition is quorate, and the state of every known node.
     Quorum {
-        /// Whether this partition is quorate.
         quorate: bool,
-        /// The other known nodes ascending, the local node, and node 0 if a qdevice is registered
-        /// on it (observed on corosync 3.1.7).
+        /// First the other known nodes in ascending order, then the local node, and last node 0 if
+        /// a quorum device is registered on the local node (observed on corosync 3.1.7).
         nodes: Vec<NodeEntry>,
     },
-    /// Expected votes changed.
-    ExpectedVotes {
-        /// The local node's expected votes.
-        expected_votes: u32,
-    },
-    /// The extra info of a node's qdevice changed (8.1).
+    /// Reports the local node's expected votes, after an administrator has set them or the members'
+    /// votes have exceeded them.
+    ExpectedVotes { expected_votes: u32 },
+    /// Reports the opaque data that a node's quorum device has attached to the node (since
+    /// votequorum 8.1).
     ExtraInfo {
-        /// The node.
         node: NodeId,
-        /// The new extra info; empty if it was removed.
+        /// The node's new extra info, which is empty if the extra info was removed.
         data: Vec<u8>,
     },
 }
 
-/// One node of a quorum notification.
+/// The id and state of one node in a [`Notification::Quorum`].
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct NodeEntry {
-    /// The node, 0 for the quorum device.
+    /// The node's id, or 0 for the quorum device.
     pub node: NodeId,
-    /// Its state.
     pub state: NodeState,
 }
 
-/// The reply to a request.
+/// votequorum's answer to a client's [`Request`](crate::Request).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Reply {
-    /// To every other request.
+    /// The answer to a request that returns no data: `CS_OK` or an error code.
     Status(CsError),
-    /// To [`GetInfo`](crate::Request::GetInfo).
+    /// The answer to [`GetInfo`](crate::Request::GetInfo).
     Info(Result<NodeInfo, CsError>),
-    /// To [`GetExtraInfo`](crate::Request::GetExtraInfo).
+    /// The answer to [`GetExtraInfo`](crate::Request::GetExtraInfo).
     ExtraInfo(Result<Vec<u8>, CsError>),
 }
 
-/// The result of `votequorum_getinfo`.
+/// The result of `votequorum_getinfo`: the votes of the requested node, and the totals of the local
+/// node's partition.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct NodeInfo {
-    /// The node in the request, or the local node for 0.
+    /// The id of the requested node. If the request named node 0, this is the local node's id.
     pub node: NodeId,
-    /// Its state.
     pub state: NodeState,
-    /// Its votes.
+    /// The requested node's own votes.
     pub votes: u32,
-    /// Its expected votes.
+    /// The total of votes that the requested node expects the whole cluster to have.
     pub expected_votes: u32,
     /// The highest expected votes of all members.
     pub highest_expected: u32,
-    /// The members' votes, plus the qdevice's if it votes for the node in the request.
+    /// The sum of the members' votes, plus the quorum device's votes if the device votes for the
+    /// requested node.
     pub total_votes: u32,
-    /// The votes needed to be quorate.
+    /// The number of votes that the partition needs to be quorate.
     pub quorum: u32,
-    /// `VOTEQUORUM_INFO_*`.
+    /// The bits `VOTEQUORUM_INFO_*`. The bits for the quorum device describe the requested node,
+    /// and the other bits describe the local node.
     pub flags: u32,
-    /// The quorum device's votes, whether it is registered or not.
+    /// The quorum device's votes, even if the device is not registered.
     pub qdevice_votes: u32,
-    /// The quorum device's name; empty if unknown.
+    /// The quorum device's name, which is empty if this node knows of no device.
     pub qdevice_name: Vec<u8>,
 }

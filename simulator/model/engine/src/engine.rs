@@ -1,4 +1,7 @@
-//! The state machine: its state, its start, and the dispatch of inputs.
+//! Defines [`Engine`], starts it, and dispatches its inputs.
+//!
+//! The other modules each add the methods for one feature of votequorum. These methods append their
+//! outputs to the engine's list of effects, which the public entry points take and return.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +16,7 @@ use crate::ids::{NodeId, RingId};
 use crate::input::Input;
 use crate::last_man_standing::LastManStanding;
 use crate::message::Message;
-use crate::node::Node;
+use crate::node::{Node, NodeFlags};
 use crate::node_table::NodeTable;
 use crate::notifications::Tracker;
 use crate::qdevice::Qdevice;
@@ -22,51 +25,64 @@ use crate::sync::{Membership, SyncState};
 use crate::tie_breaker::{NodeIdRange, TieBreaker};
 use crate::wait_for_all::WaitForAll;
 
-/// votequorum on one node.
+/// The state machine of votequorum, corosync's quorum service, on one node. It turns each [`Input`]
+/// into a list of [`Effect`]s.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Engine {
     pub(crate) compat: Compat,
+    /// The configuration as it was last read. Options that are in effect have fields of their own,
+    /// because a conflict can disable an option and a reload changes only some options.
     pub(crate) config: QuorumConfig,
     pub(crate) nodes: NodeTable,
+    /// The number of votes that a partition needs to be quorate.
     pub(crate) quorum: u32,
     pub(crate) quorate: bool,
     pub(crate) two_node: bool,
     pub(crate) wait_for_all: WaitForAll,
     pub(crate) last_man_standing: LastManStanding,
+    /// The tie breaker in effect, which is off if it conflicts with other options.
     pub(crate) tie_breaker: TieBreaker,
-    /// The tie breaker as read at startup, which every reload restores.
+    /// The tie breaker as it was configured at startup. Every reload restores this value before it
+    /// checks for conflicts.
     pub(crate) configured_tie_breaker: TieBreaker,
+    /// The lowest and highest member at the time when this node last had a majority of the votes,
+    /// or `None` if the node has never had a majority.
     pub(crate) last_majority: Option<NodeIdRange>,
     pub(crate) downscale: Downscale,
     pub(crate) qdevice: Qdevice,
     pub(crate) membership: Membership,
     pub(crate) sync: SyncState,
+    /// The clients that have subscribed to notifications, with the newest client first.
     pub(crate) trackers: Vec<Tracker>,
+    /// False while sending fails, as it does when totem's queue is full.
     multicast_possible: bool,
-    keys: BTreeMap<&'static str, KeyValue>,
+    /// The current values of the cmap keys `runtime.votequorum.NAME`, by NAME.
+    runtime_keys: BTreeMap<&'static str, KeyValue>,
+    /// The outputs that the current input has caused so far.
     pub(crate) effects: Vec<Effect>,
 }
 
-/// corosync does not start with this configuration.
+/// The result of starting votequorum with a configuration with which corosync would not start.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 #[error("{error}")]
 pub struct StartError {
-    /// The cause.
+    /// The mistake in the configuration.
     #[source]
     pub error: ConfigError,
-    /// The lines logged before the error.
+    /// The lines that votequorum logged before it found the mistake.
     pub log: Vec<LogLine>,
 }
 
 impl Engine {
-    /// Starts votequorum on a node that has not joined a ring yet.
+    /// Starts votequorum on a node that has not joined a ring yet, and returns the engine with its
+    /// first effects.
     ///
-    /// `restored_barrier` is the value of the last [`Effect::PersistBarrier`] of an earlier run on
-    /// this node, or 0.
+    /// `restored_barrier` is the highest expected votes that `expected_votes_tracking` has stored:
+    /// the value of the last [`Effect::PersistBarrier`] of an earlier run on this node, or 0.
     ///
     /// # Errors
     ///
-    /// If corosync would not start with this configuration.
+    /// Fails if corosync would not start with this configuration.
     pub fn start(
         node: NodeId,
         config: QuorumConfig,
@@ -91,7 +107,7 @@ impl Engine {
             sync: SyncState::default(),
             trackers: Vec::new(),
             multicast_possible: true,
-            keys: BTreeMap::new(),
+            runtime_keys: BTreeMap::new(),
             effects: Vec::new(),
         };
         engine.set_key("this_node_id", KeyValue::U32(node.0));
@@ -120,13 +136,14 @@ impl Engine {
         Ok((engine, effects))
     }
 
-    /// Handles one input and returns its effects.
+    /// Handles one input, and returns the effects that the caller must apply in order.
     pub fn handle(&mut self, input: Input) -> Vec<Effect> {
         match input {
             Input::SyncInit { ring, members } => self.sync_init(ring, members),
             Input::SyncProcess => self.sync_process(),
             Input::SyncActivate => self.sync_activate(),
-            // The next synchronization overwrites what this one changed.
+            // Nothing is undone: the next synchronization overwrites what the aborted one has
+            // changed.
             Input::SyncAbort => {}
             Input::Deliver { from, message } => self.deliver(from, &message),
             Input::Request { client, request } => self.request(client, request),
@@ -141,8 +158,9 @@ impl Engine {
         std::mem::take(&mut self.effects)
     }
 
-    /// Handles messages as [`Input::Deliver`] does, up to the first one that has effects. In a
-    /// large ring most have none.
+    /// Delivers messages in order as [`Input::Deliver`] does, stops after the first message that
+    /// has effects, and returns these effects. This saves work in a large ring, where most messages
+    /// have no effect.
     pub fn deliver_until_effect<'a>(
         &mut self,
         messages: impl IntoIterator<Item = (NodeId, &'a Message)>,
@@ -156,53 +174,58 @@ impl Engine {
         std::mem::take(&mut self.effects)
     }
 
-    /// The local node.
+    /// Returns the id of the node on which this engine runs.
     #[must_use]
     pub fn node_id(&self) -> NodeId {
         self.nodes.local.id
     }
 
-    /// Whether this node considers its partition quorate.
+    /// Returns whether this node considers its partition quorate.
     #[must_use]
     pub fn is_quorate(&self) -> bool {
         self.quorate
     }
 
-    /// The ring of the last membership change.
+    /// Returns the id of the newest ring that this node has joined, even if its synchronization is
+    /// not complete.
     #[must_use]
     pub fn ring(&self) -> RingId {
         self.membership.ring
     }
 
-    /// The members of that ring.
+    /// Returns the members of the newest ring that this node has joined.
     #[must_use]
     pub fn members(&self) -> &[NodeId] {
         &self.membership.members
     }
 
-    /// Whether a synchronization is in progress.
+    /// Returns whether a membership change is being synchronized, which lasts from
+    /// [`Input::SyncInit`] to [`Input::SyncActivate`].
     #[must_use]
     pub fn is_syncing(&self) -> bool {
         self.sync.in_progress
     }
 
-    /// The record of the local node.
+    /// Returns the votes, state and flags of the node on which this engine runs.
     #[must_use]
     pub fn local_node(&self) -> &Node {
         &self.nodes.local
     }
 
-    /// The records of all known nodes: the others ascending, the local node last.
+    /// Returns the records of all known nodes: first the other nodes in the order of their ids, and
+    /// then the local node.
     pub fn nodes(&self) -> impl Iterator<Item = &Node> {
         self.nodes.iter()
     }
 
-    /// The values of the cmap keys `runtime.votequorum.*`.
+    /// Returns the values of the cmap keys `runtime.votequorum.NAME`, by NAME.
     #[must_use]
     pub fn runtime_keys(&self) -> &BTreeMap<&'static str, KeyValue> {
-        &self.keys
+        &self.runtime_keys
     }
 
+    /// Sends a message to all members of the ring. Returns false, and drops the message, while
+    /// multicasting is impossible.
     pub(crate) fn multicast(&mut self, message: Message) -> bool {
         if self.multicast_possible {
             self.effects.push(Effect::Multicast(message));
@@ -210,9 +233,15 @@ impl Engine {
         self.multicast_possible
     }
 
-    /// cmap does not notify if the value is unchanged.
+    /// Sets or clears flags of the local node, without telling the other nodes.
+    pub(crate) fn assign_local_flags(&mut self, flags: NodeFlags, on: bool) {
+        self.nodes.local.flags.assign(flags, on);
+    }
+
+    /// Sets the cmap key `runtime.votequorum.NAME`. An unchanged value causes no effect, because
+    /// cmap does not notify its clients then.
     pub(crate) fn set_key(&mut self, name: &'static str, value: KeyValue) {
-        if self.keys.insert(name, value) != Some(value) {
+        if self.runtime_keys.insert(name, value) != Some(value) {
             self.effects.push(Effect::SetRuntimeKey { name, value });
         }
     }

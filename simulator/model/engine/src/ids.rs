@@ -2,6 +2,6 @@
 
 pub use quorate_proto::{NodeId, RingId};
 
-/// A client connection; the caller of the engine chooses the number.
+/// Identifies the connection of a votequorum client. The caller of the engine chooses the number.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct ClientId(pub u64);

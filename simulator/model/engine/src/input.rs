@@ -1,145 +1,138 @@
-//! The engine's inputs.
+//! The engine's inputs: membership changes, delivered messages, timers, and the requests of
+//! clients.
 
 use crate::config::QuorumConfig;
 use crate::effect::Timer;
 use crate::ids::{ClientId, NodeId, RingId};
 use crate::message::Message;
 
-/// An event on one node, for [`Engine::handle`](crate::Engine::handle).
+/// An event on one node, which the caller passes to [`Engine::handle`](crate::Engine::handle).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Input {
-    /// A new ring has formed and synchronization begins. It may interrupt the previous one.
+    /// A new ring (membership) has formed, and its members begin to synchronize their state. This
+    /// input may interrupt the previous synchronization.
     SyncInit {
-        /// The new ring.
         ring: RingId,
-        /// Its members including the local node, ascending.
+        /// The members of the new ring in ascending order, including the local node.
         members: Vec<NodeId>,
     },
-    /// The process phase. Returns [`SyncDone`](crate::Effect::SyncDone), or
-    /// [`SyncWait`](crate::Effect::SyncWait): repeat it after
+    /// The second phase of a synchronization, in which the node multicasts its votes. The engine
+    /// returns [`SyncDone`](crate::Effect::SyncDone) or [`SyncWait`](crate::Effect::SyncWait).
+    /// After `SyncWait`, repeat this input when the engine returns
     /// [`SyncReleased`](crate::Effect::SyncReleased).
     SyncProcess,
-    /// The activate phase, after every member has returned `SyncDone` and all messages sent until
-    /// then are delivered.
+    /// The last phase of a synchronization, in which the node decides whether it is quorate. Pass
+    /// this input after every member has returned `SyncDone` and all messages sent until then are
+    /// delivered.
     SyncActivate,
-    /// The membership changed before `SyncActivate`; another `SyncInit` follows.
+    /// The synchronization is abandoned, because the membership has changed again before
+    /// `SyncActivate`. Another `SyncInit` follows.
     SyncAbort,
-    /// A multicast message, in the ring's total order.
-    Deliver {
-        /// The sender.
-        from: NodeId,
-        /// The message.
-        message: Message,
-    },
-    /// A client's request. Returns one [`Reply`](crate::Effect::Reply); for a qdevice registration
-    /// the reply follows when its message is delivered.
-    Request {
-        /// The connection.
-        client: ClientId,
-        /// The request.
-        request: Request,
-    },
-    /// A client's connection was closed.
-    Disconnect {
-        /// The connection.
-        client: ClientId,
-    },
-    /// A timer expired. Ignored if the timer is not armed.
+    /// A multicast message has arrived. All members of a ring must receive its messages in the same
+    /// order.
+    Deliver { from: NodeId, message: Message },
+    /// A client has made a request. The engine returns one [`Reply`](crate::Effect::Reply). If the
+    /// request registers a quorum device, the reply can come later, when the registration's message
+    /// is delivered.
+    Request { client: ClientId, request: Request },
+    /// A client's connection was closed, which ends the client's notifications.
+    Disconnect { client: ClientId },
+    /// A timer that the engine has set has expired. The input is ignored if the timer is not armed.
     TimerExpired(Timer),
-    /// The configuration changed at runtime, by a reload of corosync.conf or a cmap key under
-    /// `quorum.` or `nodelist.`. Only `expected_votes`, `votes`, `nodelist`, `two_node` and
-    /// `device` are applied.
+    /// The configuration has changed at runtime, because corosync.conf was reloaded or a cmap key
+    /// under `quorum.` or `nodelist.` was set. Only `expected_votes`, `votes`, `nodelist`,
+    /// `two_node` and `device` are applied.
     Reload(Box<QuorumConfig>),
-    /// The cmap key `quorum.cancel_wait_for_all` was set to 1.
+    /// An administrator has set the cmap key `quorum.cancel_wait_for_all` to 1, so that the cluster
+    /// stops waiting for absent nodes.
     CancelWaitForAll,
-    /// The node is about to stop cleanly. Deliver what this multicasts before the node leaves the
-    /// ring.
+    /// The node is about to stop cleanly. If the engine returns a message to multicast, deliver
+    /// that message before the node leaves the ring.
     Leave,
-    /// Multicasting fails from now on (`false`), as with a full totem queue, or succeeds again.
+    /// Makes every multicast fail from now on (`false`), as when corosync's send queue is full, or
+    /// succeed again (`true`).
     MulticastPossible(bool),
 }
 
-/// Flags of `trackstart`, with the numbers of `CS_TRACK_*`.
+/// The flags by which `votequorum_trackstart` selects notifications. They have the values of
+/// corosync's `CS_TRACK_*`.
 pub mod track {
-    /// Notify of the current state once.
+    /// The client is notified of the current state once, and not of later changes.
     pub const CURRENT: u8 = 1;
-    /// Notify of the current state and of every change.
+    /// The client is notified of the current state and of every later change.
     pub const CHANGES: u8 = 2;
-    /// Notify of every change.
+    /// The client is notified of every later change, but not of the current state.
     pub const CHANGES_ONLY: u8 = 4;
 }
 
-/// A request of a votequorum client.
+/// A request of a votequorum client. Each variant corresponds to a function of libvotequorum.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Request {
-    /// `votequorum_getinfo`.
+    /// Asks for a node's votes and the partition's quorum (`votequorum_getinfo`).
     GetInfo {
-        /// The node; 0 is the local node.
+        /// The node to describe. Id 0 means the local node.
         node: NodeId,
     },
-    /// `votequorum_setexpected`.
-    SetExpected {
-        /// The new expected votes.
-        expected_votes: u32,
-    },
-    /// `votequorum_setvotes`.
+    /// Sets the expected votes of all members (`votequorum_setexpected`).
+    SetExpected { expected_votes: u32 },
+    /// Sets the votes of one node (`votequorum_setvotes`).
     SetVotes {
-        /// The node; 0 is the *quorum device* (observed on corosync 3.1.7), not the local node as
-        /// the manual page says.
+        /// The node whose votes change. Id 0 means the *quorum device* (observed on corosync
+        /// 3.1.7), although the manual page says that it means the local node.
         node: NodeId,
-        /// Its new votes.
         votes: u32,
     },
-    /// `votequorum_trackstart`.
+    /// Subscribes the client to notifications (`votequorum_trackstart`).
     TrackStart {
-        /// Returned with every notification.
+        /// A value of the client's choice, which every notification passes back to the client.
         context: u64,
-        /// See [`track`].
+        /// The flags from [`track`] that select the notifications.
         flags: u8,
     },
-    /// `votequorum_trackstop`.
+    /// Ends the client's subscription to notifications (`votequorum_trackstop`).
     TrackStop,
-    /// `votequorum_qdevice_register`.
+    /// Registers a quorum device on the local node (`votequorum_qdevice_register`).
     QdeviceRegister {
-        /// The device's name, without a NUL.
+        /// The device's name without a NUL. All nodes must use the same name.
         name: Vec<u8>,
     },
-    /// `votequorum_qdevice_unregister`.
+    /// Removes the local node's quorum device (`votequorum_qdevice_unregister`).
     QdeviceUnregister {
-        /// The device's name.
+        /// The name under which the quorum device is registered.
         name: Vec<u8>,
     },
-    /// `votequorum_qdevice_update`.
-    QdeviceUpdate {
-        /// The old name.
-        old: Vec<u8>,
-        /// The new name.
-        new: Vec<u8>,
-    },
-    /// `votequorum_qdevice_poll`.
+    /// Renames the quorum device on all nodes (`votequorum_qdevice_update`).
+    QdeviceUpdate { old: Vec<u8>, new: Vec<u8> },
+    /// Reports that the quorum device is alive, and whether it votes (`votequorum_qdevice_poll`).
     QdevicePoll {
-        /// The device's name.
+        /// The name under which the quorum device is registered.
         name: Vec<u8>,
-        /// Whether it votes for the local node.
+        /// Whether the quorum device gives its votes to the local node's partition.
         cast_vote: bool,
-        /// The ring that the device decided about.
+        /// The ring for which the quorum device has made its decision. A poll for any other ring
+        /// than the current ring is refused.
         ring: RingId,
     },
-    /// `votequorum_qdevice_master_wins`.
+    /// Turns the mode `master_wins` on or off for the local node
+    /// (`votequorum_qdevice_master_wins`).
     QdeviceMasterWins {
-        /// The device's name.
+        /// The name under which the quorum device is registered.
         name: Vec<u8>,
-        /// Whether the device's vote alone makes a partition quorate.
+        /// Whether the quorum device's vote alone makes a partition quorate.
         allow: bool,
     },
-    /// `votequorum_set_qdevice_extra_info` (8.1).
+    /// Attaches opaque data from the quorum device to the local node, which all nodes can then read
+    /// (`votequorum_set_qdevice_extra_info`, since votequorum 8.1).
     SetExtraInfo {
-        /// At most [`EXTRA_INFO_MAX`](crate::EXTRA_INFO_MAX) bytes; empty removes it.
+        /// The data, of at most [`EXTRA_INFO_MAX`](crate::EXTRA_INFO_MAX) bytes. Empty data removes
+        /// the node's extra info.
         data: Vec<u8>,
     },
-    /// `votequorum_get_qdevice_extra_info` (8.1).
+    /// Reads the data that a node's quorum device has attached to the node
+    /// (`votequorum_get_qdevice_extra_info`, since votequorum 8.1).
     GetExtraInfo {
-        /// The node; 0 is the quorum device, which never has any.
+        /// The node whose extra info is read. Id 0 means the quorum device, which never has extra
+        /// info.
         node: NodeId,
     },
 }

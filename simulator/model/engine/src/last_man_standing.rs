@@ -1,19 +1,37 @@
-//! `last_man_standing`: a quorate partition that lost nodes stops expecting their votes.
+//! The option `last_man_standing`, with which a cluster survives the loss of most nodes, if they
+//! fail gradually.
+//!
+//! After a loss of nodes, the partition waits for `last_man_standing_window`. If it is still
+//! quorate then, it stops expecting the votes of the lost nodes, which lowers quorum. With five
+//! nodes:
+//!
+//! ```text
+//! event               members  expected  quorum
+//! all are running        5        5        3
+//! two nodes fail         3        5        3
+//! the window ends        3        3        2
+//! another node fails     2        3        2     still quorate
+//! ```
 
 use crate::effect::{Effect, Timer};
 use crate::engine::Engine;
 use crate::node::Node;
 use crate::quorum::QuorumChange;
 
+/// The state of the option `last_man_standing`, with which a quorate partition stops expecting the
+/// votes of lost nodes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct LastManStanding {
     pub(crate) on: bool,
+    /// The time between a loss of nodes and the lowering of the expected votes.
     pub(crate) window_ms: u32,
     pub(crate) timer_armed: bool,
 }
 
 impl Engine {
-    /// Runs after the nodes that left are marked dead.
+    /// Starts or restarts the timer of `last_man_standing`, if the new ring with `members` nodes
+    /// has lost nodes and still reaches quorum, or may survive by the tie breaker. The nodes that
+    /// have left must already be marked as dead.
     pub(crate) fn start_last_man_standing_window(&mut self, members: usize, nodes_left: bool) {
         if !self.last_man_standing.on {
             return;
@@ -27,6 +45,7 @@ impl Engine {
             lowest.is_some_and(Node::is_member)
         };
         let shrunk = members >= quorum && nodes_left;
+        // As in corosync, this looks at the lowest node even if the tie breaker has another rule.
         let tied = members <= quorum && self.tie_breaker.is_on() && lowest_is_member();
         if shrunk || tied {
             self.last_man_standing.timer_armed = true;
@@ -37,12 +56,15 @@ impl Engine {
         }
     }
 
+    /// Lowers the expected votes to the number of members when the window ends, if the partition is
+    /// still quorate.
     pub(crate) fn last_man_standing_expired(&mut self) {
         if std::mem::take(&mut self.last_man_standing.timer_armed) && self.quorate {
             self.recalculate(QuorumChange::ExpectMembersOnly);
         }
     }
 
+    /// Turns `last_man_standing` off until the node restarts, and cancels a running window.
     pub(crate) fn disable_last_man_standing(&mut self) {
         self.last_man_standing.on = false;
         if std::mem::take(&mut self.last_man_standing.timer_armed) {

@@ -1,4 +1,5 @@
-//! votequorum's rules as a pure state machine.
+//! The rules of votequorum, the service by which corosync decides whether a partition of a cluster
+//! has enough votes to go on, as a pure state machine.
 //!
 //! Internal to Quorate: any release may change its interface.
 //!
@@ -7,9 +8,13 @@
 //! cloned at any point.
 //!
 //! The rules are those of votequorum(5), and those observed on corosync 3.1.7 where the manual page
-//! is silent or wrong. [`Compat`] turns on behaviour of the original that is unsafe.
+//! is silent or wrong. Where corosync is unsafe, the engine differs from it, unless [`Compat`]
+//! turns corosync's behaviour on.
 //!
 //! # Driving a cluster
+//!
+//! A *ring* is a set of nodes that reach each other and have agreed on their membership. Each new
+//! ring *synchronizes*: its members exchange their votes before they report quorum to clients.
 //!
 //! 1. Call [`Engine::start`] for every node, then form a ring of that node alone.
 //! 2. When a ring forms, pass [`Input::SyncInit`] to each member, then [`Input::SyncProcess`] until
@@ -20,14 +25,19 @@
 //! 4. If the membership changes before that, pass [`Input::SyncAbort`] and continue with step 2.
 //!    Undelivered messages are sent on the next ring.
 //!
-//! corosync does not fix all of the order. With different expected votes on the nodes, the order
-//! can decide which of them are quorate (observed on corosync 3.1.7):
+//! These steps leave some of the order of events open, and so does corosync. If the nodes have
+//! different expected votes, the order can decide which nodes are quorate. These orders were
+//! observed on corosync 3.1.7:
 //!
 //! * All nodes multicast in the process phase before any of these messages is delivered. The token
 //!   decides whose messages are delivered first.
 //! * A starting node may join the others before the synchronization of its own ring ends. Its
-//!   first message is then delivered on their ring, before they multicast.
+//!   first message is then delivered on the common ring, before the other nodes multicast.
 //! * A node that moves to another partition often forms a ring of its own in between.
+//!
+//! # Example
+//!
+//! The first of three nodes starts and forms a ring alone, in which it is not quorate:
 //!
 //! ```
 //! use quorate_engine::{Compat, Effect, Engine, Input, NodeId, QuorumConfig, RingId};

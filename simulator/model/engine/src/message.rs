@@ -1,63 +1,53 @@
-//! The messages that votequorum multicasts.
+//! The messages that the votequorum services of a ring's members exchange.
 
 use crate::ids::NodeId;
 use crate::node::NodeFlags;
 
-/// A message to all members of the sender's ring, including the sender, in total order.
+/// A message of votequorum. All members of the sender's ring receive it, including the sender, and
+/// all receive the ring's messages in the same order.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Message {
-    /// The sender's votes and flags, or for node 0 the quorum device's votes.
+    /// Announces the sender's votes and flags, or the votes of the quorum device. corosync calls
+    /// this message NODEINFO.
     NodeInfo {
-        /// The sender, or 0.
+        /// The sender's id, or 0 if the message is about the quorum device.
         node: NodeId,
-        /// Its votes.
         votes: u32,
-        /// Its expected votes.
+        /// The total of votes that the sender expects the whole cluster to have, or 0 for the
+        /// quorum device.
         expected_votes: u32,
-        /// Its flags.
         flags: NodeFlags,
     },
-    /// A change by an administrator that every node applies.
+    /// Announces an administrator's change, which every member applies.
     Reconfigure(Reconfigure),
-    /// A quorum device registers; repeated with every membership change.
-    QdeviceRegister {
-        /// The device's name.
-        name: Vec<u8>,
-    },
-    /// A quorum device unregistered on the sender.
-    QdeviceUnregister {
-        /// The device's name.
-        name: Vec<u8>,
-    },
-    /// The quorum device changed its name.
-    QdeviceRename {
-        /// The old name.
-        old: Vec<u8>,
-        /// The new name.
-        new: Vec<u8>,
-    },
-    /// The extra info of a node's qdevice (8.1).
+    /// Announces that a quorum device with this name is registering on the sender. Each node that
+    /// knows the name repeats the message at every membership change.
+    QdeviceRegister { name: Vec<u8> },
+    /// Announces that the quorum device with this name has unregistered on the sender.
+    QdeviceUnregister { name: Vec<u8> },
+    /// Announces a new name of the quorum device. Only nodes that know the old name apply the
+    /// change.
+    QdeviceRename { old: Vec<u8>, new: Vec<u8> },
+    /// Announces the opaque data that a node's quorum device has attached to the node (since
+    /// votequorum 8.1).
     ExtraInfo {
-        /// The node.
         node: NodeId,
-        /// At most [`EXTRA_INFO_MAX`](crate::EXTRA_INFO_MAX) bytes; empty if none is set.
+        /// The data, of at most [`EXTRA_INFO_MAX`](crate::EXTRA_INFO_MAX) bytes. It is empty if the
+        /// node has no extra info.
         data: Vec<u8>,
     },
 }
 
-/// A cluster-wide change by an administrator.
+/// A change that an administrator makes on one node, and that is multicast so that all members
+/// apply it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Reconfigure {
-    /// Sets the expected votes of all nodes.
+    /// Sets the expected votes of all members, which may lower quorum.
     ExpectedVotes(u32),
-    /// Sets the votes of a node; node 0 is the quorum device.
-    NodeVotes {
-        /// The node.
-        node: NodeId,
-        /// Its new votes.
-        votes: u32,
-    },
-    /// Ends `wait_for_all` until quorum is lost again.
+    /// Sets the votes of one node. Node 0 is the quorum device.
+    NodeVotes { node: NodeId, votes: u32 },
+    /// Makes the members stop waiting for absent nodes under `wait_for_all`. The waiting begins
+    /// again at the next loss of quorum.
     CancelWaitForAll {
         /// The node on which `quorum.cancel_wait_for_all` was set.
         node: NodeId,

@@ -1,4 +1,8 @@
-//! Sending and handling of the messages that votequorum multicasts to all members.
+//! Sends and handles the messages by which the members of a ring share their votes and flags.
+//!
+//! Each node keeps its own table of all nodes, and decides from that table whether it is quorate.
+//! The tables are updated by multicast messages, which all members receive in the same order. The
+//! sender receives its own messages too, and usually recalculates quorum only then.
 
 use crate::config::ConfigWarning;
 use crate::effect::{Effect, LogLevel, Reply};
@@ -11,6 +15,7 @@ use quorate_proto::CsError;
 use quorate_proto::votequorum::EXTRA_INFO_MAX;
 
 impl Engine {
+    /// Announces the local node's votes, expected votes and flags to all members.
     pub(crate) fn multicast_local_info(&mut self) {
         let local = &self.nodes.local;
         let message = Message::NodeInfo {
@@ -22,6 +27,7 @@ impl Engine {
         self.multicast(message);
     }
 
+    /// Announces the quorum device's votes to all members, as a `NodeInfo` message about node 0.
     pub(crate) fn multicast_qdevice_votes(&mut self) {
         let message = Message::NodeInfo {
             node: NodeId::QDEVICE,
@@ -41,6 +47,7 @@ impl Engine {
         self.multicast(message);
     }
 
+    /// Handles a message that the node `from` has multicast.
     pub(crate) fn deliver(&mut self, from: NodeId, message: &Message) {
         match *message {
             Message::NodeInfo {
@@ -70,6 +77,8 @@ impl Engine {
         }
     }
 
+    /// Handles an announcement of the quorum device's votes. An inquorate node adopts the value of
+    /// a quorate sender. Otherwise the higher value wins.
     fn on_qdevice_votes(&mut self, from: NodeId, votes: u32) {
         let Some(sender) = self.nodes.get(from) else {
             self.log(
@@ -91,6 +100,8 @@ impl Engine {
         }
     }
 
+    /// Records the votes and flags that a node has announced, and recalculates quorum if they can
+    /// affect it.
     fn on_node_info(&mut self, id: NodeId, votes: u32, expected_votes: u32, flags: NodeFlags) {
         let is_local = id == self.nodes.local.id;
         let is_new = self.nodes.get(id).is_none();
@@ -101,6 +112,8 @@ impl Engine {
         if joins_quorate {
             self.nodes.local.expected_votes = expected_votes;
         }
+        // An inquorate sender's expected votes count only with expected_votes_tracking. Otherwise
+        // its record gets the local node's value.
         let recorded_expected = if is_quorate || self.downscale.tracking {
             expected_votes
         } else {
@@ -118,6 +131,8 @@ impl Engine {
             before != received
         });
 
+        // last_man_standing sets the expected votes to a number of nodes, so it needs one vote per
+        // node.
         if self.last_man_standing.on && votes > 1 {
             self.warn(ConfigWarning::LastManStandingOff);
             self.disable_last_man_standing();
@@ -131,18 +146,21 @@ impl Engine {
                 QuorumChange::RaiseOnly
             });
         }
-        let now = if is_local {
+        // A member that is quorate and not waiting ends the wait for all nodes. For the local node,
+        // use the flags after the recalculation above instead of the flags in the message.
+        let current = if is_local {
             self.nodes.local.flags
         } else {
             flags
         };
         let quorate_without_waiting =
-            now.contains(NodeFlags::QUORATE) && !now.contains(NodeFlags::WFA_STATUS);
+            current.contains(NodeFlags::QUORATE) && !current.contains(NodeFlags::WFA_STATUS);
         if self.wait_for_all.on && quorate_without_waiting {
             self.set_wait_for_all_status(false);
         }
     }
 
+    /// Applies a change that an administrator has made on any member, and recalculates quorum.
     fn on_reconfigure(&mut self, change: Reconfigure) {
         match change {
             Reconfigure::ExpectedVotes(expected_votes) => {
@@ -170,6 +188,9 @@ impl Engine {
         }
     }
 
+    /// Handles the delivered registration of a quorum device. The first name that is delivered
+    /// becomes the device's name. If the registration is the local node's own, it succeeds only
+    /// with that name, and the waiting client gets its reply.
     fn on_qdevice_register(&mut self, from: NodeId, name: &[u8]) {
         let is_local = from == self.nodes.local.id;
         if !is_local {
@@ -178,7 +199,7 @@ impl Engine {
             }
             return;
         }
-        // sync_process() multicasts the name again after every membership change.
+        // This is no new registration: sync_process() repeats the name at every membership change.
         if self.is_qdevice_registered() {
             return;
         }
@@ -193,10 +214,7 @@ impl Engine {
             self.qdevice.name = name.to_vec();
         }
         let status = if self.qdevice.name == name {
-            self.nodes
-                .local
-                .flags
-                .assign(NodeFlags::QDEVICE_REGISTERED, true);
+            self.assign_local_flags(NodeFlags::QDEVICE_REGISTERED, true);
             self.multicast_qdevice_votes();
             self.multicast_local_info();
             CsError::CS_OK
@@ -213,6 +231,7 @@ impl Engine {
         });
     }
 
+    /// Forgets the quorum device's name once no member has a registered device.
     fn on_qdevice_unregister(&mut self) {
         let registered = |node: &Node| node.flags.contains(NodeFlags::QDEVICE_REGISTERED);
         if !self.nodes.members().any(registered) {
@@ -220,6 +239,8 @@ impl Engine {
         }
     }
 
+    /// Stores the data that a node's quorum device has attached to the node, and notifies the
+    /// clients.
     fn on_extra_info(&mut self, id: NodeId, data: &[u8]) {
         if self.compat.no_extra_info {
             return;

@@ -1,25 +1,26 @@
-//! The record that a node keeps of each known node.
+//! The record that votequorum keeps of each known node, and the flags that nodes announce to each
+//! other.
 
 use crate::ids::NodeId;
 pub use quorate_proto::NodeState;
 use std::ops::BitOr;
 
-/// A record in the node table.
+/// What votequorum on one node knows about a node of the cluster.
 ///
-/// The record of a dead node is kept with its last votes and flags (observed on corosync 3.1.7).
+/// The record of a dead node is kept, with the node's last votes and flags (observed on corosync
+/// 3.1.7).
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Node {
-    /// The node's id.
     pub id: NodeId,
-    /// Its state.
     pub state: NodeState,
-    /// Its votes.
+    /// The votes that the node contributes while it is a member.
     pub votes: u32,
-    /// Its expected votes.
+    /// The total of votes that the node is taken to expect in the whole cluster.
     pub expected_votes: u32,
-    /// Its flags in its last NODEINFO.
+    /// The node's flags. For another node, these are the flags that the node has last announced.
     pub flags: NodeFlags,
-    /// Set by its qdevice with `votequorum_set_qdevice_extra_info` (8.1).
+    /// The opaque data that the node's quorum device has set with
+    /// `votequorum_set_qdevice_extra_info` (since votequorum 8.1).
     pub extra_info: Vec<u8>,
 }
 
@@ -31,13 +32,14 @@ impl Node {
         }
     }
 
-    /// Whether the node is in the membership.
+    /// Returns whether the node is a member of the local partition, so that its votes count.
     #[must_use]
     pub fn is_member(&self) -> bool {
         self.state == NodeState::Member
     }
 
-    /// The extra info, empty unless the node's flags say that there is any.
+    /// Returns the data that the quorum device has attached to this node. The result is empty
+    /// unless the node has the flag `QDEVICE_EXTRA_INFO`.
     #[must_use]
     pub fn stored_extra_info(&self) -> &[u8] {
         if self.flags.contains(NodeFlags::QDEVICE_EXTRA_INFO) {
@@ -48,37 +50,40 @@ impl Node {
     }
 }
 
-/// The flags of a node in its NODEINFO, with corosync's numbers.
+/// The status bits that a node announces in [`Message::NodeInfo`](crate::Message::NodeInfo). The
+/// bits have the same values as in corosync.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub struct NodeFlags(pub u32);
 
 impl NodeFlags {
-    /// The node is quorate.
+    /// The node considers its partition quorate.
     pub const QUORATE: NodeFlags = NodeFlags(1);
-    /// The node is stopping cleanly; only sent with `allow_downscale`.
+    /// The node is stopping cleanly. A node announces this flag only with `allow_downscale`.
     pub const LEAVING: NodeFlags = NodeFlags(2);
-    /// `wait_for_all` keeps the node from becoming quorate.
+    /// The node is waiting for absent nodes, and `wait_for_all` keeps it from becoming quorate.
     pub const WFA_STATUS: NodeFlags = NodeFlags(4);
-    /// The node has been alone since it started.
+    /// The node has not been in a ring with another node since it started.
     pub const FIRST: NodeFlags = NodeFlags(8);
-    /// A qdevice is registered on the node.
+    /// A quorum device is registered on the node.
     pub const QDEVICE_REGISTERED: NodeFlags = NodeFlags(16);
-    /// The node's qdevice polls in time.
+    /// The node's quorum device has polled, and its next poll is not overdue.
     pub const QDEVICE_ALIVE: NodeFlags = NodeFlags(32);
-    /// The node's qdevice votes for it.
+    /// The node's quorum device gives its votes to the node's partition.
     pub const QDEVICE_CAST_VOTE: NodeFlags = NodeFlags(64);
-    /// `master_wins` is on for the node's qdevice.
+    /// The node's quorum device has turned on `master_wins`, with which the device's vote alone
+    /// makes a partition quorate.
     pub const QDEVICE_MASTER_WINS: NodeFlags = NodeFlags(128);
-    /// The node's qdevice has stored extra info (8.1).
+    /// The node's quorum device has attached extra info, which is opaque data, to the node (since
+    /// votequorum 8.1).
     pub const QDEVICE_EXTRA_INFO: NodeFlags = NodeFlags(256);
 
-    /// Whether all bits of `other` are set.
+    /// Returns whether all flags of `other` are set in `self`.
     #[must_use]
     pub const fn contains(self, other: NodeFlags) -> bool {
         self.0 & other.0 == other.0
     }
 
-    /// Sets or clears the bits of `other`.
+    /// Sets the flags of `other` if `on` is true, and otherwise clears them.
     pub(crate) fn assign(&mut self, other: NodeFlags, on: bool) {
         if on {
             self.0 |= other.0;

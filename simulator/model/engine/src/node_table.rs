@@ -1,24 +1,33 @@
-//! The node table: records of the local node, of every other known node, and of the quorum device.
+//! The node table, which has the records of the local node, of every other known node, and of the
+//! quorum device.
 //!
-//! Every delivered NODEINFO needs the votes of all members, and a membership change delivers one
-//! per member. The totals are therefore updated with each record instead of recomputed.
+//! A membership change delivers one `NodeInfo` message from each member, and each message needs the
+//! sum of all members' votes. Adding up the votes every time would be quadratic in the size of the
+//! ring, on each of its nodes. The table therefore adjusts its totals whenever a record changes.
+//! For this reason, the records of other nodes can be changed only through the table's methods.
 
 use std::ops::Range;
 
 use crate::ids::NodeId;
 use crate::node::{Node, NodeFlags, NodeState};
 
+/// The records that one node keeps of itself, of the other nodes and of the quorum device, with
+/// running totals of the members' votes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct NodeTable {
     pub(crate) local: Node,
+    /// The record with id 0, which holds the quorum device's votes.
     pub(crate) qdevice: Node,
-    /// Other nodes, ascending, including ring members that have not sent NODEINFO yet.
+    /// The ids of the other nodes in ascending order, including ring members from which no
+    /// `NodeInfo` message has arrived yet.
     ids: Vec<NodeId>,
-    /// The record of each id in `ids`; `None` until the node's first NODEINFO.
+    /// The record for each entry of `ids`, at the same index. A record is `None` until the node's
+    /// first `NodeInfo` message arrives.
     records: Vec<Option<Node>>,
-    /// Totals of the other nodes that are members.
+    /// The running totals of all members except the local node.
     others: MemberTotals,
-    /// Indexes into `ids` outside of which no node is a member.
+    /// A range of indexes into `ids` that contains all members, and perhaps other nodes too. It
+    /// lets [`Self::id_range`] find the lowest and highest member without a full scan.
     member_range: Range<usize>,
 }
 
@@ -38,8 +47,8 @@ impl NodeTable {
         }
     }
 
-    /// All nodes without the quorum device, in the order of a quorum notification: the others
-    /// ascending, then the local node.
+    /// Returns all nodes except the quorum device, in the order of a quorum notification: first the
+    /// other nodes in ascending order, and then the local node.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Node> {
         self.records
             .iter()
@@ -51,7 +60,8 @@ impl NodeTable {
         self.iter().filter(|node| node.is_member())
     }
 
-    /// The lowest and the highest member; the local node counts whatever its state.
+    /// Returns the lowest and the highest id among the members and the local node, whatever the
+    /// local node's state. Narrows `member_range` on the way, so that the next call is faster.
     pub(crate) fn id_range(&mut self) -> (NodeId, NodeId) {
         let records = &self.records;
         let is_member = |index: usize| records[index].as_ref().is_some_and(Node::is_member);
@@ -69,6 +79,7 @@ impl NodeTable {
         }
     }
 
+    /// Returns the totals of all members, including the local node if it is a member.
     pub(crate) fn member_totals(&self) -> MemberTotals {
         let mut totals = self.others;
         if self.local.is_member() {
@@ -77,6 +88,7 @@ impl NodeTable {
         totals
     }
 
+    /// Returns a node's record, or `None` if the node is unknown. Id 0 is the quorum device.
     pub(crate) fn get(&self, id: NodeId) -> Option<&Node> {
         if id == self.local.id {
             Some(&self.local)
@@ -87,6 +99,7 @@ impl NodeTable {
         }
     }
 
+    /// Applies `change` to a node's record, adjusts the totals, and returns the result of `change`.
     /// Returns `None` if the node is unknown.
     pub(crate) fn update<T>(
         &mut self,
@@ -103,6 +116,8 @@ impl NodeTable {
         }
     }
 
+    /// Applies `change` to a node's record like [`Self::update`], but first creates the record if
+    /// the node is unknown.
     pub(crate) fn update_or_insert<T>(
         &mut self,
         id: NodeId,
@@ -131,8 +146,9 @@ impl NodeTable {
         self.others = self.compute_totals();
     }
 
-    /// Adds the ids of new ring members (ascending) at once: inserting them one by one is
-    /// quadratic in the size of the ring.
+    /// Makes room for the ids of a new ring's members, which must be in ascending order, without
+    /// creating their records. Inserting the ids one by one would be quadratic in the size of the
+    /// ring.
     pub(crate) fn reserve(&mut self, members: &[NodeId]) {
         let is_new = |id: &&NodeId| {
             **id != self.local.id && **id != NodeId::QDEVICE && self.index(**id).is_err()
@@ -145,15 +161,17 @@ impl NodeTable {
             .into_iter()
             .zip(std::mem::take(&mut self.records));
         let mut all: Vec<_> = known.chain(new.into_iter().map(|id| (id, None))).collect();
-        // Two ascending runs: the sort merges them.
+        // The list consists of two ascending runs, which the sort merges in linear time.
         all.sort_by_key(|(id, _)| *id);
         (self.ids, self.records) = all.into_iter().unzip();
         self.member_range = 0..self.ids.len();
     }
 
-    /// The index of a node's record, or the index at which to insert it.
+    /// Returns the index of a node in `ids`. If the id is missing, the error is the index at which
+    /// to insert it.
     fn index(&self, id: NodeId) -> Result<usize, usize> {
-        // Ids are mostly consecutive, with one gap at the local node.
+        // Ids are mostly consecutive, with one gap at the local node, so two guesses usually avoid
+        // the search.
         if let Some(&first) = self.ids.first() {
             let guess = id.0.wrapping_sub(first.0) as usize;
             for index in [guess, guess.wrapping_sub(1)] {
@@ -165,15 +183,18 @@ impl NodeTable {
         self.ids.binary_search(&id)
     }
 
+    /// Applies `change` to the record at this index, and keeps `member_range` and the totals up to
+    /// date. Returns `None` if the record does not exist yet.
     fn update_at<T>(&mut self, index: usize, change: impl FnOnce(&mut Node) -> T) -> Option<T> {
         let node = self.records[index].as_mut()?;
         let before = Contribution::of(node);
         let result = change(node);
         let after = Contribution::of(node);
         if after.member && !self.member_range.contains(&index) {
-            self.member_range = match self.member_range.is_empty() {
-                true => index..index + 1,
-                false => self.member_range.start.min(index)..self.member_range.end.max(index + 1),
+            self.member_range = if self.member_range.is_empty() {
+                index..index + 1
+            } else {
+                self.member_range.start.min(index)..self.member_range.end.max(index + 1)
             };
         }
         if before != after && !self.others.replace(before, after) {
@@ -182,6 +203,7 @@ impl NodeTable {
         Some(result)
     }
 
+    /// Computes the totals of all members except the local node from scratch.
     fn compute_totals(&self) -> MemberTotals {
         let members = self
             .records
@@ -195,7 +217,7 @@ impl NodeTable {
     }
 }
 
-/// The part of a record that the totals include.
+/// The fields of a node's record on which [`MemberTotals`] depend.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Contribution {
     member: bool,
@@ -213,12 +235,14 @@ impl Contribution {
     }
 }
 
+/// The number of a partition's members, the sum of their votes, and their highest expected votes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct MemberTotals {
     pub(crate) members: u32,
     pub(crate) votes: u64,
     pub(crate) highest_expected: u32,
-    /// How many members have `highest_expected`.
+    /// The number of members whose expected votes equal `highest_expected`. When it falls to 0, the
+    /// maximum must be computed again.
     highest_count: u32,
 }
 
@@ -235,7 +259,8 @@ impl MemberTotals {
         }
     }
 
-    /// Returns `false` if `highest_expected` has to be recomputed.
+    /// Adjusts the totals for a record that has changed from `before` to `after`. Returns `false`
+    /// if no member has `highest_expected` any more, so that the caller must recompute the totals.
     fn replace(&mut self, before: Contribution, after: Contribution) -> bool {
         if before.member {
             self.members -= 1;

@@ -1,4 +1,5 @@
-//! Notifications, and the clients that track them.
+//! Manages the clients that have subscribed with `votequorum_trackstart`, and builds their
+//! notifications.
 
 use crate::effect::{Effect, NodeEntry, Notification};
 use crate::engine::Engine;
@@ -7,20 +8,24 @@ use crate::input::track;
 use crate::node::{Node, NodeFlags};
 use quorate_proto::CsError;
 
-/// A client that is notified of changes.
+/// A client that has subscribed to changes with `votequorum_trackstart`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Tracker {
     client: ClientId,
+    /// The client's own value, which every notification passes back to the client.
     context: u64,
 }
 
 impl Engine {
+    /// Implements `votequorum_trackstart`. Depending on `flags`, sends the client the current
+    /// state, subscribes the client to changes, or does both.
     pub(crate) fn track_start(&mut self, client: ClientId, context: u64, flags: u8) -> CsError {
         if flags & (track::CURRENT | track::CHANGES) != 0 {
             self.notify_current_state(client, context);
         }
         if self.is_tracking(client) {
-            // The notification above has the new context; later ones keep the old context.
+            // The notifications above had the new context, but later notifications keep the old
+            // context.
             return CsError::CS_ERR_EXIST;
         }
         if flags & (track::CHANGES | track::CHANGES_ONLY) != 0 {
@@ -38,6 +43,7 @@ impl Engine {
         CsError::CS_OK
     }
 
+    /// Ends a client's subscription, if the client has a subscription.
     pub(crate) fn disconnect(&mut self, client: ClientId) {
         self.trackers.retain(|tracker| tracker.client != client);
     }
@@ -46,6 +52,8 @@ impl Engine {
         self.trackers.iter().any(|tracker| tracker.client == client)
     }
 
+    /// Reports whether the partition is quorate, first to corosync's quorum service and then to the
+    /// subscribed clients.
     pub(crate) fn notify_quorum(&mut self) {
         self.effects.push(Effect::QuorumChanged {
             ring: self.membership.ring,
@@ -62,16 +70,15 @@ impl Engine {
         let expected_votes = self.nodes.local.expected_votes;
         self.notify_trackers(&Notification::ExpectedVotes { expected_votes });
     }
+
+    /// Sends one client the ring's members, the quorum state, and the extra info of each node that
+    /// has any.
     fn notify_current_state(&mut self, client: ClientId, context: u64) {
         let mut batch = vec![self.node_list_notification(), self.quorum_notification()];
         if !self.compat.no_extra_info {
-            let has_some = |node: &&Node| node.flags.contains(NodeFlags::QDEVICE_EXTRA_INFO);
-            batch.extend(
-                self.nodes
-                    .iter()
-                    .filter(has_some)
-                    .map(extra_info_notification),
-            );
+            let has_info = |node: &&Node| node.flags.contains(NodeFlags::QDEVICE_EXTRA_INFO);
+            let nodes = self.nodes.iter().filter(has_info);
+            batch.extend(nodes.map(extra_info_notification));
         }
         let effects = batch.into_iter().map(|notification| Effect::Notify {
             client,

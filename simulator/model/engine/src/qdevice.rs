@@ -1,4 +1,12 @@
-//! The quorum device (qdevice): a local client that casts votes for its node's partition.
+//! The requests of the quorum device (qdevice), a local client that casts additional votes for its
+//! node's partition.
+//!
+//! A device first registers its name, which must be the same on all nodes. It then polls regularly
+//! to say that it is alive and whether it votes. If a poll is overdue, the vote is withdrawn.
+//!
+//! A vote for an old membership could make both sides of a split quorate. So each poll names the
+//! ring for which the device has decided, and a membership change waits until the device has polled
+//! for the new ring or `sync_timeout` has passed.
 
 use crate::config::DeviceConfig;
 use crate::effect::{Effect, KeyValue, LogLevel, Timer};
@@ -9,17 +17,25 @@ use crate::node::NodeFlags;
 use quorate_proto::CsError;
 use quorate_proto::votequorum::{EXTRA_INFO_MAX, NAME_LEN};
 
-/// The quorum device's state; its votes are in the node table.
+/// The local node's view of the quorum device. The device's votes are in the node table, and its
+/// status is in the flags of each node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Qdevice {
-    /// The first name registered on any node; empty if none.
+    /// The name under which a quorum device first registered on any node. It is empty if this node
+    /// knows of no device.
     pub(crate) name: Vec<u8>,
+    /// The milliseconds for which a poll stays valid.
     pub(crate) timeout: u32,
+    /// The milliseconds for which a membership change waits for a poll.
     pub(crate) sync_timeout: u32,
-    /// `false` after a reload of a configuration that does not permit a device.
+    /// Whether the configuration permits a quorum device. A reload with conflicting options clears
+    /// this flag, and most requests of the device then fail.
     pub(crate) enabled: bool,
-    /// The client whose registration has been multicast and not delivered.
+    /// The client whose registration has been multicast but not yet delivered. The client is still
+    /// waiting for its reply.
     pub(crate) registering: Option<ClientId>,
+    /// Whether the local device has turned on `master_wins`, with which its vote alone makes a
+    /// partition quorate.
     pub(crate) master_wins: bool,
     timer_armed: bool,
 }
@@ -51,6 +67,15 @@ impl Engine {
             .contains(NodeFlags::QDEVICE_REGISTERED)
     }
 
+    /// Fails if a reload has disabled the quorum device.
+    fn check_enabled(&self) -> Result<(), CsError> {
+        if !self.qdevice.enabled {
+            return Err(CsError::CS_ERR_ACCESS);
+        }
+        Ok(())
+    }
+
+    /// Fails unless a quorum device with this name is registered on the local node.
     fn check_registered(&self, name: &[u8]) -> Result<(), CsError> {
         if !self.is_qdevice_registered() {
             Err(CsError::CS_ERR_NOT_EXIST)
@@ -61,7 +86,9 @@ impl Engine {
         }
     }
 
-    /// Returns `None` if the reply follows once the registration is delivered.
+    /// Begins to register a quorum device, and returns the status for the client. Returns `None` if
+    /// the registration was multicast: the client then gets its reply when that message is
+    /// delivered.
     pub(crate) fn qdevice_register(&mut self, client: ClientId, name: Vec<u8>) -> Option<CsError> {
         if !self.qdevice.enabled {
             self.log(
@@ -101,6 +128,7 @@ impl Engine {
         None
     }
 
+    /// Removes the local quorum device with its vote, and tells the other members.
     pub(crate) fn qdevice_unregister(&mut self, name: Vec<u8>) -> Result<(), CsError> {
         self.check_registered(&name)?;
         let was_waiting = self.is_waiting_for_qdevice();
@@ -112,7 +140,7 @@ impl Engine {
             | NodeFlags::QDEVICE_ALIVE
             | NodeFlags::QDEVICE_CAST_VOTE
             | NodeFlags::QDEVICE_MASTER_WINS;
-        self.nodes.local.flags.assign(all, false);
+        self.assign_local_flags(all, false);
         if !self.compat.no_extra_info {
             self.store_extra_info(Vec::new());
         }
@@ -122,6 +150,7 @@ impl Engine {
         Ok(())
     }
 
+    /// Multicasts a new name for the quorum device. The name changes when the message is delivered.
     pub(crate) fn qdevice_update(&mut self, old: Vec<u8>, new: Vec<u8>) -> Result<(), CsError> {
         self.check_registered(&old)?;
         if new.len() >= NAME_LEN {
@@ -131,22 +160,22 @@ impl Engine {
         Ok(())
     }
 
+    /// Records that the quorum device is alive and whether it votes. Restarts the device's timeout,
+    /// and releases a synchronization that waits for this poll.
     pub(crate) fn qdevice_poll(
         &mut self,
         name: &[u8],
         cast_vote: bool,
         ring: RingId,
     ) -> Result<(), CsError> {
-        if !self.qdevice.enabled {
-            return Err(CsError::CS_ERR_ACCESS);
-        }
-        // The device decided for another membership.
+        self.check_enabled()?;
+        // A decision about another ring says nothing about the current membership.
         if self.is_qdevice_registered() && ring != self.membership.ring {
             return Err(CsError::CS_ERR_MESSAGE_ERROR);
         }
         self.check_registered(name)?;
         let was_waiting = self.is_waiting_for_qdevice();
-        self.set_flags(&[
+        self.announce_flags(&[
             (NodeFlags::QDEVICE_ALIVE, true),
             (NodeFlags::QDEVICE_CAST_VOTE, cast_vote),
         ]);
@@ -157,23 +186,20 @@ impl Engine {
     }
 
     pub(crate) fn qdevice_master_wins(&mut self, name: &[u8], allow: bool) -> Result<(), CsError> {
-        if !self.qdevice.enabled {
-            return Err(CsError::CS_ERR_ACCESS);
-        }
+        self.check_enabled()?;
         self.check_registered(name)?;
-        self.set_flags(&[(NodeFlags::QDEVICE_MASTER_WINS, allow)]);
+        self.announce_flags(&[(NodeFlags::QDEVICE_MASTER_WINS, allow)]);
         self.qdevice.master_wins = allow;
         self.set_key("qdevice_master_wins", KeyValue::U8(allow.into()));
         Ok(())
     }
 
+    /// Handles the quorum device's request to attach opaque data to the local node.
     pub(crate) fn set_extra_info(&mut self, data: Vec<u8>) -> Result<(), CsError> {
         if self.compat.no_extra_info {
             return Err(CsError::CS_ERR_INVALID_PARAM);
         }
-        if !self.qdevice.enabled {
-            return Err(CsError::CS_ERR_ACCESS);
-        }
+        self.check_enabled()?;
         if data.len() > EXTRA_INFO_MAX {
             return Err(CsError::CS_ERR_INVALID_PARAM);
         }
@@ -184,22 +210,19 @@ impl Engine {
         Ok(())
     }
 
+    /// Replaces the local node's extra info, and multicasts the new data.
     fn store_extra_info(&mut self, data: Vec<u8>) {
-        self.nodes
-            .local
-            .flags
-            .assign(NodeFlags::QDEVICE_EXTRA_INFO, !data.is_empty());
+        self.assign_local_flags(NodeFlags::QDEVICE_EXTRA_INFO, !data.is_empty());
         self.nodes.local.extra_info = data;
         self.multicast_extra_info();
     }
 
+    /// Handles a request for the data that a node's quorum device has attached to the node.
     pub(crate) fn stored_extra_info(&self, node: NodeId) -> Result<Vec<u8>, CsError> {
         if self.compat.no_extra_info {
             return Err(CsError::CS_ERR_INVALID_PARAM);
         }
-        if !self.qdevice.enabled {
-            return Err(CsError::CS_ERR_ACCESS);
-        }
+        self.check_enabled()?;
         let node = self.nodes.get(node).ok_or(CsError::CS_ERR_NOT_EXIST)?;
         Ok(node.stored_extra_info().to_vec())
     }
@@ -212,8 +235,8 @@ impl Engine {
         });
     }
 
-    /// The device stays registered until it unregisters or corosync restarts (observed on
-    /// corosync 3.1.7).
+    /// Withdraws the vote of a quorum device whose poll is overdue. The device stays registered
+    /// until it unregisters or corosync restarts (observed on corosync 3.1.7).
     pub(crate) fn qdevice_expired(&mut self) {
         let alive = self.nodes.local.flags.contains(NodeFlags::QDEVICE_ALIVE);
         if !self.qdevice.timer_armed || !alive {
@@ -221,7 +244,7 @@ impl Engine {
         }
         let was_waiting = self.is_waiting_for_qdevice();
         let vote = NodeFlags::QDEVICE_ALIVE | NodeFlags::QDEVICE_CAST_VOTE;
-        self.nodes.local.flags.assign(vote, false);
+        self.assign_local_flags(vote, false);
         let name = String::from_utf8_lossy(&self.qdevice.name).into_owned();
         self.log(
             LogLevel::Info,
@@ -233,17 +256,20 @@ impl Engine {
         self.release_sync(was_waiting);
     }
 
+    /// Lets a synchronization continue if it was waiting for the quorum device before the current
+    /// input (`was_waiting`) and need not wait any longer.
     fn release_sync(&mut self, was_waiting: bool) {
         if was_waiting && !self.is_waiting_for_qdevice() {
             self.effects.push(Effect::SyncReleased);
         }
     }
 
-    /// Sets or clears flags of the local node and multicasts it if that changed any.
-    fn set_flags(&mut self, flags: &[(NodeFlags, bool)]) {
+    /// Sets or clears flags of the local node, and multicasts the node's state if a flag has
+    /// changed.
+    fn announce_flags(&mut self, flags: &[(NodeFlags, bool)]) {
         let before = self.nodes.local.flags;
         for &(flag, on) in flags {
-            self.nodes.local.flags.assign(flag, on);
+            self.assign_local_flags(flag, on);
         }
         if self.nodes.local.flags != before {
             self.multicast_local_info();

@@ -1,4 +1,21 @@
-//! Vote counting, the quorum formula, and the decision whether this partition is quorate.
+//! Counts the votes, calculates quorum, and decides whether the local partition is quorate.
+//!
+//! The *expected votes* are the votes of the whole cluster, and *quorum* is a majority of them. A
+//! partition is quorate if its members have at least that many votes. Quorum must not fall merely
+//! because nodes disappear, or both sides of a split would become quorate. So the loss of nodes
+//! does not lower quorum. With one vote for each node:
+//!
+//! ```text
+//! event                           votes  expected  quorum  quorate
+//! three nodes are running           3       3        2       yes
+//! a fourth node joins               4       4        3       yes
+//! two nodes are cut off             2       4        3       no
+//! an administrator expects 3        2       3        2       yes
+//! ```
+//!
+//! [`QuorumChange`] lists the occasions on which quorum may fall. A partition without a majority
+//! can still be quorate through the tie breaker or the quorum device's `master_wins`, and
+//! `wait_for_all` can hold back a partition that has a majority.
 
 use crate::compat::Compat;
 use crate::effect::{KeyValue, LogLevel};
@@ -7,12 +24,14 @@ use crate::node::NodeFlags;
 use crate::node_table::NodeTable;
 use crate::tie_breaker::NodeIdRange;
 
-/// Vote arithmetic saturates, so that absurdly high votes make a cluster inquorate and not quorate.
+/// Vote arithmetic saturates unless `wrapping_votes` is set. Absurdly high votes then make a
+/// cluster inquorate, whereas wrapping could make every partition quorate.
 impl Compat {
     pub(crate) fn add_votes(self, a: u32, b: u32) -> u32 {
         self.votes_from(u64::from(a) + u64::from(b))
     }
 
+    /// Narrows a sum of votes to 32 bits, by saturating or by wrapping.
     fn votes_from(self, sum: u64) -> u32 {
         if self.wrapping_votes {
             sum as u32
@@ -21,7 +40,8 @@ impl Compat {
         }
     }
 
-    /// More than half: `(votes + 2) / 2`.
+    /// Returns the lowest number that is more than half of `votes`. corosync computes
+    /// `(votes + 2) / 2`, which can wrap.
     fn majority(self, votes: u32) -> u32 {
         if self.wrapping_votes {
             votes.wrapping_add(2) / 2
@@ -30,6 +50,7 @@ impl Compat {
         }
     }
 
+    /// Returns the quorum that the node stores: only the lowest 8 bits if `uint8_quorum` is set.
     fn stored_quorum(self, quorum: u32) -> u32 {
         if self.uint8_quorum {
             quorum & 0xff
@@ -39,10 +60,11 @@ impl Compat {
     }
 }
 
+/// The totals of a partition's members from which quorum is calculated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct VoteCount {
     pub(crate) votes: u32,
-    /// Members, and the quorum device if its votes are counted.
+    /// The number of members, plus one if the quorum device's votes are counted.
     pub(crate) voters: u32,
     /// The highest expected votes of any member.
     pub(crate) highest_expected: u32,
@@ -59,6 +81,7 @@ impl VoteCount {
         }
     }
 
+    /// Adds the quorum device's votes to the count if `counted` is set.
     fn with_qdevice_if(self, counted: bool, nodes: &NodeTable, compat: Compat) -> Self {
         if !counted {
             return self;
@@ -70,31 +93,35 @@ impl VoteCount {
         }
     }
 
-    /// Counts the quorum device's votes whether it casts them or not.
+    /// Counts the members' votes and the quorum device's votes, even if the device does not cast
+    /// them.
     pub(crate) fn possible(nodes: &NodeTable, compat: Compat) -> Self {
         let has_votes = nodes.qdevice.votes > 0;
         VoteCount::members(nodes, compat).with_qdevice_if(has_votes, nodes, compat)
     }
 
-    /// Counts the quorum device's votes only if it votes for the local node.
+    /// Counts the members' votes, and adds the quorum device's votes only if the device votes for
+    /// the local node.
     pub(crate) fn cast(nodes: &NodeTable, compat: Compat) -> Self {
         let casts = nodes.local.flags.contains(NodeFlags::QDEVICE_CAST_VOTE);
         VoteCount::members(nodes, compat).with_qdevice_if(casts, nodes, compat)
     }
 }
 
-/// Inputs of the quorum formula besides the votes.
+/// The inputs of the quorum formula besides the counted votes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct QuorumRules {
-    /// The lowest permitted result.
+    /// The lowest quorum that the formula may return, unless `two_node` applies. It keeps quorum
+    /// from falling at a membership change.
     pub(crate) minimum: u32,
-    /// Overrides the members' highest expected votes.
+    /// The expected votes to use in place of the members' highest expected votes.
     pub(crate) expected_votes: Option<u32>,
     pub(crate) two_node: bool,
 }
 
-/// A majority of the expected votes or of the present ones, whichever is higher; 1 with `two_node`
-/// and at most two voters (votequorum(5)).
+/// Returns the number of votes that a partition needs: a majority of the expected votes or of the
+/// present votes, whichever is higher. With `two_node` and at most two voters, returns 1
+/// (votequorum(5)).
 pub(crate) fn quorum(count: VoteCount, rules: QuorumRules, compat: Compat) -> u32 {
     if rules.two_node && count.voters <= 2 {
         return 1;
@@ -106,19 +133,24 @@ pub(crate) fn quorum(count: VoteCount, rules: QuorumRules, compat: Compat) -> u3
         .max(rules.minimum)
 }
 
-/// How a recalculation may change quorum and expected votes.
+/// The direction in which a recalculation may change quorum and the expected votes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum QuorumChange {
-    /// A membership change may raise quorum, not lower it.
+    /// Quorum may rise but not fall. This is the rule for a membership change.
     RaiseOnly,
-    /// An administrator, or the quorate cluster that this node joins, may lower it.
+    /// Quorum may fall, because an administrator has changed votes or this node joins a quorate
+    /// partition.
     AllowDecrease,
-    /// `last_man_standing` and clean stops: expected votes become the number of members.
+    /// The expected votes become the number of members, and quorum may fall. This happens when the
+    /// window of `last_man_standing` ends, and when a node stops cleanly with `allow_downscale`.
     ExpectMembersOnly,
 }
 
 impl Engine {
+    /// Recalculates the expected votes and quorum from the node table, and decides whether the
+    /// partition is quorate.
     pub(crate) fn recalculate(&mut self, change: QuorumChange) {
+        // A cluster has at least the votes that are present, so the expected votes grow with them.
         let possible = VoteCount::possible(&self.nodes, self.compat);
         if possible.votes > self.nodes.local.expected_votes {
             self.nodes.local.expected_votes = possible.votes;
@@ -126,8 +158,8 @@ impl Engine {
         }
         self.raise_tracking_barrier();
 
-        let members_only = Some(possible.voters)
-            .filter(|&voters| change == QuorumChange::ExpectMembersOnly && voters > 0);
+        let lowers_expected = change == QuorumChange::ExpectMembersOnly && possible.voters > 0;
+        let members_only = lowers_expected.then_some(possible.voters);
         let cast = VoteCount::cast(&self.nodes, self.compat);
         let rules = QuorumRules {
             minimum: match change {
@@ -144,16 +176,19 @@ impl Engine {
         self.update_quorate(cast.votes);
     }
 
-    /// Ignores 0, as the original does.
+    /// Sets the expected votes of all members. The value 0 is ignored, as in corosync.
     pub(crate) fn set_members_expected_votes(&mut self, expected_votes: u32) {
         if expected_votes > 0 {
             self.nodes.set_members_expected_votes(expected_votes);
         }
     }
 
+    /// Decides whether the partition is quorate with these votes. Notifies the clients of a change,
+    /// unless a synchronization is in progress.
     fn update_quorate(&mut self, votes: u32) {
         if self.wait_for_all.is_waiting() {
             let expected = self.nodes.local.expected_votes;
+            // As in corosync, more votes than expected do not end the wait either.
             if votes != expected {
                 let text = format!("wait_for_all: {votes} of {expected} votes are present");
                 self.log(LogLevel::Notice, text);
@@ -169,16 +204,18 @@ impl Engine {
         let quorate = majority || self.wins_tie_break(votes) || self.has_winning_master();
         let changed = quorate != self.quorate;
         self.quorate = quorate;
-        self.nodes.local.flags.assign(NodeFlags::QUORATE, quorate);
+        self.assign_local_flags(NodeFlags::QUORATE, quorate);
         if self.wait_for_all.on {
             self.set_wait_for_all_status(!quorate);
         }
-        // sync_activate() always notifies.
+        // During a synchronization, sync_activate() notifies the clients in any case.
         if changed && !self.sync.in_progress {
             self.notify_quorum();
         }
     }
 
+    /// Remembers the lowest and highest member of a partition that has a majority. The tie breaker
+    /// decides a later split by these nodes.
     fn record_majority(&mut self) {
         let (lowest, highest) = self.nodes.id_range();
         let now = Some(NodeIdRange { lowest, highest });
@@ -188,6 +225,8 @@ impl Engine {
         }
     }
 
+    /// Returns whether `master_wins` makes the partition quorate without a majority. The mode must
+    /// be on for the local node, and the quorum device must vote for a member that has the mode on.
     fn has_winning_master(&self) -> bool {
         let master = NodeFlags::QDEVICE_MASTER_WINS | NodeFlags::QDEVICE_CAST_VOTE;
         self.qdevice.master_wins && self.nodes.members().any(|node| node.flags.contains(master))

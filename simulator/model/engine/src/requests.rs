@@ -1,4 +1,8 @@
-//! Client requests: getinfo, setexpected, setvotes, and dispatch of the others.
+//! Dispatches the requests of votequorum's clients, and implements `votequorum_getinfo`,
+//! `votequorum_setexpected` and `votequorum_setvotes`.
+//!
+//! The requests of the quorum device are implemented in `qdevice`, and subscriptions in
+//! `notifications`.
 
 use crate::effect::{Effect, NodeInfo, Reply};
 use crate::engine::Engine;
@@ -11,8 +15,10 @@ use quorate_proto::CsError;
 use quorate_proto::votequorum::*;
 
 impl Engine {
+    /// Handles a client's request and replies to it. Only the registration of a quorum device can
+    /// defer its reply.
     pub(crate) fn request(&mut self, client: ClientId, request: Request) {
-        let status = |result: Result<(), CsError>| result.err().unwrap_or(CsError::CS_OK);
+        let status_of = |result: Result<(), CsError>| result.err().unwrap_or(CsError::CS_OK);
         let status = match request {
             Request::GetInfo { node } => {
                 let info = self.node_info(node).ok_or(CsError::CS_ERR_NOT_EXIST);
@@ -32,17 +38,17 @@ impl Engine {
             Request::SetVotes { node, votes } => self.set_votes(node, votes),
             Request::TrackStart { context, flags } => self.track_start(client, context, flags),
             Request::TrackStop => self.track_stop(client),
-            Request::QdeviceUnregister { name } => status(self.qdevice_unregister(name)),
-            Request::QdeviceUpdate { old, new } => status(self.qdevice_update(old, new)),
+            Request::QdeviceUnregister { name } => status_of(self.qdevice_unregister(name)),
+            Request::QdeviceUpdate { old, new } => status_of(self.qdevice_update(old, new)),
             Request::QdevicePoll {
                 name,
                 cast_vote,
                 ring,
-            } => status(self.qdevice_poll(&name, cast_vote, ring)),
+            } => status_of(self.qdevice_poll(&name, cast_vote, ring)),
             Request::QdeviceMasterWins { name, allow } => {
-                status(self.qdevice_master_wins(&name, allow))
+                status_of(self.qdevice_master_wins(&name, allow))
             }
-            Request::SetExtraInfo { data } => status(self.set_extra_info(data)),
+            Request::SetExtraInfo { data } => status_of(self.set_extra_info(data)),
         };
         self.reply(client, Reply::Status(status));
     }
@@ -51,11 +57,14 @@ impl Engine {
         self.effects.push(Effect::Reply { client, reply });
     }
 
+    /// Implements `votequorum_setexpected`. Refuses a value that is below the present votes, or
+    /// with which a quorate partition would lose quorum.
     fn set_expected(&mut self, expected_votes: u32) -> CsError {
-        // Without the barrier of allow_downscale, which would hide a loss of quorum.
+        // Calculate the new quorum without the barrier of allow_downscale, which would hide a loss
+        // of quorum.
         let cast = VoteCount::cast(&self.nodes, self.compat);
         let rules = QuorumRules {
-            expected_votes: Some(expected_votes).filter(|&votes| votes > 0),
+            expected_votes: (expected_votes > 0).then_some(expected_votes),
             two_node: self.two_node,
             ..QuorumRules::default()
         };
@@ -67,6 +76,8 @@ impl Engine {
         self.reconfigure(Reconfigure::ExpectedVotes(expected_votes))
     }
 
+    /// Implements `votequorum_setvotes`. Changes the local record of the node, and undoes the
+    /// change if the resulting quorum is above the present votes or below half of them.
     fn set_votes(&mut self, id: NodeId, votes: u32) -> CsError {
         let replaced = self
             .nodes
@@ -87,6 +98,7 @@ impl Engine {
         self.reconfigure(Reconfigure::NodeVotes { node: id, votes })
     }
 
+    /// Multicasts an administrator's change to all members, and returns the status for the client.
     pub(crate) fn reconfigure(&mut self, change: Reconfigure) -> CsError {
         if self.multicast(Message::Reconfigure(change)) {
             CsError::CS_OK
@@ -95,7 +107,8 @@ impl Engine {
         }
     }
 
-    /// The result of `votequorum_getinfo`; node 0 is the local node. `None` if the node is unknown.
+    /// Returns what `votequorum_getinfo` reports for a node, or `None` if the node is unknown. Id 0
+    /// means the local node.
     #[must_use]
     pub fn node_info(&self, id: NodeId) -> Option<NodeInfo> {
         let id = if id == NodeId::QDEVICE {
@@ -125,6 +138,8 @@ impl Engine {
         })
     }
 
+    /// Returns the bits `VOTEQUORUM_INFO_*`. The options and quorum come from the local node, and
+    /// the quorum device's status comes from the flags of the requested node.
     fn info_flags(&self, node: NodeFlags) -> u32 {
         let extra_info = NodeFlags::QDEVICE_EXTRA_INFO;
         let bits = [

@@ -1,4 +1,15 @@
-//! Membership changes, in corosync's synchronization phases: init, process, activate or abort.
+//! Handles a membership change, in the phases of corosync's synchronization.
+//!
+//! When a new ring forms, a node knows the members but not their current votes. So the members
+//! exchange their state before they report the new quorum to clients:
+//!
+//! 1. *Init* marks the nodes that have left as dead.
+//! 2. *Process* multicasts the local node's state and notifies clients of the new members. If a
+//!    quorum device is alive, this phase lasts until the device polls or times out.
+//! 3. *Activate* follows when all members' messages are delivered. It recalculates quorum and
+//!    notifies the clients, even if nothing has changed.
+//!
+//! Another membership change can abort the synchronization, which then begins again with init.
 
 use crate::effect::{Effect, LogLevel};
 use crate::engine::Engine;
@@ -7,6 +18,7 @@ use crate::message::Message;
 use crate::node::{NodeFlags, NodeState};
 use crate::quorum::QuorumChange;
 
+/// The node's newest ring with its members, and the members of the ring before it.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Membership {
     pub(crate) ring: RingId,
@@ -14,22 +26,27 @@ pub(crate) struct Membership {
     pub(crate) previous: Vec<NodeId>,
 }
 
+/// The progress of the synchronization that follows a membership change.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct SyncState {
     pub(crate) in_progress: bool,
-    /// The local node's state has been multicast in this synchronization.
+    /// Whether the local node has multicast its state in this synchronization. The process phase
+    /// can be repeated, but must multicast only once.
     announced: bool,
+    /// Whether the quorum device has yet to poll for the new ring.
     pub(crate) awaits_qdevice: bool,
 }
 
 impl Engine {
+    /// Begins the synchronization of a new ring, and starts the timers of `last_man_standing` and
+    /// of the quorum device if they apply.
     pub(crate) fn sync_init(&mut self, ring: RingId, members: Vec<NodeId>) {
         self.sync = SyncState {
             in_progress: true,
             ..SyncState::default()
         };
         if members.len() > 1 {
-            self.nodes.local.flags.assign(NodeFlags::FIRST, false);
+            self.assign_local_flags(NodeFlags::FIRST, false);
         }
         let nodes_left = self.update_node_table(&members);
         self.start_last_man_standing_window(members.len(), nodes_left);
@@ -39,13 +56,15 @@ impl Engine {
         self.await_qdevice();
     }
 
-    /// Marks the nodes that left as dead and returns whether there are any.
+    /// Makes room for the new ring's `members` in the node table, and marks the nodes that have
+    /// left as dead. Returns whether any node has left.
     fn update_node_table(&mut self, members: &[NodeId]) -> bool {
         let mut present = members.to_vec();
         present.sort_unstable();
         self.nodes.reserve(&present);
         let mut before = self.membership.members.clone();
         before.sort_unstable();
+        // Both lists are sorted, so one pass finds the old members that the new ring lacks.
         let mut present = present.into_iter().peekable();
         let mut nodes_left = false;
         for id in before {
@@ -58,6 +77,8 @@ impl Engine {
         nodes_left
     }
 
+    /// Makes the synchronization wait for a poll of the quorum device, if a device is registered
+    /// and alive.
     fn await_qdevice(&mut self) {
         let polled = NodeFlags::QDEVICE_REGISTERED | NodeFlags::QDEVICE_ALIVE;
         if self.nodes.local.flags.contains(polled) {
@@ -70,6 +91,8 @@ impl Engine {
         }
     }
 
+    /// Runs the process phase: multicasts the local state on the first call, and reports whether
+    /// the phase is done or must wait for the quorum device.
     pub(crate) fn sync_process(&mut self) {
         if !std::mem::replace(&mut self.sync.announced, true) {
             self.announce_local_state();
@@ -82,6 +105,8 @@ impl Engine {
         self.effects.push(result);
     }
 
+    /// Multicasts what the other members must know about this node and the quorum device, and
+    /// notifies the local clients of the new members.
     fn announce_local_state(&mut self) {
         self.multicast_local_info();
         let flags = self.nodes.local.flags;
@@ -102,6 +127,8 @@ impl Engine {
         self.sync.awaits_qdevice && self.is_qdevice_registered()
     }
 
+    /// Ends the synchronization: recalculates quorum, and notifies the clients even if nothing has
+    /// changed.
     pub(crate) fn sync_activate(&mut self) {
         self.recalculate(QuorumChange::RaiseOnly);
         self.notify_quorum();

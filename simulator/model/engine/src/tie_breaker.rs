@@ -1,23 +1,39 @@
-//! `auto_tie_breaker`: which half of an even split stays quorate.
+//! The option `auto_tie_breaker`, which keeps one half of an even split quorate.
+//!
+//! If a cluster splits into halves with equal votes, neither half has a majority. The tie breaker
+//! lets the half with a certain node go on. By default that node is the lowest member of the last
+//! partition that had a majority, which need not be the lowest configured node. With four nodes:
+//!
+//! ```text
+//! members    votes  deciding node  quorate
+//! 1 2 3 4      4          1        yes, by majority
+//!   2 3 4      3          2        yes, by majority
+//!   2 3        2          2        yes, by the tie breaker; with 3 and 4 left, it would not be
+//! ```
 
 use crate::engine::Engine;
 use crate::ids::NodeId;
 use crate::node::Node;
 use crate::sync::Membership;
 
-/// The node that decides a tie.
+/// The rule that selects the node whose half of an even split stays quorate
+/// (`auto_tie_breaker_node`).
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) enum TieBreaker {
     #[default]
     Off,
+    /// The deciding node is the lowest member of the last partition that had a majority.
     Lowest,
+    /// The deciding node is the highest member of the last partition that had a majority.
     Highest,
+    /// The deciding node is chosen from these candidates, in their order; see [`list_decides`].
     List(Vec<NodeId>),
 }
 
 impl TieBreaker {
-    /// Returns `None` if the text is not a valid `auto_tie_breaker_node`. As in the original, a
-    /// list ends at the first character that is neither digit nor blank: `1,2` is the list `1`.
+    /// Parses the value of `auto_tie_breaker_node`, and returns `None` if it is invalid. As in
+    /// corosync, a list of ids ends at a 0 or at the first character that is neither a digit nor a
+    /// blank. So `1,2` is a list of node 1 alone.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         match text {
             "lowest" => return Some(TieBreaker::Lowest),
@@ -43,7 +59,7 @@ impl TieBreaker {
         }
     }
 
-    /// The value of the cmap key `runtime.votequorum.atb_type`.
+    /// Returns the number by which the cmap key `runtime.votequorum.atb_type` shows this rule.
     pub(crate) fn code(&self) -> u32 {
         match self {
             TieBreaker::Off => 0,
@@ -58,8 +74,9 @@ impl TieBreaker {
     }
 }
 
-/// The lowest and highest member at the time this partition last had a majority of the votes. After
-/// an even split, the half with that node stays quorate (observed on corosync 3.1.7).
+/// The lowest and highest member at the time when the partition last had a majority of the votes.
+/// After an even split, the half with the lowest or highest of these nodes stays quorate, as
+/// configured (observed on corosync 3.1.7).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct NodeIdRange {
     pub(crate) lowest: NodeId,
@@ -67,8 +84,10 @@ pub(crate) struct NodeIdRange {
 }
 
 impl Engine {
+    /// Returns whether the tie breaker makes this partition quorate. The partition must have half
+    /// of the expected votes, rounded down, and must contain the deciding node.
     pub(crate) fn wins_tie_break(&self, votes: u32) -> bool {
-        // Negative if more nodes joined than left.
+        // `lost` is negative if more nodes have joined than left.
         let count = |nodes: &[_]| i64::try_from(nodes.len()).unwrap_or(i64::MAX);
         let lost = count(&self.membership.previous) - count(&self.membership.members);
         // If the lost nodes could be quorate on their own, this is not a tie.
@@ -77,6 +96,8 @@ impl Engine {
             && self.has_tie_breaker_node()
     }
 
+    /// Returns whether the node that decides a tie is a member. Returns false if the tie breaker is
+    /// off.
     fn has_tie_breaker_node(&self) -> bool {
         let is_member = |id| self.nodes.get(id).is_some_and(Node::is_member);
         match &self.tie_breaker {
@@ -88,8 +109,9 @@ impl Engine {
     }
 }
 
-/// The first listed node that is present decides, unless a node listed before it was lost in this
-/// membership change: that one may be in the other half.
+/// Returns whether a list of tie-breaker nodes decides for this partition. The first listed node
+/// that is present wins the tie, unless a node before it in the list was lost in the latest
+/// membership change. That lost node may be winning the tie in the other half.
 fn list_decides(list: &[NodeId], membership: &Membership) -> bool {
     let first = list.iter().position(|id| membership.members.contains(id));
     first.is_some_and(|first| {

@@ -1,31 +1,42 @@
-//! `wait_for_all`: no quorum after a start until all nodes have been present at once.
+//! The option `wait_for_all`, which keeps a node inquorate until all nodes are present at once.
+//!
+//! With `two_node` or `last_man_standing`, a minority of the nodes can be quorate. Nodes that start
+//! without a connection to that minority could then form a second quorate partition. With
+//! `wait_for_all`, these nodes wait instead.
+//!
+//! The wait begins at startup and again at every loss of quorum. It ends when the present votes
+//! equal the expected votes, when the node meets a quorate node that is not waiting, or when an
+//! administrator cancels the wait.
 
 use crate::effect::KeyValue;
 use crate::engine::Engine;
 use crate::node::NodeFlags;
 
+/// The state of the option `wait_for_all`, which keeps a node inquorate until all nodes are
+/// present.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct WaitForAll {
     pub(crate) on: bool,
-    /// The option is not set, so `two_node` determines it, also at reloads.
+    /// Whether the configuration does not set `wait_for_all`. The option then has the value of
+    /// `two_node`, also after a reload.
     pub(crate) follows_two_node: bool,
-    /// Waiting. Set again by every loss of quorum (observed on corosync 3.1.7).
-    pub(crate) status: bool,
+    /// Whether the node is waiting for absent nodes. Every loss of quorum begins the wait again
+    /// (observed on corosync 3.1.7).
+    pub(crate) waiting: bool,
 }
 
 impl WaitForAll {
     pub(crate) fn is_waiting(self) -> bool {
-        self.on && self.status
+        self.on && self.waiting
     }
 }
 
 impl Engine {
+    /// Begins or ends the wait for all nodes, and shows the status in the local node's flags and in
+    /// cmap.
     pub(crate) fn set_wait_for_all_status(&mut self, waiting: bool) {
-        self.wait_for_all.status = waiting;
-        self.nodes
-            .local
-            .flags
-            .assign(NodeFlags::WFA_STATUS, waiting);
+        self.wait_for_all.waiting = waiting;
+        self.assign_local_flags(NodeFlags::WFA_STATUS, waiting);
         self.set_key("wait_for_all_status", KeyValue::U8(waiting.into()));
     }
 }
