@@ -4,15 +4,15 @@ use libc::{c_int, c_long, timer_t};
 
 use crate::descriptors::close;
 use crate::files::disk::{Disk, StoredFile};
-use crate::files::{lengths, open, syncs, writes};
-use crate::limits::{cluster_file, machine};
+use crate::files::{truncate, open, syncs, writes};
+use crate::limits::{cluster_file, host_guard};
 use crate::locking::{futex, locks};
 use crate::processes::exec::completed;
 use crate::processes::not_preloaded::examine;
-use crate::processes::{broker, exec, handlers, hostname, threads};
+use crate::processes::{broker, exec, signals, hostname, threads};
 use crate::randomness::random;
 use crate::support::errno::{fail, result_of};
-use crate::support::original::declare_original;
+use crate::support::interpose::declare_original;
 use crate::time::clock::Clock;
 use crate::time::{clock_gettime, cpu_time};
 use crate::timers::{alarm, posix_timers, timerfd};
@@ -78,7 +78,7 @@ pub(crate) unsafe extern "C-unwind" fn syscall(
     // SAFETY: the caller's own arguments.
     let result = unsafe {
         futex::call(number, arguments)
-            .or_else(|| machine::refuse_system_call(number, arguments).map(c_long::from))
+            .or_else(|| host_guard::refuse_system_call(number, arguments).map(c_long::from))
             .or_else(|| of_process(number, arguments, kernel))
             .or_else(|| of_posix_timer(number, arguments, kernel))
             .or_else(|| of_time(number, arguments))
@@ -118,8 +118,8 @@ unsafe fn of_process(
             | libc::SYS_tgkill
             | libc::SYS_rt_sigqueueinfo
             | libc::SYS_rt_tgsigqueueinfo
-            | libc::SYS_pidfd_send_signal => handlers::announce(true)?,
-            libc::SYS_signalfd4 => crate::scheduling::descriptors::expect_signalfd()?,
+            | libc::SYS_pidfd_send_signal => signals::announce(true)?,
+            libc::SYS_signalfd4 => crate::scheduling::poller::expect_signalfd()?,
             libc::SYS_sched_yield => call!(locks::sched_yield()),
             libc::SYS_getrusage => call!(cpu_time::getrusage(a, b)),
             libc::SYS_chroot
@@ -217,9 +217,9 @@ unsafe fn of_disk(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
             libc::SYS_writev if is_stored() => call!(writes::writev(a, b, c)),
             libc::SYS_pwritev if is_stored() => call!(writes::pwritev(a, b, c, d)),
             libc::SYS_pwritev2 if is_stored() => call!(writes::pwritev2(a, b, c, d, f)),
-            libc::SYS_ftruncate if is_stored() => call!(lengths::ftruncate(a, b)),
-            libc::SYS_fallocate if is_stored() => call!(lengths::fallocate(a, b, c, d)),
-            libc::SYS_truncate if Disk::current().is_some() => call!(lengths::truncate(a, b)),
+            libc::SYS_ftruncate if is_stored() => call!(truncate::ftruncate(a, b)),
+            libc::SYS_fallocate if is_stored() => call!(truncate::fallocate(a, b, c, d)),
+            libc::SYS_truncate if Disk::current().is_some() => call!(truncate::truncate(a, b)),
             #[cfg(target_arch = "x86_64")]
             libc::SYS_open if may_write(b) => call!(open::open(a, b, c)),
             libc::SYS_openat if may_write(c) => call!(open::openat(a, b, c, d)),

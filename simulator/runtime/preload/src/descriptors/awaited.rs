@@ -10,7 +10,7 @@ use libc::c_int;
 
 use crate::descriptors::private::copy_high;
 use crate::scheduling::connection::Slot;
-use crate::scheduling::descriptors::{Descriptors, MOST};
+use crate::scheduling::poller::{Descriptors, MOST};
 use crate::sockets::node_socket::close;
 use crate::support::cleanup::with_cleanup;
 

@@ -6,7 +6,7 @@ use crate::descriptors::private::{self, is_private};
 use crate::scheduling::connection::slots;
 use crate::scheduling::turns;
 use crate::support::errno::{fail, keeping_errno};
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::syscall::direct;
 use crate::waits::unannounced;
 

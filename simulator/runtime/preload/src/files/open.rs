@@ -7,13 +7,13 @@ use libc::{FILE, c_char, c_int, mode_t};
 use quorate_preload_protocol::disks::{Action, Change, HiddenSyncs};
 
 use crate::files::disk::StoredFile;
-use crate::limits::machine::refuse_opening;
+use crate::limits::host_guard::refuse_opening;
 use crate::randomness::random;
 use crate::scheduling::turns;
 use crate::sockets::node_socket;
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, fail, set_errno};
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::time::clock::Epoch;
 use crate::time::clock_gettime;
 

@@ -11,7 +11,7 @@ use crate::sockets::node_socket::status;
 use crate::sockets::socket_timeouts::{Direction, option, transfer_parts};
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, fail, set_errno};
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::time::busy_wait;
 use crate::time::clock::timespec_of;
 use crate::timers::{overruns, timerfd};

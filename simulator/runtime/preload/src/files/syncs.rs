@@ -6,7 +6,7 @@ use quorate_preload_protocol::disks::{Action, HiddenSyncs, Use};
 use crate::files::disk::{Disk, StoredFile};
 use crate::files::open::after_opening;
 use crate::support::errno::{fail, keeping_errno};
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 
 fn sync_file(call: &'static str, fd: c_int, original: impl FnOnce() -> c_int) -> Option<c_int> {
     let file = StoredFile::of(fd)?;

@@ -10,7 +10,7 @@ use crate::files::disk::{Disk, StoredFile};
 use crate::files::syncs::flags_of;
 use crate::sockets::socket_timeouts::{Direction, part_of, transfer_parts};
 use crate::support::errno::{errno, fail, keeping_errno};
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::syscall::kernel;
 use crate::waits::unannounced;
 

@@ -116,7 +116,7 @@ pub(crate) fn keep_all() -> Option<c_int> {
 
 /// Prepares for a seccomp filter. Returns `None`, so that the original function is called.
 pub(crate) fn before_filter() -> Option<c_int> {
-    super::endings::omit_exit();
+    super::exits::omit_exit();
     keep_all()
 }
 

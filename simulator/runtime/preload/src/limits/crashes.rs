@@ -7,11 +7,11 @@
 use libc::{c_int, pid_t, siginfo_t};
 use quorate_preload_protocol::reports::{Cause, Fact};
 
-use super::endings;
+use super::exits;
 use super::report::report;
 use crate::processes::environment::{FIRST_PROCESS, is_check, program_name};
 use crate::processes::first_process;
-use crate::processes::handlers::SYNCHRONOUS;
+use crate::processes::signals::SYNCHRONOUS;
 use crate::support::text::Text;
 
 const LONGEST_NAME: usize = 64;
@@ -25,7 +25,7 @@ pub(crate) fn of_self(info: &siginfo_t) {
     if is_sent {
         report(Fact::Sent { process, signal });
     } else if !first_process::is_descendant() {
-        endings::of_self(Cause::Crash(signal));
+        exits::of_self(Cause::Crash(signal));
     } else if !is_check() {
         report(Fact::Crash {
             process,

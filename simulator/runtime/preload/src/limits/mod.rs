@@ -4,8 +4,8 @@
 mod addresses;
 pub(crate) mod cluster_file;
 pub(crate) mod crashes;
-pub(crate) mod endings;
-pub(crate) mod machine;
+pub(crate) mod exits;
+pub(crate) mod host_guard;
 pub(crate) mod network;
 pub(crate) mod polling;
 pub(crate) mod refusals;

@@ -17,7 +17,7 @@ use crate::processes::environment::{is_check, run_dir};
 use crate::sockets::inet::{address_of, is_local, is_unmapped, parse, protocol_of, raw_address_of};
 use crate::sockets::node_socket::inode;
 use crate::support::errno::{errno, fail, keeping_errno};
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::support::text::Text;
 
 /// Examines the address to which a call is about to connect or send. Returns -1 and sets `errno` if

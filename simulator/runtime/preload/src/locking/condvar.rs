@@ -1,6 +1,6 @@
 //! Condition variables.
 //!
-//! A wait with a timeout, and in turns every wait, is [parked](crate::locking::parking). One on a [shared](super::shared_condition)
+//! A wait with a timeout, and in turns every wait, is [parked](crate::locking::parking). One on a [shared](super::shared_condvar)
 //! variable also watches for signals of other processes. Only the C library knows which clock a condition variable uses, so the deadline
 //! [tells](crate::time::clock::Clock::epoch_of).
 
@@ -11,13 +11,13 @@ use libc::{c_int, clockid_t, pthread_cond_t, pthread_mutex_t, timespec};
 use quorate_preload_protocol::waits::Kind;
 
 use crate::locking::locks::{lock_mutex, unlock_mutex};
-use crate::locking::shared_condition::SharedCondition;
-use crate::locking::{objects, parking};
+use crate::locking::shared_condvar::SharedCondition;
+use crate::locking::{timed_waits, parking};
 use crate::scheduling::turns;
 use crate::scheduling::wait::{Wait, slices};
 use crate::support::cleanup::with_cleanup;
 use crate::support::errno::result_of_c11;
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::time::clock::{Clock, Epoch, nanoseconds_at};
 
 /// A mutex that a wait has released, and the error of releasing it or of taking it again.
@@ -104,7 +104,7 @@ interpose! {
 
     fn pthread_cond_wait(condition: *mut pthread_cond_t, mutex: *mut pthread_mutex_t) -> c_int {
         turns::may_stall("pthread_cond_wait")?;
-        let wait = objects::untimed("pthread_cond_wait")?;
+        let wait = timed_waits::untimed("pthread_cond_wait")?;
         // SAFETY: the caller's own arguments.
         Some(unsafe { park(wait, condition, mutex) })
     }
@@ -115,7 +115,7 @@ interpose! {
         // SAFETY: the caller's own arguments.
         unsafe {
             let epoch = Clock::current()?.epoch_of(nanoseconds_at(until)?);
-            Some(park(objects::timed("pthread_cond_timedwait", epoch, until)?, condition, mutex))
+            Some(park(timed_waits::timed("pthread_cond_timedwait", epoch, until)?, condition, mutex))
         }
     }
 
@@ -123,7 +123,7 @@ interpose! {
         condition: *mut pthread_cond_t, mutex: *mut pthread_mutex_t, clock: clockid_t, until: *const timespec
     ) -> c_int {
         // SAFETY: the caller's own arguments.
-        unsafe { Some(park(objects::timed("pthread_cond_timedwait", Epoch::of(clock)?, until)?, condition, mutex)) }
+        unsafe { Some(park(timed_waits::timed("pthread_cond_timedwait", Epoch::of(clock)?, until)?, condition, mutex)) }
     }
 
     fn pthread_cond_signal(condition: *mut pthread_cond_t) -> c_int {

@@ -7,7 +7,7 @@ use libc::{c_int, c_long, clockid_t, timespec};
 use quorate_preload_protocol::NEVER;
 use quorate_preload_protocol::waits::Kind;
 
-use crate::locking::objects::{self, Object, time_until};
+use crate::locking::timed_waits::{self, Object, time_until};
 use crate::locking::parking;
 use crate::scheduling::turns;
 use crate::scheduling::wait::Wait;
@@ -101,7 +101,7 @@ unsafe fn wait(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
     let wait = match unsafe { nanoseconds_at(time) } {
         Some(time) if is_relative => Wait::new(clock, Kind::Parked, "futex", clock.after(time)),
         Some(time) => Wait::absolute(clock, "futex", epoch, time),
-        None if time.is_null() => objects::untimed("futex")?,
+        None if time.is_null() => timed_waits::untimed("futex")?,
         None => return None,
     }
     .restarting();
@@ -124,7 +124,7 @@ unsafe fn wait(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
             .then(|| unsafe { park(wait, arguments) })
             .flatten();
         parked.or_else(|| {
-            (wait.deadline != NEVER).then(|| objects::wait(wait, Object::Other, epoch, attempt))
+            (wait.deadline != NEVER).then(|| timed_waits::wait(wait, Object::Other, epoch, attempt))
         })
     })?;
     Some(if error == 0 {

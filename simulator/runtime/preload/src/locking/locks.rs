@@ -5,14 +5,14 @@
 use libc::{c_int, clockid_t, pthread_mutex_t, pthread_rwlock_t, pthread_spinlock_t, timespec};
 use quorate_preload_protocol::waits::Kind;
 
-use crate::locking::objects::{self, Object};
+use crate::locking::timed_waits::{self, Object};
 use crate::locking::parking;
-use crate::locking::preference::Access;
+use crate::locking::writer_preference::Access;
 use crate::scheduling::turns;
 use crate::scheduling::wait::Wait;
 use crate::support::cleanup::without_deferred_cancellation;
 use crate::support::errno::result_of_c11;
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::time::busy_wait;
 use crate::time::clock::{Clock, Epoch};
 
@@ -81,7 +81,7 @@ unsafe fn take<L: Lock>(
         }
         attempt(until)
     };
-    let wait = || objects::wait(wait.uninterruptible(), object, epoch, attempt);
+    let wait = || timed_waits::wait(wait.uninterruptible(), object, epoch, attempt);
     // SAFETY: by the contract.
     without_deferred_cancellation(|| unsafe { access.queued(lock, wait) })
 }
@@ -98,7 +98,7 @@ pub(crate) unsafe fn lock_mutex(mutex: *mut pthread_mutex_t) -> Option<c_int> {
     );
     // SAFETY: by the contract.
     Some(unsafe {
-        match objects::untimed("pthread_mutex_lock") {
+        match timed_waits::untimed("pthread_mutex_lock") {
             // A free one needs no timeout, and only then does ThreadSanitizer examine the order of locks.
             Some(wait) if field(mutex, 0) != 0 => {
                 take(wait, mutex, Access::Mutex, Epoch::Unix, |until| {
@@ -145,7 +145,7 @@ macro_rules! interpose_locks {
 
             $(fn $untimed(lock: *mut $type) -> c_int {
                 turns::may_stall(stringify!($untimed))?;
-                let (wait, timed) = (objects::untimed(stringify!($untimed))?, $timed::original()?);
+                let (wait, timed) = (timed_waits::untimed(stringify!($untimed))?, $timed::original()?);
                 // SAFETY: the caller's own argument.
                 Some(unsafe { take(wait, lock, Access::$access, Epoch::Unix, |until| timed(lock, until)) })
             })?
@@ -158,7 +158,7 @@ macro_rules! interpose_locks {
                 turns::may_stall(stringify!($timed));
                 // SAFETY: the caller's own arguments, but for the time.
                 unsafe {
-                    let wait = objects::timed(stringify!($timed), Epoch::Unix, until)?;
+                    let wait = timed_waits::timed(stringify!($timed), Epoch::Unix, until)?;
                     Some(take(wait, lock, Access::$access, Epoch::Unix, |until| original(lock, until)))
                 }
             }
@@ -168,7 +168,7 @@ macro_rules! interpose_locks {
                 turns::may_stall(stringify!($clock));
                 // SAFETY: the caller's own arguments, but for the time.
                 unsafe {
-                    let wait = objects::timed(stringify!($clock), epoch, until)?;
+                    let wait = timed_waits::timed(stringify!($clock), epoch, until)?;
                     Some(take(wait, lock, Access::$access, epoch, |until| original(lock, clock, until)))
                 }
             }

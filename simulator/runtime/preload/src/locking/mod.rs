@@ -3,8 +3,8 @@
 pub(crate) mod condvar;
 pub(crate) mod futex;
 pub(crate) mod locks;
-pub(crate) mod objects;
+pub(crate) mod timed_waits;
 pub(crate) mod parking;
-mod preference;
+mod writer_preference;
 mod semaphores;
-mod shared_condition;
+mod shared_condvar;

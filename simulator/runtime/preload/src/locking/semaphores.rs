@@ -3,12 +3,12 @@
 use libc::{c_int, clockid_t, sem_t, timespec};
 
 use crate::locking::locks::{field, tried};
-use crate::locking::objects::{self, Object};
+use crate::locking::timed_waits::{self, Object};
 use crate::locking::parking;
 use crate::scheduling::turns;
 use crate::scheduling::wait::Wait;
 use crate::support::errno::{error_of, fail, result_of};
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::time::clock::Epoch;
 
 /// Takes a semaphore by a function with a timeout.
@@ -28,7 +28,7 @@ unsafe fn take(
         0 => Object::Private(semaphore.addr()),
         _ => Object::Shared(semaphore.addr()),
     };
-    result_of(objects::wait(wait.restarting(), object, epoch, |until| {
+    result_of(timed_waits::wait(wait.restarting(), object, epoch, |until| {
         error_of(attempt(until))
     }))
 }
@@ -37,7 +37,7 @@ interpose! {
     missing fail(libc::ENOSYS);
 
     fn sem_wait(semaphore: *mut sem_t) -> c_int {
-        let (wait, timed) = (objects::untimed("sem_wait")?, sem_timedwait::original()?);
+        let (wait, timed) = (timed_waits::untimed("sem_wait")?, sem_timedwait::original()?);
         // SAFETY: the caller's own argument.
         Some(unsafe { take(wait, semaphore, Epoch::Unix, |until| timed(semaphore, until)) })
     }
@@ -52,7 +52,7 @@ interpose! {
         let original = sem_timedwait::original()?;
         // SAFETY: the caller's own arguments, but for the time.
         unsafe {
-            let wait = objects::timed("sem_timedwait", Epoch::Unix, until)?;
+            let wait = timed_waits::timed("sem_timedwait", Epoch::Unix, until)?;
             Some(take(wait, semaphore, Epoch::Unix, |until| original(semaphore, until)))
         }
     }
@@ -61,7 +61,7 @@ interpose! {
         let (original, epoch) = (sem_clockwait::original()?, Epoch::of(clock)?);
         // SAFETY: the caller's own arguments, but for the time.
         unsafe {
-            let wait = objects::timed("sem_clockwait", epoch, until)?;
+            let wait = timed_waits::timed("sem_clockwait", epoch, until)?;
             Some(take(wait, semaphore, epoch, |until| original(semaphore, clock, until)))
         }
     }

@@ -10,7 +10,7 @@ use crate::descriptors::private::Private;
 use crate::scheduling::connection;
 use crate::sockets::node_socket::{close, send_with_descriptor};
 use crate::support::errno::{errno, fail, set_errno};
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::syscall::kernel;
 use crate::time::clock::Clock;
 

@@ -5,14 +5,14 @@
 use libc::{FILE, c_char, c_int, c_void, pid_t};
 use quorate_preload_protocol::waits::Kind;
 
-use crate::processes::argument_list::with_list;
+use crate::processes::varargs::with_list;
 use crate::processes::environment::{self, Strings, current};
 use crate::processes::not_preloaded::{examine, examine_in_path};
 use crate::processes::own_cluster;
 use crate::randomness::random_stream;
 use crate::scheduling::turns;
 use crate::support::errno::fail;
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::timers::posix_timers;
 use crate::waits::unannounced;
 
@@ -162,7 +162,7 @@ unsafe extern "C-unwind" fn execvp(file: *const c_char, argv: Strings) -> c_int 
     unsafe { execvpe(file, argv, current()) }
 }
 
-/// Defines the functions that take their arguments as [a list](crate::processes::argument_list).
+/// Defines the functions that take their arguments as [a list](crate::processes::varargs).
 macro_rules! with_lists {
     ($arguments:tt $($name:ident => $start:expr;)*) => {
         $(with_lists!(@ $name, $start, $arguments);)*

@@ -4,7 +4,7 @@ use libc::{c_char, c_int, size_t, utsname};
 
 use crate::processes::environment::HOSTNAME;
 use crate::support::errno::fail;
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 
 /// `HOST_NAME_MAX` of Linux.
 const LONGEST: usize = 64;

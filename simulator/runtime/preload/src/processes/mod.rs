@@ -1,11 +1,11 @@
 //! New programs and threads, signal handlers, changes of the user, and the host name.
 
-pub(crate) mod argument_list;
+pub(crate) mod varargs;
 pub(crate) mod broker;
 pub(crate) mod environment;
 pub(crate) mod exec;
 pub(crate) mod first_process;
-pub(crate) mod handlers;
+pub(crate) mod signals;
 pub(crate) mod hostname;
 pub(crate) mod linkage;
 pub(crate) mod not_preloaded;

@@ -8,7 +8,7 @@ use quorate_preload_protocol::waits::Kind;
 use crate::randomness::random_stream;
 use crate::scheduling::{connection, turns};
 use crate::support::errno::fail;
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::time::cpu_time;
 use crate::tools::debugger;
 

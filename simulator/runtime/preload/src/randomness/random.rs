@@ -7,7 +7,7 @@ use libc::{FILE, c_int, c_uint, c_void, size_t, ssize_t};
 use crate::randomness::random_stream::{self, is_seeded};
 use crate::sockets::node_socket::status;
 use crate::support::errno::{errno, fail, set_errno};
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::waits::unannounced;
 
 /// The stream that `fopen` has last opened for a device of random numbers.

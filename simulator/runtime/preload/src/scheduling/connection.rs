@@ -12,7 +12,7 @@ use quorate_preload_protocol::{NEVER, SOCKET};
 use crate::descriptors::awaited::Awaited;
 use crate::descriptors::private::Private;
 use crate::processes::{broker, environment};
-use crate::scheduling::descriptors::Poller;
+use crate::scheduling::poller::Poller;
 use crate::scheduling::turns;
 use crate::sockets::node_socket;
 use crate::support::cleanup::without_cancellation;

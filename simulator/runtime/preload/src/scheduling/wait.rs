@@ -11,9 +11,9 @@ use quorate_preload_protocol::NEVER;
 use quorate_preload_protocol::waits::{Call, Kind, Request, slice_ns};
 
 use crate::descriptors::awaited;
-use crate::processes::{environment, handlers};
+use crate::processes::{environment, signals};
 use crate::scheduling::connection::{Connection, Slot, request};
-use crate::scheduling::descriptors::Descriptors;
+use crate::scheduling::poller::Descriptors;
 use crate::scheduling::turns;
 use crate::support::cleanup::{with_cleanup, without_cancellation};
 use crate::support::errno::{errno, fail, set_errno};
@@ -134,14 +134,14 @@ impl Wait<'_> {
                 set_errno(reason);
                 break Err(if error == 0 { libc::ETIMEDOUT } else { error });
             }
-            let before = handlers::seen();
+            let before = signals::seen();
             error = match self.descriptors {
                 Some(all) if turns::are_taken() => {
                     awaited::holding_all(all, || self.once(&mut block))
                 }
                 _ => self.once(&mut block),
             };
-            let after = handlers::seen();
+            let after = signals::seen();
             if error == libc::EINTR || after != before {
                 let ends = match self.on_signal {
                     OnSignal::Continues => false,

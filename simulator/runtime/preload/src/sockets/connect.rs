@@ -13,7 +13,7 @@ use crate::processes::own_cluster;
 use crate::sockets::node_socket::{self, PATH, PATH_LEN, close, send_with_descriptor};
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, fail, result_of};
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 
 /// Makes libqb use sockets in the file system.
 const FORCE_FILESYSTEM: &CStr = c"/etc/libqb/force-filesystem-sockets";

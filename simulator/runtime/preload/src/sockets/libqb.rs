@@ -14,7 +14,7 @@ use crate::limits::refusals;
 use crate::scheduling::connection::Connection;
 use crate::scheduling::turns;
 use crate::support::cleanup::with_cleanup;
-use crate::support::original::find_in_library;
+use crate::support::interpose::find_in_library;
 
 /// The id in the header of a multicast.
 const MULTICAST: i32 = 2;

@@ -3,9 +3,9 @@
 pub(crate) mod connect;
 pub(crate) mod inet;
 pub(crate) mod libqb;
-mod loaded_libraries;
+mod got_redirect;
 pub(crate) mod node_socket;
-pub(crate) mod rings;
+pub(crate) mod sparse_rings;
 pub(crate) mod socket_timeouts;
 mod syslog;
-pub(crate) mod tcp;
+pub(crate) mod tcp_nodelay;

@@ -17,7 +17,7 @@ use crate::limits::network::refuse_or_report;
 use crate::scheduling::turns;
 use crate::scheduling::wait::{Wait, count_of, kernel_poll};
 use crate::support::errno::{errno, fail, set_errno};
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::time::clock::{Clock, nanoseconds_at, timespec_of};
 use crate::waits::sleep::sleep_until;
 use crate::waits::unannounced;

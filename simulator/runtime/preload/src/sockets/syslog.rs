@@ -16,7 +16,7 @@ use crate::processes::environment::run_dir;
 use crate::sockets::node_socket::{self, close};
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, set_errno};
-use crate::support::original::{declare_original, interpose};
+use crate::support::interpose::{declare_original, interpose};
 use crate::syscall::direct;
 
 /// A `va_list` is passed as a pointer on all supported CPUs.

@@ -2,6 +2,6 @@
 
 pub(crate) mod cleanup;
 pub(crate) mod errno;
-pub(crate) mod original;
+pub(crate) mod interpose;
 pub(crate) mod scratch;
 pub(crate) mod text;

@@ -2,10 +2,10 @@
 
 use libc::{c_int, c_void, clock_t, clockid_t, time_t, timespec, timeval, timex, tms};
 
-use crate::limits::machine::refuse_adjustment;
+use crate::limits::host_guard::refuse_adjustment;
 use crate::scheduling::turns;
 use crate::support::errno::fail;
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::time::busy_wait;
 use crate::time::clock::{Clock, Epoch, timespec_of, timeval_of};
 use crate::time::cpu_time::Owner;

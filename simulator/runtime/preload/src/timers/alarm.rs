@@ -7,7 +7,7 @@ use quorate_preload_protocol::timers::{Action, Reply, TimerId};
 
 use crate::processes::environment::run_dir;
 use crate::support::errno::fail;
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::time::clock::{Clock, nanoseconds, timespec_of, timeval_of};
 use crate::timers::posix_timers::timer_create;
 use crate::timers::timer_requests::{Setting, atomically, request};

@@ -9,9 +9,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use libc::{c_int, c_void, siginfo_t, signalfd_siginfo, sigset_t};
 use quorate_preload_protocol::timers::{Action, Reply, TimerId};
 
-use crate::processes::handlers::sigaction;
+use crate::processes::signals::sigaction;
 use crate::support::errno::fail;
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::timers::timer_requests::request;
 use crate::waits::unannounced;
 

@@ -9,7 +9,7 @@ use quorate_preload_protocol::timers::{Action, Notification, Request, TimerId};
 
 use crate::sockets::node_socket;
 use crate::support::errno::fail;
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::time::clock::{Clock, Epoch};
 use crate::timers::timer_requests::{Setting, atomically, open, request, write_setting};
 use crate::timers::{overruns, timer_thread};

@@ -13,9 +13,9 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use libc::{sighandler_t, siginfo_t};
 use quorate_preload_protocol::programs::{BACKTRACE, BacktraceFile, DEBUG_SOCKET};
 
-use crate::limits::{crashes, endings};
+use crate::limits::{crashes, exits};
 use crate::processes::environment::{any_run_dir, node, variable};
-use crate::processes::handlers::{SYNCHRONOUS, sigaction};
+use crate::processes::signals::{SYNCHRONOUS, sigaction};
 use crate::scheduling::turns;
 use crate::sockets::node_socket::open_in_cluster;
 use crate::support::text::Text;
@@ -45,7 +45,7 @@ unsafe extern "C" {
 static START: extern "C" fn() = start;
 
 extern "C" fn start() {
-    let is_wanted = variable(BACKTRACE).is_some() || endings::is_unsupervised();
+    let is_wanted = variable(BACKTRACE).is_some() || exits::is_unsupervised();
     if !is_wanted || variable(DEBUG_SOCKET).is_some() {
         return;
     }
@@ -179,7 +179,7 @@ fn open_file() -> Option<c_int> {
         // SAFETY: the path is terminated.
         return Some(unsafe { direct!(SYS_openat(libc::AT_FDCWD, path.as_ptr(), flags, 0o600)) });
     }
-    if !endings::are_reported() {
+    if !exits::are_reported() {
         return None;
     }
     let file = BacktraceFile {

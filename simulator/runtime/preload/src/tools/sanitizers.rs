@@ -9,7 +9,7 @@ use std::ffi::{CStr, c_char, c_void};
 use quorate_preload_protocol::programs::SANITIZER_LOG;
 use quorate_preload_protocol::reports::Cause;
 
-use crate::limits::endings;
+use crate::limits::exits;
 use crate::processes::environment::variable;
 use crate::support::text::Text;
 use crate::syscall::direct;
@@ -65,7 +65,7 @@ extern "C" fn __ubsan_on_report() {
 extern "C" fn on_death() {
     record(c"a sanitizer has ended the process");
     // The sanitizer exits by a system call of its own, by default with this status.
-    endings::of_self(Cause::Exit(1));
+    exits::of_self(Cause::Exit(1));
 }
 
 #[used]
@@ -73,7 +73,7 @@ extern "C" fn on_death() {
 static WATCH_DEATH: extern "C" fn() = watch_death;
 
 extern "C" fn watch_death() {
-    if variable(SANITIZER_LOG).is_none() && !endings::is_unsupervised() {
+    if variable(SANITIZER_LOG).is_none() && !exits::is_unsupervised() {
         return;
     }
     // SAFETY: the name is terminated, and the function has this type in <sanitizer/common_interface_defs.h>.
@@ -93,7 +93,7 @@ fn record(line: &CStr) {
     let Some(path) = variable(SANITIZER_LOG) else {
         let line = line.to_str().unwrap_or_default().trim_end();
         let line = Text::new(format_args!("{line:.LONGEST_LINE$}"));
-        return endings::of_self(Cause::Sanitizer(line.as_str()));
+        return exits::of_self(Cause::Sanitizer(line.as_str()));
     };
     let parts = [line.to_bytes(), b"\n"].map(|part| libc::iovec {
         iov_base: part.as_ptr().cast_mut().cast(),

@@ -7,7 +7,7 @@ use libc::{c_int, epoll_event, sigset_t, timespec};
 
 use crate::scheduling::wait::{count_of, readable};
 use crate::support::errno::fail;
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::time::busy_wait;
 use crate::time::clock::Clock;
 use crate::waits::poll::wait_of;

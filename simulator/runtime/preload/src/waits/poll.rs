@@ -9,7 +9,7 @@ use quorate_preload_protocol::waits::{Kind, hint};
 use crate::limits::{polling, refusals};
 use crate::scheduling::wait::{Wait, count_of, poll_real_raw, readable};
 use crate::support::errno::fail;
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::support::scratch;
 use crate::time::busy_wait;
 use crate::time::clock::{Clock, timespec_of};

@@ -5,10 +5,10 @@ use libc::{
 };
 use quorate_preload_protocol::waits::Kind;
 
-use crate::locking::objects::{self, Object, time_until};
+use crate::locking::timed_waits::{self, Object, time_until};
 use crate::scheduling::wait::Wait;
 use crate::support::errno::{error_of, fail, result_of};
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::time::clock::{Clock, Epoch, nanoseconds_at};
 
 /// Waits by a function that takes a relative time, and returns the error `timed_out` after it. `None` in real time, and
@@ -28,7 +28,7 @@ unsafe fn wait_for(
     let deadline = clock.after(unsafe { nanoseconds_at(timeout) }?);
     let replace = |error, from, to| if error == from { to } else { error };
     let wait = Wait::new(clock, Kind::Sliced, call, deadline);
-    let error = objects::wait(wait, Object::Other, Epoch::Boot, |until| {
+    let error = timed_waits::wait(wait, Object::Other, Epoch::Boot, |until| {
         replace(
             attempt(&time_until(Epoch::Boot, until)),
             timed_out,
@@ -45,8 +45,8 @@ interpose! {
         let original = pthread_timedjoin_np::original()?;
         // SAFETY: the caller's own arguments, but for the time.
         unsafe {
-            let wait = objects::timed("pthread_timedjoin_np", Epoch::Unix, until)?.uninterruptible();
-            Some(objects::wait(wait, Object::Shared(0), Epoch::Unix, |until| original(thread, result, until)))
+            let wait = timed_waits::timed("pthread_timedjoin_np", Epoch::Unix, until)?.uninterruptible();
+            Some(timed_waits::wait(wait, Object::Shared(0), Epoch::Unix, |until| original(thread, result, until)))
         }
     }
 
@@ -54,8 +54,8 @@ interpose! {
         let (original, epoch) = (pthread_clockjoin_np::original()?, Epoch::of(clock)?);
         // SAFETY: the caller's own arguments, but for the time.
         unsafe {
-            let wait = objects::timed("pthread_clockjoin_np", epoch, until)?.uninterruptible();
-            Some(objects::wait(wait, Object::Shared(0), epoch, |until| original(thread, result, clock, until)))
+            let wait = timed_waits::timed("pthread_clockjoin_np", epoch, until)?.uninterruptible();
+            Some(timed_waits::wait(wait, Object::Shared(0), epoch, |until| original(thread, result, clock, until)))
         }
     }
 }
@@ -97,8 +97,8 @@ interpose! {
             error_of(if received.get() < 0 { -1 } else { 0 })
         };
         // SAFETY: the caller's own argument.
-        let wait = unsafe { objects::timed("mq_timedreceive", Epoch::Unix, until) }?;
-        Some(match objects::wait(wait, Object::Other, Epoch::Unix, attempt) {
+        let wait = unsafe { timed_waits::timed("mq_timedreceive", Epoch::Unix, until) }?;
+        Some(match timed_waits::wait(wait, Object::Other, Epoch::Unix, attempt) {
             0 => received.get(),
             error => result_of(error) as ssize_t,
         })
@@ -110,9 +110,9 @@ interpose! {
         let original = mq_timedsend::original()?;
         // SAFETY: the caller's own arguments, but for the time.
         unsafe {
-            let wait = objects::timed("mq_timedsend", Epoch::Unix, until)?;
+            let wait = timed_waits::timed("mq_timedsend", Epoch::Unix, until)?;
             let attempt = |until: &timespec| error_of(original(queue, message, size, priority, until));
-            Some(result_of(objects::wait(wait, Object::Other, Epoch::Unix, attempt)))
+            Some(result_of(timed_waits::wait(wait, Object::Other, Epoch::Unix, attempt)))
         }
     }
 

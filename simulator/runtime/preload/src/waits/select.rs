@@ -9,7 +9,7 @@ use crate::descriptors::private::is_private;
 use crate::scheduling::wait::{Wait, count_of, pointer};
 use crate::sockets::node_socket::close;
 use crate::support::errno::{errno, fail, keeping_errno};
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::support::scratch;
 use crate::syscall::direct;
 use crate::time::clock::{Clock, timespec_of, timeval_of};
@@ -48,7 +48,7 @@ impl Sets {
         copies
     }
 
-    /// Lists the first `count` descriptors as [`Descriptors`](crate::scheduling::descriptors::Descriptors) does. `poll` reports the end of
+    /// Lists the first `count` descriptors as [`Descriptors`](crate::scheduling::poller::Descriptors) does. `poll` reports the end of
     /// any connection, and `select` only of one that is read.
     ///
     /// # Safety

@@ -6,12 +6,12 @@ use std::ffi::c_void;
 
 use libc::{c_int, siginfo_t, sigset_t, timespec};
 
-use crate::scheduling::descriptors::signalfd;
+use crate::scheduling::poller::signalfd;
 use crate::scheduling::wait::readable;
 use crate::sockets::node_socket;
 use crate::support::cleanup::with_cleanup;
 use crate::support::errno::{errno, fail};
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::time::clock::{Clock, timespec_of};
 use crate::timers::overruns;
 use crate::waits::poll::wait_of;

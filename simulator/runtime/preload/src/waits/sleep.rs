@@ -5,7 +5,7 @@ use quorate_preload_protocol::waits::Kind;
 
 use crate::scheduling::wait::Wait;
 use crate::support::errno::{fail, result_of};
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::time::busy_wait;
 use crate::time::clock::{Clock, Epoch, nanoseconds_at, timespec_of};
 

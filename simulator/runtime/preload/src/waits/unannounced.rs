@@ -13,7 +13,7 @@ use crate::limits::crashes;
 use crate::processes::environment::FIRST_PROCESS;
 use crate::scheduling::turns;
 use crate::support::errno::fail;
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::time::{busy_wait, cpu_time};
 
 /// Calls a function that may block.

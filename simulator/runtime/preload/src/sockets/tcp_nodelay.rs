@@ -9,7 +9,7 @@
 use libc::c_int;
 
 use crate::support::errno::{errno, fail, set_errno};
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::time::clock::Clock;
 
 interpose! {

@@ -13,7 +13,7 @@ use crate::limits::crashes;
 use crate::scheduling::connection::Connection;
 use crate::scheduling::{turns, wait};
 use crate::support::errno::{errno, fail, set_errno};
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::timers::overruns;
 use crate::tools::backtrace;
 

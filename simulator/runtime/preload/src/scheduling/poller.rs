@@ -12,7 +12,7 @@ use crate::descriptors::private::move_high;
 use crate::scheduling::connection::{Connection, request};
 use crate::sockets::node_socket::{close, send_with_descriptor};
 use crate::support::errno::{errno, fail};
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::syscall::direct;
 
 /// Passes each descriptor of a wait, with the events of `poll`, to a function. Returns false if that does not describe the wait.

@@ -16,7 +16,7 @@ use super::report::report;
 use crate::processes::environment::{FIRST_PROCESS, any_run_dir, is_check, variable};
 use crate::processes::first_process;
 use crate::processes::linkage::requires_any;
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 
 static ARE_REPORTED: AtomicBool = AtomicBool::new(false);
 static IS_EXIT_OMITTED: AtomicBool = AtomicBool::new(false);

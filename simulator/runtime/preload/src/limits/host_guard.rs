@@ -14,7 +14,7 @@ use super::report::report_refusal;
 use crate::processes::environment::{node, run_dir};
 use crate::sockets::node_socket::{close, open_in_cluster, status};
 use crate::support::errno::{errno, fail, keeping_errno};
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 use crate::support::text::Text;
 use crate::syscall::direct;
 

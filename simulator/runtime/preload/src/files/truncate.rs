@@ -6,7 +6,7 @@ use quorate_preload_protocol::disks::{Change, Use};
 use crate::files::disk::StoredFile;
 use crate::files::syncs::is_synchronous;
 use crate::support::errno::{error_of, fail, result_of};
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 
 /// Sets the length by `original`. `fd` is negative if the call has a path.
 fn resize(

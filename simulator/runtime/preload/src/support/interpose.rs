@@ -106,7 +106,7 @@ macro_rules! declare_original {
                     $name::original();
                 }
 
-                let address = $crate::support::original::find_cached(NAME, &ADDRESS);
+                let address = $crate::support::interpose::find_cached(NAME, &ADDRESS);
                 // SAFETY: the address is null, or that of the function of this name, which has this type.
                 unsafe { std::mem::transmute::<*mut c_void, Option<_>>(address) }
             }
@@ -125,7 +125,7 @@ macro_rules! interpose {
             $($argument:ident: $type:ty),* $(; $dots:tt $extra:ident: $extra_type:ty)?
         ) -> $result:ty $body:block
     )*) => {$(
-        $crate::support::original::declare_original!($name($($type),* $(, $dots)?) -> $result);
+        $crate::support::interpose::declare_original!($name($($type),* $(, $dots)?) -> $result);
 
         $(#[$attribute])*
         /// # Safety

@@ -5,10 +5,10 @@
 
 use libc::{c_int, off_t};
 
-use crate::files::lengths::allocate;
+use crate::files::truncate::allocate;
 use crate::processes::environment::run_dir;
 use crate::support::errno::{errno, fail, set_errno};
-use crate::support::original::interpose;
+use crate::support::interpose::interpose;
 
 interpose! {
     missing libc::ENOSYS;
