@@ -12,7 +12,7 @@ use crate::processes::not_preloaded::examine;
 use crate::processes::{broker, exec, signals, hostname, threads};
 use crate::randomness::random;
 use crate::support::errno::{fail, result_of};
-use crate::support::interpose::declare_original;
+use crate::support::kernel::kernel;
 use crate::time::clock::Clock;
 use crate::time::{clock_gettime, cpu_time};
 use crate::timers::{alarm, posix_timers, timerfd};
@@ -23,37 +23,6 @@ macro_rules! call {
     ($module:ident::$function:ident($($argument:expr),*)) => {
         $module::$function($($argument as _),*) as c_long
     };
-}
-
-declare_original!(syscall(c_long, usize, usize, usize, usize, usize, usize) -> c_long);
-
-/// A system call that nothing intercepts, and that is no cancellation point.
-///
-/// # Safety
-///
-/// As for the system call.
-pub(crate) unsafe fn kernel(number: c_long, [a, b, c, d, e, f]: [usize; 6]) -> c_long {
-    match syscall::original() {
-        // SAFETY: by the contract.
-        Some(original) => unsafe { original(number, a, b, c, d, e, f) },
-        None => fail(libc::ENOSYS).into(),
-    }
-}
-
-/// As [`kernel`], with the arguments that the call has, for a result that is an `int`.
-macro_rules! direct {
-    ($number:ident($($argument:expr),*)) => {{
-        let mut given = [$($argument as usize),*].into_iter();
-        let all = std::array::from_fn(|_| given.next().unwrap_or(0));
-        $crate::syscall::kernel(libc::$number, all) as libc::c_int
-    }};
-}
-pub(crate) use direct;
-
-/// Lets the kernel run another thread, without giving up the turn.
-pub(crate) fn yield_processor() {
-    // SAFETY: no arguments.
-    unsafe { kernel(libc::SYS_sched_yield, [0; 6]) };
 }
 
 /// Declared with all arguments that a system call can have. Callers pass fewer; where a variadic function

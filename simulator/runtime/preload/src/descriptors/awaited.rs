@@ -11,7 +11,7 @@ use libc::c_int;
 use crate::descriptors::private::copy_high;
 use crate::scheduling::connection::Slot;
 use crate::scheduling::poller::{Descriptors, MOST};
-use crate::sockets::node_socket::close;
+use crate::support::fd::close;
 use crate::support::cleanup::with_cleanup;
 
 /// The descriptors of one thread. They form a stack, because a signal handler may wait during another wait.

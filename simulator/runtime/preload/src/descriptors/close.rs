@@ -7,7 +7,7 @@ use crate::scheduling::connection::slots;
 use crate::scheduling::turns;
 use crate::support::errno::{fail, keeping_errno};
 use crate::support::interpose::interpose;
-use crate::syscall::direct;
+use crate::support::kernel::direct;
 use crate::waits::unannounced;
 
 /// Precedes a call that closes the program's descriptors from `first` to `last`. Keeps `errno`.

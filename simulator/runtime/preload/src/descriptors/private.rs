@@ -10,9 +10,9 @@ use libc::c_int;
 use crate::limits::cluster_file::{ADDRESSES, PORTS, REPORTS};
 use crate::processes::broker;
 use crate::scheduling::connection::slots;
-use crate::sockets::node_socket::{close, inode};
+use crate::support::fd::{close, inode};
 use crate::support::errno::keeping_errno;
-use crate::syscall::direct;
+use crate::support::kernel::direct;
 
 /// The first number that is used. It leaves a program most of the usual 1,024, and keeps the kernel's table at that size.
 const FIRST: c_int = 960;

@@ -12,9 +12,9 @@ use crate::processes::environment;
 use crate::scheduling::connection::{self, Connection};
 use crate::scheduling::turns;
 use crate::scheduling::wait::Wait;
-use crate::sockets::node_socket::{close, status};
+use crate::support::fd::{close, status};
 use crate::support::errno::{errno, keeping_errno, set_errno};
-use crate::syscall::direct;
+use crate::support::kernel::direct;
 use crate::time::clock::Clock;
 use crate::timers::timer_requests::{atomically, exchange};
 

@@ -10,7 +10,7 @@ use crate::files::disk::StoredFile;
 use crate::limits::host_guard::refuse_opening;
 use crate::randomness::random;
 use crate::scheduling::turns;
-use crate::sockets::node_socket;
+use crate::support::fd::close;
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, fail, set_errno};
 use crate::support::interpose::interpose;
@@ -102,7 +102,7 @@ fn replace(fd: c_int, text: &Text) {
             };
             libc::dup3(file, fd, flags);
         }
-        node_socket::close(file);
+        close(file);
     }
 }
 

@@ -7,7 +7,7 @@ use quorate_preload_protocol::waits::Kind;
 use crate::randomness::random;
 use crate::scheduling::turns;
 use crate::scheduling::wait::{Wait, kernel_poll, readable};
-use crate::sockets::node_socket::status;
+use crate::support::fd::status;
 use crate::sockets::socket_timeouts::{Direction, option, transfer_parts};
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, fail, set_errno};

@@ -11,7 +11,7 @@ use crate::files::syncs::flags_of;
 use crate::sockets::socket_timeouts::{Direction, part_of, transfer_parts};
 use crate::support::errno::{errno, fail, keeping_errno};
 use crate::support::interpose::interpose;
-use crate::syscall::kernel;
+use crate::support::kernel::kernel;
 use crate::waits::unannounced;
 
 /// The flag of `ferror` in the first field of a stream, which the macros of old headers make a part of the ABI.

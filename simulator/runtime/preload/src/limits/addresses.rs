@@ -9,7 +9,7 @@ use quorate_preload_protocol::reports::Protocol;
 use super::cluster_file::{ADDRESSES, PORTS};
 use crate::support::errno::keeping_errno;
 use crate::support::text::Text;
-use crate::syscall::direct;
+use crate::support::kernel::direct;
 
 /// Whether corosync.conf has this address or name; an error number if the list cannot be read.
 pub(super) fn has_host(host: impl fmt::Display) -> Result<bool, c_int> {

@@ -7,10 +7,11 @@ use quorate_preload_protocol::{programs, reports};
 
 use crate::descriptors::private::Private;
 use crate::processes::environment::{any_run_dir, run_dir};
-use crate::sockets::node_socket::{close, open_in_cluster, status};
+use crate::sockets::node_socket::open_in_cluster;
+use crate::support::fd::{close, status};
 use crate::support::errno::{errno, keeping_errno};
 use crate::support::text::Text;
-use crate::syscall::direct;
+use crate::support::kernel::direct;
 
 pub(crate) static REPORTS: ClusterFile = ClusterFile::new(reports::REPORTS, libc::O_APPEND);
 pub(crate) static ADDRESSES: ClusterFile = ClusterFile::new(reports::ADDRESSES, libc::O_APPEND);

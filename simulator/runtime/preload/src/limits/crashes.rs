@@ -8,13 +8,20 @@ use libc::{c_int, pid_t, siginfo_t};
 use quorate_preload_protocol::reports::{Cause, Fact};
 
 use super::exits;
-use super::report::report;
-use crate::processes::environment::{FIRST_PROCESS, is_check, program_name};
+use super::report::{own_name, report};
+use crate::processes::environment::{FIRST_PROCESS, is_check};
 use crate::processes::first_process;
-use crate::processes::signals::SYNCHRONOUS;
-use crate::support::text::Text;
 
-const LONGEST_NAME: usize = 64;
+/// Signals that a thread's own instructions raise. If one arrives during a wait, another thread has sent it.
+pub(crate) const SYNCHRONOUS: [c_int; 7] = [
+    libc::SIGSEGV,
+    libc::SIGBUS,
+    libc::SIGFPE,
+    libc::SIGILL,
+    libc::SIGTRAP,
+    libc::SIGSYS,
+    libc::SIGABRT,
+];
 
 /// Reports that this process is about to die of a signal.
 pub(crate) fn of_self(info: &siginfo_t) {
@@ -34,14 +41,6 @@ pub(crate) fn of_self(info: &siginfo_t) {
             parent: std::os::unix::process::parent_id(),
         });
     }
-}
-
-/// The name of this process for a report.
-pub(super) fn own_name() -> Text {
-    let name = Text::new(format_args!("{}", program_name().escape_ascii()));
-    // A daemon may have changed its title, and a report has no room for spaces.
-    let name = name.as_str().split(' ').next().unwrap_or_default();
-    Text::new(format_args!("{name:.LONGEST_NAME$}"))
 }
 
 /// Reports a child whose status from `wait` shows a crash.

@@ -11,8 +11,7 @@ use std::sync::atomic::{AtomicBool, AtomicI32, Ordering::Relaxed};
 use quorate_preload_protocol::programs::{ATTACHED, BACKTRACE, CLIENT_LIBRARIES, program_id};
 use quorate_preload_protocol::reports::{Cause, Ending, Fact, Kinship};
 
-use super::crashes::own_name;
-use super::report::report;
+use super::report::{own_name, report};
 use crate::processes::environment::{FIRST_PROCESS, any_run_dir, is_check, variable};
 use crate::processes::first_process;
 use crate::processes::linkage::requires_any;

@@ -12,11 +12,12 @@ use quorate_preload_protocol::reports::Fact;
 use super::addresses;
 use super::report::report_refusal;
 use crate::processes::environment::{node, run_dir};
-use crate::sockets::node_socket::{close, open_in_cluster, status};
+use crate::sockets::node_socket::open_in_cluster;
+use crate::support::fd::{close, status};
 use crate::support::errno::{errno, fail, keeping_errno};
 use crate::support::interpose::interpose;
 use crate::support::text::Text;
-use crate::syscall::direct;
+use crate::support::kernel::direct;
 
 /// How the paths of the files begin that reset the machine.
 const WATCHDOG: &str = "/dev/watchdog";

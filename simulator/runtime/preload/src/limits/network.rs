@@ -15,7 +15,7 @@ use super::addresses;
 use super::report::{period, report, report_refusal};
 use crate::processes::environment::{is_check, run_dir};
 use crate::sockets::inet::{address_of, is_local, is_unmapped, parse, protocol_of, raw_address_of};
-use crate::sockets::node_socket::inode;
+use crate::support::fd::inode;
 use crate::support::errno::{errno, fail, keeping_errno};
 use crate::support::interpose::interpose;
 use crate::support::text::Text;

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use super::cluster_file::DEBTS;
 use crate::processes::environment::{is_check, node};
 use crate::scheduling::turns;
-use crate::syscall::direct;
+use crate::support::kernel::direct;
 use crate::time::busy_wait::pay_until;
 use crate::time::clock::Clock;
 

@@ -7,7 +7,7 @@ use quorate_preload_protocol::reports::Fact;
 use super::polling;
 use super::report::{period, report};
 use crate::processes::environment::run_dir;
-use crate::syscall::direct;
+use crate::support::kernel::direct;
 
 /// A process reports at most this many refusals in each period, so that a loop cannot fill the log.
 const MOST_REPORTS: u32 = 10;

@@ -3,9 +3,20 @@
 use quorate_preload_protocol::reports::{Fact, Report};
 
 use super::cluster_file::{REPORTS, write_line};
-use crate::processes::environment::node;
+use crate::processes::environment::{node, program_name};
 use crate::support::errno::keeping_errno;
+use crate::support::text::Text;
 use crate::time::clock::{Clock, kernel_now};
+
+const LONGEST_NAME: usize = 64;
+
+/// The name of this process for a report.
+pub(super) fn own_name() -> Text {
+    let name = Text::new(format_args!("{}", program_name().escape_ascii()));
+    // A daemon may have changed its title, and a report has no room for spaces.
+    let name = name.as_str().split(' ').next().unwrap_or_default();
+    Text::new(format_args!("{name:.LONGEST_NAME$}"))
+}
 
 /// The number of the present period of 10 ms, within which repeated reports may be left out.
 pub(super) fn period() -> u64 {

@@ -13,7 +13,7 @@ use crate::scheduling::turns;
 use crate::scheduling::wait::Wait;
 use crate::support::cleanup::without_deferred_cancellation;
 use crate::support::errno::{errno, fail};
-use crate::syscall::kernel;
+use crate::support::kernel::kernel;
 use crate::time::clock::{Clock, Epoch, nanoseconds_at};
 
 const FUTEX_LOCK_PI2: c_int = 13;

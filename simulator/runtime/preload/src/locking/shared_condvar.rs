@@ -13,7 +13,7 @@ use crate::locking::condvar::{pthread_cond_signal, pthread_cond_timedwait};
 use crate::locking::locks::{field, pthread_mutex_lock, pthread_mutex_unlock};
 use crate::support::cleanup::{cancellable, without_cancellation};
 use crate::support::errno::{errno, keeping_errno};
-use crate::syscall::direct;
+use crate::support::kernel::direct;
 use crate::time::clock::timespec_of;
 
 /// A valid condition variable that is shared.

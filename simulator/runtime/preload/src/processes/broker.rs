@@ -8,10 +8,10 @@ use quorate_preload_protocol::BROKER;
 
 use crate::descriptors::private::Private;
 use crate::scheduling::connection;
-use crate::sockets::node_socket::{close, send_with_descriptor};
+use crate::support::fd::{close, send_with_descriptor};
 use crate::support::errno::{errno, fail, set_errno};
 use crate::support::interpose::interpose;
-use crate::syscall::kernel;
+use crate::support::kernel::kernel;
 use crate::time::clock::Clock;
 
 const KIND: c_int = libc::SOCK_SEQPACKET | libc::SOCK_CLOEXEC;

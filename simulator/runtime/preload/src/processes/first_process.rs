@@ -5,7 +5,7 @@ use std::ffi::CStr;
 use quorate_preload_protocol::programs::{self, UNKNOWN_PROCESS};
 
 use super::environment::{FIRST_PROCESS, variable};
-use crate::sockets::node_socket;
+use crate::support::fd::status;
 
 /// A number in hexadecimal. The variable has two: the process id, and the standard output.
 type Digits = [u8; UNKNOWN_PROCESS.len() / 2];
@@ -42,7 +42,7 @@ fn own_id() -> Digits {
 }
 
 fn own_output() -> Digits {
-    let status = node_socket::status(libc::STDOUT_FILENO);
+    let status = status(libc::STDOUT_FILENO);
     digits(status.st_ino ^ status.st_dev.reverse_bits())
 }
 

@@ -6,7 +6,8 @@ use libc::{c_char, c_int};
 use quorate_preload_protocol::programs::{HEAD_LEN, NOT_PRELOADED, Obstacle};
 
 use crate::processes::environment::run_dir;
-use crate::sockets::node_socket::{close, open_in_cluster};
+use crate::sockets::node_socket::open_in_cluster;
+use crate::support::fd::close;
 use crate::support::cleanup::without_cancellation;
 
 #[used]

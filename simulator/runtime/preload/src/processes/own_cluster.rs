@@ -22,7 +22,7 @@ use super::environment::{
 };
 use super::linkage::requires_any;
 use crate::support::errno::{errno, keeping_errno};
-use crate::syscall::direct;
+use crate::support::kernel::direct;
 
 /// A program that is linked with this library starts its clusters itself.
 const LIBQUORATE: [&str; 1] = ["libquorate.so"];

@@ -9,24 +9,13 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use libc::{c_int, pid_t, pthread_t, sighandler_t, siginfo_t, sigval};
 use quorate_preload_protocol::waits::Kind;
 
-use crate::limits::crashes;
+use crate::limits::crashes::{self, SYNCHRONOUS};
 use crate::scheduling::connection::Connection;
 use crate::scheduling::{turns, wait};
 use crate::support::errno::{errno, fail, set_errno};
 use crate::support::interpose::interpose;
 use crate::timers::overruns;
 use crate::tools::backtrace;
-
-/// Signals that a thread's own instructions raise. If one arrives during a wait, another thread has sent it.
-pub(crate) const SYNCHRONOUS: [c_int; 7] = [
-    libc::SIGSEGV,
-    libc::SIGBUS,
-    libc::SIGFPE,
-    libc::SIGILL,
-    libc::SIGTRAP,
-    libc::SIGSYS,
-    libc::SIGABRT,
-];
 
 /// The program's handlers, by signal.
 static HANDLERS: [AtomicUsize; 65] = [const { AtomicUsize::new(0) }; 65];

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicPtr, Ordering};
 use libc::{FILE, c_int, c_uint, c_void, size_t, ssize_t};
 
 use crate::randomness::random_stream::{self, is_seeded};
-use crate::sockets::node_socket::status;
+use crate::support::fd::status;
 use crate::support::errno::{errno, fail, set_errno};
 use crate::support::interpose::interpose;
 use crate::waits::unannounced;

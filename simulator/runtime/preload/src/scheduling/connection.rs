@@ -15,9 +15,10 @@ use crate::processes::{broker, environment};
 use crate::scheduling::poller::Poller;
 use crate::scheduling::turns;
 use crate::sockets::node_socket;
+use crate::support::fd::close;
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::errno;
-use crate::syscall::{direct, yield_processor};
+use crate::support::kernel::{direct, yield_processor};
 use crate::time::clock::{Clock, kernel_now};
 
 /// What other threads of the process know of a thread.
@@ -273,7 +274,7 @@ pub(crate) fn open(clock: Clock) -> Option<c_int> {
         if errno() == libc::ECONNREFUSED {
             clock.end_simulation();
         }
-        node_socket::close(socket);
+        close(socket);
         None
     };
     turns::unscheduled(|| without_cancellation(connect))

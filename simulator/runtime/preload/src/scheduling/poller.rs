@@ -10,10 +10,10 @@ use quorate_preload_protocol::waits::Kind;
 
 use crate::descriptors::private::move_high;
 use crate::scheduling::connection::{Connection, request};
-use crate::sockets::node_socket::{close, send_with_descriptor};
+use crate::support::fd::{close, send_with_descriptor};
 use crate::support::errno::{errno, fail};
 use crate::support::interpose::interpose;
-use crate::syscall::direct;
+use crate::support::kernel::direct;
 
 /// Passes each descriptor of a wait, with the events of `poll`, to a function. Returns false if that does not describe the wait.
 pub(crate) type Descriptors<'a> = &'a dyn Fn(&mut dyn FnMut(c_int, c_short)) -> bool;

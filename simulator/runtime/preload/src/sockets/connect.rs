@@ -10,7 +10,8 @@ use quorate_preload_protocol::programs::{CONNECTOR, SERVICES, SOCKET_DIRECTORIES
 use crate::limits::{network, polling, refusals};
 use crate::processes::environment::run_dir;
 use crate::processes::own_cluster;
-use crate::sockets::node_socket::{self, PATH, PATH_LEN, close, send_with_descriptor};
+use crate::sockets::node_socket::{self, PATH, PATH_LEN};
+use crate::support::fd::{close, send_with_descriptor};
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, fail, result_of};
 use crate::support::interpose::interpose;

@@ -5,10 +5,10 @@ use std::net::{IpAddr, SocketAddr};
 use libc::{c_int, sockaddr, sockaddr_in, sockaddr_in6, socklen_t};
 use quorate_preload_protocol::reports::Protocol;
 
-use super::node_socket::close;
+use crate::support::fd::close;
 use super::socket_timeouts::option;
 use crate::support::errno::{errno, keeping_errno};
-use crate::syscall::direct;
+use crate::support::kernel::direct;
 
 /// The address, if it is one of IPv4 or IPv6. An IPv4 address loses its IPv6 form.
 ///

@@ -13,11 +13,12 @@ use std::sync::atomic::{AtomicI32, AtomicPtr, Ordering::Relaxed};
 use quorate_preload_protocol::programs::SYSLOG;
 
 use crate::processes::environment::run_dir;
-use crate::sockets::node_socket::{self, close};
+use crate::sockets::node_socket;
+use crate::support::fd::close;
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, set_errno};
 use crate::support::interpose::{declare_original, interpose};
-use crate::syscall::direct;
+use crate::support::kernel::direct;
 
 /// A `va_list` is passed as a pointer on all supported CPUs.
 type List = *mut c_void;

@@ -18,7 +18,7 @@ use crate::scheduling::turns;
 use crate::scheduling::wait::{Wait, kernel_poll, readable};
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, keeping_errno, set_errno};
-use crate::syscall::yield_processor;
+use crate::support::kernel::yield_processor;
 use crate::time::clock::{Clock, kernel_now, timespec_of};
 use crate::time::cpu_time;
 

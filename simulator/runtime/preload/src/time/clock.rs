@@ -9,9 +9,10 @@ use quorate_preload_protocol::{ClockPage, MachinePage, NEVER, PAGE};
 use crate::processes::environment;
 use crate::scheduling::turns;
 use crate::sockets::node_socket;
+use crate::support::fd::close;
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, set_errno};
-use crate::syscall::kernel;
+use crate::support::kernel::kernel;
 use crate::time::clock_gettime::clock_gettime;
 
 const SECOND: u64 = 1_000_000_000;
@@ -251,7 +252,7 @@ fn map(dir: &CStr) -> *mut ClockPage {
             },
         ) as *mut libc::c_void
     };
-    node_socket::close(file);
+    close(file);
     if page == libc::MAP_FAILED {
         return std::ptr::null_mut();
     }

@@ -10,7 +10,7 @@ use libc::{c_double, c_int, clock_t, clockid_t, rusage};
 use crate::scheduling::turns;
 use crate::support::errno::fail;
 use crate::support::interpose::interpose;
-use crate::syscall::direct;
+use crate::support::kernel::direct;
 use crate::time::busy_wait;
 use crate::time::clock::{timespec_of, timeval_of};
 

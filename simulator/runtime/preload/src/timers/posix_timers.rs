@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicI32, Ordering};
 use libc::{c_int, clockid_t, itimerspec, sigevent, timer_t};
 use quorate_preload_protocol::timers::{Action, Notification, Request, TimerId};
 
-use crate::sockets::node_socket;
+use crate::support::fd::close;
 use crate::support::errno::fail;
 use crate::support::interpose::interpose;
 use crate::time::clock::{Clock, Epoch};
@@ -144,7 +144,7 @@ pub(crate) fn during_exec<R>(exec: impl FnOnce() -> R) -> R {
         atomically(|| {
             // SAFETY: a constant of this size.
             unsafe { libc::send(socket, c"".as_ptr().cast(), 1, libc::MSG_NOSIGNAL) };
-            node_socket::close(socket);
+            close(socket);
         });
     }
     result

@@ -8,7 +8,7 @@ use quorate_preload_protocol::timers::{Action, LEN, Reply, Request, TimerId};
 
 use crate::processes::environment;
 use crate::scheduling::{connection, turns};
-use crate::sockets::node_socket;
+use crate::support::fd::close;
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, set_errno};
 use crate::time::clock::{Clock, Epoch, kernel_now, nanoseconds, timespec_of};
@@ -43,7 +43,7 @@ pub(crate) fn open(clock: Clock, request: impl FnOnce(c_int) -> Request) -> Opti
     let socket = connection::open(clock)?;
     let reply = exchange::<LEN>(socket, &request(socket).to_bytes());
     if reply.is_none() {
-        node_socket::close(socket);
+        close(socket);
     }
     Some((socket, Reply::from_bytes(&reply?)?))
 }
@@ -77,7 +77,7 @@ pub(crate) fn request(timer: TimerId, action: Action) -> Option<Reply> {
     let clock = Clock::regained()?;
     atomically(|| {
         let (socket, reply) = open(clock, |_| Request(timer, action))?;
-        node_socket::close(socket);
+        close(socket);
         Some(reply)
     })
 }

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicI32, Ordering};
 use libc::{c_int, itimerspec, siginfo_t, timer_t};
 use quorate_preload_protocol::timers::{Action, Notification, TimerId};
 
-use crate::syscall::yield_processor;
+use crate::support::kernel::yield_processor;
 use crate::time::clock::timespec_of;
 use crate::timers::posix_timers::{timer_gettime, timer_settime};
 use crate::timers::timer_requests::{atomically, request};

@@ -7,7 +7,7 @@
 use libc::{c_int, c_void, clockid_t, itimerspec, socklen_t};
 use quorate_preload_protocol::timers::{Action, Notification, Request, TimerId};
 
-use crate::sockets::node_socket::inode;
+use crate::support::fd::inode;
 use crate::sockets::socket_timeouts::option;
 use crate::support::errno::fail;
 use crate::support::interpose::interpose;

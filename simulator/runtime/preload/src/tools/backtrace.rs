@@ -13,13 +13,14 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use libc::{sighandler_t, siginfo_t};
 use quorate_preload_protocol::programs::{BACKTRACE, BacktraceFile, DEBUG_SOCKET};
 
-use crate::limits::{crashes, exits};
+use crate::limits::crashes::{self, SYNCHRONOUS};
+use crate::limits::exits;
 use crate::processes::environment::{any_run_dir, node, variable};
-use crate::processes::signals::{SYNCHRONOUS, sigaction};
+use crate::processes::signals::sigaction;
 use crate::scheduling::turns;
 use crate::sockets::node_socket::open_in_cluster;
 use crate::support::text::Text;
-use crate::syscall::direct;
+use crate::support::kernel::direct;
 
 const MAX_FRAMES: usize = 48;
 

@@ -5,6 +5,7 @@ use quorate_preload_protocol::programs::DEBUG_SOCKET;
 use crate::processes::environment::{run_dir, variable};
 use crate::scheduling::wait::{kernel_poll, readable};
 use crate::sockets::node_socket;
+use crate::support::fd::close;
 
 /// Yama lets only a process's ancestors trace it, unless the process says otherwise. A child does not inherit that.
 pub(crate) fn permit() {
@@ -25,5 +26,5 @@ pub(crate) fn offer() {
     if node_socket::connect(socket, dir, false, name.to_bytes()) == 0 {
         kernel_poll(&mut [readable(socket)], None, None);
     }
-    node_socket::close(socket);
+    close(socket);
 }

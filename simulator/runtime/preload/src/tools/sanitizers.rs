@@ -12,7 +12,7 @@ use quorate_preload_protocol::reports::Cause;
 use crate::limits::exits;
 use crate::processes::environment::variable;
 use crate::support::text::Text;
-use crate::syscall::direct;
+use crate::support::kernel::direct;
 
 /// The most characters of a summary that fit into a report.
 const LONGEST_LINE: usize = 180;

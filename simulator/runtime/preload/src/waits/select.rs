@@ -7,11 +7,11 @@ use libc::{c_int, c_short, fd_set, sigset_t, timespec, timeval};
 
 use crate::descriptors::private::is_private;
 use crate::scheduling::wait::{Wait, count_of, pointer};
-use crate::sockets::node_socket::close;
+use crate::support::fd::close;
 use crate::support::errno::{errno, fail, keeping_errno};
 use crate::support::interpose::interpose;
 use crate::support::scratch;
-use crate::syscall::direct;
+use crate::support::kernel::direct;
 use crate::time::clock::{Clock, timespec_of, timeval_of};
 use crate::waits::poll::wait_of;
 

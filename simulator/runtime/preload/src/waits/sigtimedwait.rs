@@ -8,7 +8,7 @@ use libc::{c_int, siginfo_t, sigset_t, timespec};
 
 use crate::scheduling::poller::signalfd;
 use crate::scheduling::wait::readable;
-use crate::sockets::node_socket;
+use crate::support::fd;
 use crate::support::cleanup::with_cleanup;
 use crate::support::errno::{errno, fail};
 use crate::support::interpose::interpose;
@@ -39,6 +39,6 @@ interpose! {
     }
 }
 
-extern "C-unwind" fn close(fd: *mut c_void) {
-    node_socket::close(fd as usize as c_int);
+extern "C-unwind" fn close(descriptor: *mut c_void) {
+    fd::close(descriptor as usize as c_int);
 }
