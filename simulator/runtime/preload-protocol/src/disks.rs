@@ -1,132 +1,239 @@
-//! What programs say about their files, while power cuts lose writes or a disk fails.
+//! The messages by which the preload library reports a program's writes and syncs.
 //!
-//! A file is named by its inode, since its path depends on the program's namespace. Only the simulation knows whether it
-//! belongs to the node's disk.
+//! The simulator needs them to decide what a power cut loses, and which calls fail on a failing disk. The library sends them only while a scenario has one of these two faults enabled.
+//!
+//! A message names a file by its inode, because a path depends on the program's mount namespace. The library reports all regular files and directories: only the simulator knows which of them are on the node's disk.
 
-use zerocopy::{FromBytes as _, transmute};
+use zerocopy::{IntoBytes, TryFromBytes, transmute};
 
 /// A file's device and inode numbers.
 pub type FileId = (u64, u64);
 
-/// The size of a request, which is not that of one about a wait or a timer.
-pub const LEN: usize = 40;
+/// The start and the exclusive end of a range of addresses in a program's memory.
+pub type AddressRange = (u64, u64);
 
-/// The reply to [`Action::Asks`] for a file that is not on the failing disk.
+/// The size of an encoded [`DiskRequest`] in bytes.
+pub const LEN: usize = size_of::<WireRequest>();
+
+/// The reply to [`DiskAction::WillUse`] or [`DiskAction::WillSyncMapping`] if the call may proceed, for example because the file is not on the failing disk.
 pub const UNAFFECTED: u64 = u64::MAX;
 
-/// The length up to which each sync copies a file. For a longer one, a program announces what it [replaces](Action::Replaces).
+/// The length up to which the simulator copies a whole file at each sync. Before a program changes a longer file, it sends [`DiskAction::WillReplace`], so that the simulator can copy the old bytes.
 pub const SMALL_FILE: u64 = 64 << 10;
 
-/// What a call has done to a file.
+/// What a call has done to a file. Offsets and lengths are in bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Change {
-    /// It has written from the first offset to the second, inside the file.
-    Overwrote(u64, u64),
-    /// The same, and the second offset is the new length.
-    Extended(u64, u64),
-    /// It has set the length from the first number to the second. Both are 0 for `O_TRUNC`.
-    Resized(u64, u64),
-    /// Something else, such as punching a hole.
+    /// The call has written to `start..end` without making the file longer.
+    Overwrote { start: u64, end: u64 },
+    /// The call has written to `start..end`, and `end` is the file's new length.
+    Extended { start: u64, end: u64 },
+    /// The call has set the file's length. For `O_TRUNC`, both lengths are 0.
+    Resized { from: u64, to: u64 },
+    /// The call has changed the file in another way, such as by punching a hole.
     Other,
 }
 
-/// What a call is about to do with a file.
+/// What a call is about to do with a file while the node's disk is failing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Use {
-    /// It writes from the first offset to the second, and may stop early.
-    Write(u64, u64),
-    /// It writes or reserves all of that range, or fails.
-    WholeWrite(u64, u64),
-    /// It syncs the file.
+pub enum FileUse {
+    /// The call writes to the offsets `start..end`, and may end with a short write.
+    Write { start: u64, end: u64 },
+    /// The call either writes or allocates all of the offsets `start..end`, or fails.
+    WholeWrite { start: u64, end: u64 },
+    /// The call syncs the file.
     Sync,
 }
 
-/// The syncs of a file that cannot be seen.
+/// Says which changes of a file may get synced without a report from the preload library.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum HiddenSyncs {
-    /// A descriptor has `O_SYNC` or `O_DSYNC`, so each write that is not reported may be synced.
+    /// The file is open with `O_SYNC` or `O_DSYNC`, so each write that the library does not see may be synced.
     OfUnreportedWrites,
-    /// Any change may be synced, as by `aio_fsync`.
+    /// Any change of the file may be synced in the background, for example by `aio_fsync`.
     OfAll,
 }
 
-/// What a program does.
+/// What a program has done to its files, or is about to do.
+///
+/// Only the actions whose names begin with `Will` get a reply, which is one little-endian `u64`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Action {
-    /// It has changed a file.
+pub enum DiskAction {
+    /// The program has changed a file.
     Changed(FileId, Change),
-    /// It has seen that a file is empty, so what the file gets from now on is new.
+    /// The program has seen that a file is empty, so all later content of the file is new.
     FindsEmpty(FileId),
-    /// It is about to overwrite a file between these offsets, or to cut it at the first if the second is `u64::MAX`. It waits
-    /// for a reply of one `u64`.
-    Replaces(FileId, u64, u64),
-    /// It syncs a file or a directory, and waits until this virtual time.
-    Syncs(FileId, u64),
-    /// The same for the files that it has mapped from the first address up to the second.
-    SyncsMapping((u64, u64), u64),
-    /// The same for all files.
-    SyncsAll(u64),
-    /// It will sync a file in a way that cannot be seen.
-    Hides(FileId, HiddenSyncs),
-    /// It is about to use a file while the disk fails. The reply is a `u64`: the number of
-    /// bytes that it writes, 0 if the call fails, or [`UNAFFECTED`].
-    Asks(FileId, Use),
-    /// The same before it syncs a mapping. No other action has a reply.
-    AsksMapping((u64, u64)),
+    /// The program is about to overwrite the offsets `start..end` of a file, or to truncate the file at `start` if `end` is `u64::MAX`. The reply comes when the simulator has saved the old bytes.
+    WillReplace { file: FileId, start: u64, end: u64 },
+    /// The program syncs a file or a directory, which takes until the virtual time `until`.
+    Syncs { file: FileId, until: u64 },
+    /// The program syncs the files that are mapped at these addresses, which takes until the virtual time `until`.
+    SyncsMapping { range: AddressRange, until: u64 },
+    /// The program syncs all files, which takes until the virtual time `until`.
+    SyncsAll { until: u64 },
+    /// The program will sync a file in a way that the preload library cannot see.
+    HidesSyncs(FileId, HiddenSyncs),
+    /// The program is about to use a file while the disk is failing. The reply is 0 if the call must fail, the number of bytes of a short write, or [`UNAFFECTED`].
+    WillUse(FileId, FileUse),
+    /// The program is about to sync the files that are mapped at these addresses while the disk is failing. The reply is 0 if the call must fail, or [`UNAFFECTED`].
+    WillSyncMapping(AddressRange),
 }
 
-/// A message of a program on this node.
+/// A message in which the preload library tells the simulator about a program's use of files.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Request(pub u32, pub Action);
+pub struct DiskRequest {
+    /// The id of the node on which the program runs.
+    pub node: u32,
+    pub action: DiskAction,
+}
 
-impl Request {
-    /// The message.
+/// The number that stands for each kind of [`DiskAction`] in a message.
+#[derive(IntoBytes, TryFromBytes)]
+#[repr(u32)]
+enum Opcode {
+    Overwrote = 1,
+    Extended = 2,
+    Resized = 3,
+    OtherChange = 4,
+    WillReplace = 5,
+    Syncs = 6,
+    SyncsMapping = 7,
+    SyncsAll = 8,
+    HidesSome = 9,
+    HidesAll = 10,
+    Write = 11,
+    WholeWrite = 12,
+    WillSync = 13,
+    WillSyncMapping = 14,
+    FindsEmpty = 15,
+}
+
+/// The layout of an encoded [`DiskRequest`]. On every CPU, `node` is the upper half of the first 64-bit word. Unused words are sent as 0, and ignored by the receiver.
+#[derive(IntoBytes, TryFromBytes)]
+#[repr(C)]
+struct WireRequest {
+    #[cfg(target_endian = "big")]
+    node: u32,
+    opcode: Opcode,
+    #[cfg(target_endian = "little")]
+    node: u32,
+    /// The [`FileId`] or [`AddressRange`] that the action applies to.
+    subject: [u64; 2],
+    /// The action's offsets, lengths or time.
+    operands: [u64; 2],
+}
+
+impl DiskRequest {
     #[must_use]
     pub fn to_bytes(self) -> [u8; LEN] {
-        let (action, (a, b), c, d) = match self.1 {
-            Action::Changed(file, Change::Overwrote(start, end)) => (1, file, start, end),
-            Action::Changed(file, Change::Extended(start, end)) => (2, file, start, end),
-            Action::Changed(file, Change::Resized(from, to)) => (3, file, from, to),
-            Action::Changed(file, Change::Other) => (4, file, 0, 0),
-            Action::Replaces(file, start, end) => (5, file, start, end),
-            Action::Syncs(file, end) => (6, file, end, 0),
-            Action::SyncsMapping(range, end) => (7, range, end, 0),
-            Action::SyncsAll(end) => (8, (0, 0), end, 0),
-            Action::Hides(file, HiddenSyncs::OfUnreportedWrites) => (9, file, 0, 0),
-            Action::Hides(file, HiddenSyncs::OfAll) => (10, file, 0, 0),
-            Action::Asks(file, Use::Write(start, end)) => (11, file, start, end),
-            Action::Asks(file, Use::WholeWrite(start, end)) => (12, file, start, end),
-            Action::Asks(file, Use::Sync) => (13, file, 0, 0),
-            Action::AsksMapping(range) => (14, range, 0, 0),
-            Action::FindsEmpty(file) => (15, file, 0, 0),
+        use {Change::*, DiskAction::*, FileUse::*, HiddenSyncs::*};
+        let (opcode, subject, operands) = match self.action {
+            Changed(file, Overwrote { start, end }) => (Opcode::Overwrote, file, [start, end]),
+            Changed(file, Extended { start, end }) => (Opcode::Extended, file, [start, end]),
+            Changed(file, Resized { from, to }) => (Opcode::Resized, file, [from, to]),
+            Changed(file, Other) => (Opcode::OtherChange, file, [0, 0]),
+            WillReplace { file, start, end } => (Opcode::WillReplace, file, [start, end]),
+            Syncs { file, until } => (Opcode::Syncs, file, [until, 0]),
+            SyncsMapping { range, until } => (Opcode::SyncsMapping, range, [until, 0]),
+            SyncsAll { until } => (Opcode::SyncsAll, (0, 0), [until, 0]),
+            HidesSyncs(file, OfUnreportedWrites) => (Opcode::HidesSome, file, [0, 0]),
+            HidesSyncs(file, OfAll) => (Opcode::HidesAll, file, [0, 0]),
+            WillUse(file, Write { start, end }) => (Opcode::Write, file, [start, end]),
+            WillUse(file, WholeWrite { start, end }) => (Opcode::WholeWrite, file, [start, end]),
+            WillUse(file, Sync) => (Opcode::WillSync, file, [0, 0]),
+            WillSyncMapping(range) => (Opcode::WillSyncMapping, range, [0, 0]),
+            FindsEmpty(file) => (Opcode::FindsEmpty, file, [0, 0]),
         };
-        let words: [u64; LEN / 8] = [u64::from(self.0) << 32 | action, a, b, c, d];
-        transmute!(words)
+        transmute!(WireRequest {
+            node: self.node,
+            opcode,
+            subject: subject.into(),
+            operands,
+        })
     }
 
-    /// Reads a message; `None` if it is of another kind.
+    /// Decodes a message. Returns `None` if it has the wrong size or an unknown opcode.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        let [head, a, b, c, d] = <[u64; LEN / 8]>::read_from_bytes(bytes).ok()?;
-        let file = (a, b);
-        let action = match head as u32 {
-            1 => Action::Changed(file, Change::Overwrote(c, d)),
-            2 => Action::Changed(file, Change::Extended(c, d)),
-            3 => Action::Changed(file, Change::Resized(c, d)),
-            4 => Action::Changed(file, Change::Other),
-            5 => Action::Replaces(file, c, d),
-            6 => Action::Syncs(file, c),
-            7 => Action::SyncsMapping((a, b), c),
-            8 => Action::SyncsAll(c),
-            9 => Action::Hides(file, HiddenSyncs::OfUnreportedWrites),
-            10 => Action::Hides(file, HiddenSyncs::OfAll),
-            11 => Action::Asks(file, Use::Write(c, d)),
-            12 => Action::Asks(file, Use::WholeWrite(c, d)),
-            13 => Action::Asks(file, Use::Sync),
-            14 => Action::AsksMapping((a, b)),
-            15 => Action::FindsEmpty(file),
-            _ => return None,
+        use {Change::*, DiskAction::*, FileUse::*, HiddenSyncs::*};
+        let wire = WireRequest::try_read_from_bytes(bytes).ok()?;
+        let node = wire.node;
+        // The opcode says which of these names apply to the words.
+        let file: FileId = wire.subject.into();
+        let range: AddressRange = wire.subject.into();
+        let [start, end] = wire.operands;
+        let [from, to] = wire.operands;
+        let [until, _] = wire.operands;
+        let action = match wire.opcode {
+            Opcode::Overwrote => Changed(file, Overwrote { start, end }),
+            Opcode::Extended => Changed(file, Extended { start, end }),
+            Opcode::Resized => Changed(file, Resized { from, to }),
+            Opcode::OtherChange => Changed(file, Other),
+            Opcode::WillReplace => WillReplace { file, start, end },
+            Opcode::Syncs => Syncs { file, until },
+            Opcode::SyncsMapping => SyncsMapping { range, until },
+            Opcode::SyncsAll => SyncsAll { until },
+            Opcode::HidesSome => HidesSyncs(file, OfUnreportedWrites),
+            Opcode::HidesAll => HidesSyncs(file, OfAll),
+            Opcode::Write => WillUse(file, Write { start, end }),
+            Opcode::WholeWrite => WillUse(file, WholeWrite { start, end }),
+            Opcode::WillSync => WillUse(file, Sync),
+            Opcode::WillSyncMapping => WillSyncMapping(range),
+            Opcode::FindsEmpty => FindsEmpty(file),
         };
-        Some(Self((head >> 32) as u32, action))
+        Some(Self { node, action })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Change::*, DiskAction::*, FileUse::*, HiddenSyncs::*};
+    use super::{DiskRequest, transmute};
+
+    /// Returns a message of node 7 in the released format, which is five native 64-bit words.
+    fn message(opcode: u64, [a, b, c, d]: [u64; 4]) -> [u8; 40] {
+        transmute!([7 << 32 | opcode, a, b, c, d])
+    }
+
+    #[test]
+    fn each_action_has_released_bytes() {
+        let file = (21, 22);
+        let range = (31, 32);
+        let (start, end) = (41, 42);
+        let until = 51;
+        for (opcode, words, action) in [
+            (1, [21, 22, 41, 42], Changed(file, Overwrote { start, end })),
+            (2, [21, 22, 41, 42], Changed(file, Extended { start, end })),
+            (3, [21, 22, 8, 9], Changed(file, Resized { from: 8, to: 9 })),
+            (4, [21, 22, 0, 0], Changed(file, Other)),
+            (5, [21, 22, 41, 42], WillReplace { file, start, end }),
+            (6, [21, 22, 51, 0], Syncs { file, until }),
+            (7, [31, 32, 51, 0], SyncsMapping { range, until }),
+            (8, [0, 0, 51, 0], SyncsAll { until }),
+            (9, [21, 22, 0, 0], HidesSyncs(file, OfUnreportedWrites)),
+            (10, [21, 22, 0, 0], HidesSyncs(file, OfAll)),
+            (11, [21, 22, 41, 42], WillUse(file, Write { start, end })),
+            (12, [21, 22, 41, 42], WillUse(file, WholeWrite { start, end })),
+            (13, [21, 22, 0, 0], WillUse(file, Sync)),
+            (14, [31, 32, 0, 0], WillSyncMapping(range)),
+            (15, [21, 22, 0, 0], FindsEmpty(file)),
+        ] {
+            let request = DiskRequest { node: 7, action };
+            assert_eq!(request.to_bytes(), message(opcode, words), "{action:?}");
+            assert_eq!(DiskRequest::from_bytes(&message(opcode, words)), Some(request));
+            let unused_set = words.map(|word| if word == 0 { u64::MAX } else { word });
+            assert_eq!(DiskRequest::from_bytes(&message(opcode, unused_set)), Some(request));
+        }
+    }
+
+    #[test]
+    fn unknown_opcode_or_wrong_size_is_rejected() {
+        for opcode in [0, 16, 0x101, 0x1_0001] {
+            assert_eq!(DiskRequest::from_bytes(&message(opcode, [0; 4])), None);
+        }
+        let mut longer = [0; 41];
+        longer[..40].copy_from_slice(&message(1, [0; 4]));
+        assert_eq!(DiskRequest::from_bytes(&longer), None);
+        assert_eq!(DiskRequest::from_bytes(&longer[..39]), None);
     }
 }

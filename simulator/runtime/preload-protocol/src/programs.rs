@@ -189,24 +189,24 @@ impl Obstacle {
     /// The obstacle of a file with this mode and these first bytes. `owners` says whether the file's user and its group
     /// are the real ones of the process.
     #[must_use]
-    pub fn of(mode: u32, owners: [bool; 2], head: &[u8]) -> Option<Self> {
+    pub fn of(mode: u32, [same_user, same_group]: [bool; 2], head: &[u8]) -> Option<Self> {
         // Linux ignores the bits of a script.
         if head.starts_with(b"#!") {
             return None;
         }
-        if (mode & 0o4000 != 0 && !owners[0]) || (mode & 0o2010 == 0o2010 && !owners[1]) {
+        if (mode & 0o4000 != 0 && !same_user) || (mode & 0o2010 == 0o2010 && !same_group) {
             return Some(Self::SetId);
         }
         let native = [2, if cfg!(target_endian = "big") { 2 } else { 1 }];
         if head.strip_prefix(b"\x7fELF")?.get(..2)? != native {
             return Some(Self::Foreign);
         }
-        const INTERPRETER: u32 = 3;
+        const PT_INTERP: u32 = 3;
         let first = usize::try_from(u64::from_ne_bytes(field(head, 32)?)).ok()?;
         let [len, count] = [field(head, 54)?, field(head, 56)?].map(u16::from_ne_bytes);
         for index in 0..usize::from(count) {
             let kind = field(head, first.checked_add(index * usize::from(len))?)?;
-            if u32::from_ne_bytes(kind) == INTERPRETER {
+            if u32::from_ne_bytes(kind) == PT_INTERP {
                 return None;
             }
         }

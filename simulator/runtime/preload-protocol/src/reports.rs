@@ -267,12 +267,39 @@ impl fmt::Display for Report<'_> {
 
 impl fmt::Display for Socket {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "{} {} {}",
-            self.protocol.name(),
-            self.address,
-            self.inode
-        )
+        let protocol = self.protocol.name();
+        write!(f, "{} {} {}", protocol, self.address, self.inode)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    extern crate std;
+    use super::*;
+    use std::string::ToString as _;
+
+    #[test]
+    fn each_report_has_released_line() {
+        let socket = |protocol| Socket { protocol, address: ([10, 0, 0, 1], 80).into(), inode: 9 };
+        let ends = |kinship, cause| Fact::Ends(Ending { process: 4, parent: 5, program: 6, kinship, is_linked: true, name: "a", cause });
+        for (line, fact) in [
+            ("3 listens tcp 10.0.0.1:80 9", Fact::Listens(socket(Protocol::Tcp))),
+            ("3 sends udp 10.0.0.1:80 9", Fact::Sends(socket(Protocol::Udp))),
+            ("3 port-in-use tcp 10.0.0.1:80 9", Fact::PortInUse(socket(Protocol::Tcp))),
+            ("3 unreachable alice", Fact::Unreachable("alice")),
+            ("3 no-address 10.0.0.1", Fact::NoAddress("10.0.0.1")),
+            ("3 forbidden reboot", Fact::Forbidden("reboot")),
+            ("3 no-daemon cpg", Fact::NoDaemon("cpg")),
+            ("3 multicast-refused", Fact::MulticastRefused),
+            ("3 crash 4 11 a 5", Fact::Crash { process: 4, signal: 11, name: "a", parent: 5 }),
+            ("3 sent 4 6", Fact::Sent { process: 4, signal: 6 }),
+            ("3 ends 4 5 6 First true a exit 1", ends(Kinship::First, Cause::Exit(1))),
+            ("3 ends 4 5 6 Detached true a crash 11", ends(Kinship::Detached, Cause::Crash(11))),
+            ("3 ends 4 5 6 Child true a sanitizer b c", ends(Kinship::Child, Cause::Sanitizer("b c"))),
+        ] {
+            let report = Report { node: 3, fact };
+            assert_eq!(report.to_string(), line);
+            assert_eq!(Report::parse(line), Some(report));
+        }
     }
 }

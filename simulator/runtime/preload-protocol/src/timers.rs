@@ -1,201 +1,221 @@
-//! The protocol of timers: `alarm`, `setitimer`, POSIX timers and timerfds.
+//! The messages about timers: `alarm`, `setitimer`, POSIX timers and timerfds.
 //!
-//! The simulation keeps the timers, as the kernel would, so they survive `exec` and are shared through descriptors. Each
-//! call of a program is a connection to [`SOCKET`](crate::SOCKET) with one [`Request`] and one [`Reply`]. If the simulation does not know
-//! the timer, it closes the connection without a reply.
+//! A timer must expire in virtual time, survive `exec`, and be shared by all processes that have its descriptor. So the simulator keeps the timers in the kernel's place.
+//!
+//! For each call of a timer function, the preload library opens a connection to [`SOCKET`](crate::SOCKET), sends one [`TimerRequest`], and reads one [`TimerReply`]. If the simulator does not know the timer, it closes the connection without a reply.
 
-use zerocopy::{FromBytes as _, transmute};
+use zerocopy::{FromBytes, IntoBytes, TryFromBytes, transmute};
 
-/// The size of a request and of a reply, which is not that of the [request of a wait](crate::waits::Request).
-pub const LEN: usize = 48;
+/// The size of an encoded [`TimerRequest`] in bytes, and also of an encoded [`TimerReply`].
+pub const LEN: usize = size_of::<WireRequest>();
 
-/// A timer of the process that sends the request.
+/// Identifies a timer among the timers of the process that sends a request.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum TimerId {
     /// `ITIMER_REAL`, which every process has.
     Alarm,
     /// A POSIX timer, with its `si_timerid`.
     Posix(u32),
-    /// A timerfd, with its inode. Other processes may have it as well.
+    /// A timerfd, with its inode. Several processes may have a descriptor of this timer.
     Descriptor(u32),
 }
 
-/// How a POSIX timer notifies its process.
+/// The signal that a POSIX timer sends to its process when it expires.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Notification {
-    /// The signal; 0 for none.
+    /// The number of the signal, or 0 if the timer sends none.
     pub signal: u32,
-    /// The thread that receives it, in its own PID namespace; 0 for any.
+    /// The id of the receiving thread in its own PID namespace, or 0 for any thread.
     pub thread: u32,
-    /// The `si_value`.
+    /// The signal's `si_value`.
     pub value: u64,
 }
 
-/// What a program does to a timer. Times are virtual nanoseconds.
+/// Says when a timer expires. Times are virtual nanoseconds.
+///
+/// The preload library does not remember the clock of a timer, so it sends a deadline for each kind of clock. This struct is also the layout in a message, where `cancel_on_set` is the upper half of the last 64-bit word on every CPU.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, IntoBytes, FromBytes)]
+#[repr(C)]
+pub struct Expiry {
+    /// The time of the first expiration, or [`NEVER`](crate::NEVER) to stop the timer.
+    pub deadline: u64,
+    /// Replaces `deadline` if the timer runs on `CLOCK_REALTIME`.
+    pub date_deadline: u64,
+    /// The period of the timer, or 0 if the timer expires only once.
+    pub interval: u64,
+    /// Nonzero if a jump of the node's date cancels the timer (`TFD_TIMER_CANCEL_ON_SET`).
+    #[cfg(target_endian = "big")]
+    pub cancel_on_set: u32,
+    /// The node whose date an absolute deadline refers to, or 0 for a relative deadline.
+    pub node: u32,
+    /// Nonzero if a jump of the node's date cancels the timer (`TFD_TIMER_CANCEL_ON_SET`).
+    #[cfg(target_endian = "little")]
+    pub cancel_on_set: u32,
+}
+
+/// What a program does to a timer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Action {
-    /// Creates it. For a timerfd, the connection becomes the program's descriptor, and receives the `u64` that reading a
-    /// timerfd returns.
+pub enum TimerAction {
+    /// Creates the timer. For a timerfd, the connection becomes the program's descriptor, and the simulator sends on it the `u64` that a read of a timerfd returns.
     Create {
-        /// Whether absolute times are those of `CLOCK_REALTIME`.
+        /// Whether the timer's absolute times are dates, that is, times of `CLOCK_REALTIME`.
         is_date: bool,
-        /// Not used for a timerfd.
+        /// The signal that the timer sends. A timerfd does not use this field.
         notification: Notification,
     },
-    /// Starts or stops it. The reply has the previous setting.
-    Set {
-        /// The first expiration, or [`NEVER`](crate::NEVER).
-        deadline: u64,
-        /// The same if the timer was created with `is_date`.
-        date_deadline: u64,
-        /// The period, or 0.
-        interval: u64,
-        /// If the time is absolute, the node whose date it refers to; else 0.
-        node: u32,
-        /// Whether a step of that date cancels it: `TFD_TIMER_CANCEL_ON_SET`.
-        cancels: bool,
-    },
-    /// Only asks for the reply.
+    /// Starts or stops the timer. The reply has the timer's previous state.
+    Set(Expiry),
+    /// Asks for the timer's state, and changes nothing.
     Get,
     /// Reports that the program has received the timer's signal, or has read the timerfd.
     Received,
-    /// Deletes it.
+    /// Deletes the timer.
     Delete,
-    /// Deletes all POSIX timers of the process when `exec` closes the connection. A further message cancels that.
+    /// Announces an `exec`. When the `exec` closes this connection, the simulator deletes all POSIX timers of the process. Any further message on the connection says that the `exec` has failed.
     Exec,
 }
 
-/// A program's message.
+/// A message in which the preload library asks the simulator to act on a timer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Request(pub TimerId, pub Action);
+pub struct TimerRequest(pub TimerId, pub TimerAction);
 
-/// The state of a timer.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Reply {
-    /// Nanoseconds until it expires; 0 if it is stopped.
-    pub rest: u64,
-    /// Its period, or 0.
+/// The state of a timer, with which the simulator answers a [`TimerRequest`]. This struct is also the layout of the message.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, IntoBytes, FromBytes)]
+#[repr(C)]
+pub struct TimerReply {
+    /// The nanoseconds until the timer expires, or 0 if the timer is stopped.
+    pub remaining: u64,
+    /// The period of the timer in nanoseconds, or 0 if the timer expires only once.
     pub interval: u64,
-    /// How often it expired again before the program received the last expiration.
+    /// How often the timer expired again before the program received the last expiration.
     pub overrun: u64,
-    /// Its signal, or 0.
-    pub signal: u32,
-    /// Whether the program has not received the last expiration yet.
-    pub is_queued: bool,
-    /// Whether a step of the date has cancelled it, which the program has not learnt yet.
-    pub is_cancelled: bool,
+    /// The number of the signal that the timer sends, or 0 for none. Only the lower 32 bits count.
+    pub signal: u64,
+    /// Nonzero if the program has not received the last expiration yet.
+    pub queued: u64,
+    /// Nonzero if a jump of the date has cancelled the timer, and the program does not know yet.
+    pub cancelled: u64,
 }
 
-impl Request {
-    /// The message.
+/// The number that stands for each variant of [`TimerId`] in a message.
+#[derive(IntoBytes, TryFromBytes)]
+#[repr(u32)]
+enum TimerKind {
+    Alarm = 0,
+    Posix = 1,
+    Descriptor = 2,
+}
+
+/// The number that stands for each variant of [`TimerAction`] in a message.
+#[derive(IntoBytes, TryFromBytes)]
+#[repr(u64)]
+enum Opcode {
+    Create = 1,
+    Set = 2,
+    Get = 3,
+    Received = 4,
+    Delete = 5,
+    Exec = 6,
+}
+
+/// The layout of an encoded [`TimerRequest`]. On every CPU, `kind` is the upper half of the first 64-bit word. Unused fields are sent as 0, and ignored by the receiver.
+#[derive(IntoBytes, TryFromBytes)]
+#[repr(C)]
+struct WireRequest {
+    #[cfg(target_endian = "big")]
+    kind: TimerKind,
+    id: u32,
+    #[cfg(target_endian = "little")]
+    kind: TimerKind,
+    opcode: Opcode,
+    /// A [`WireCreate`] or an [`Expiry`], depending on the opcode.
+    operands: [u64; 4],
+}
+
+/// The layout of the fields of [`TimerAction::Create`] in a message.
+#[derive(IntoBytes, FromBytes)]
+#[repr(C)]
+struct WireCreate {
+    is_date: u64,
+    signal: u64,
+    thread: u64,
+    value: u64,
+}
+
+impl TimerRequest {
     #[must_use]
     pub fn to_bytes(self) -> [u8; LEN] {
-        let timer = match self.0 {
-            TimerId::Alarm => 0,
-            TimerId::Posix(id) => 1 << 32 | u64::from(id),
-            TimerId::Descriptor(inode) => 2 << 32 | u64::from(inode),
+        let (kind, id) = match self.0 {
+            TimerId::Alarm => (TimerKind::Alarm, 0),
+            TimerId::Posix(id) => (TimerKind::Posix, id),
+            TimerId::Descriptor(inode) => (TimerKind::Descriptor, inode),
         };
-        let words: [u64; LEN / 8] = match self.1 {
-            Action::Create {
+        let (opcode, operands) = match self.1 {
+            TimerAction::Create {
                 is_date,
                 notification,
             } => {
-                let Notification {
-                    signal,
-                    thread,
-                    value,
-                } = notification;
-                [
-                    timer,
-                    1,
-                    is_date.into(),
-                    signal.into(),
-                    thread.into(),
-                    value,
-                ]
+                let create = WireCreate {
+                    is_date: is_date.into(),
+                    signal: notification.signal.into(),
+                    thread: notification.thread.into(),
+                    value: notification.value,
+                };
+                (Opcode::Create, transmute!(create))
             }
-            Action::Set {
-                deadline,
-                date_deadline,
-                interval,
-                node,
-                cancels,
-            } => {
-                let date = u64::from(cancels) << 32 | u64::from(node);
-                [timer, 2, deadline, date_deadline, interval, date]
-            }
-            Action::Get => [timer, 3, 0, 0, 0, 0],
-            Action::Received => [timer, 4, 0, 0, 0, 0],
-            Action::Delete => [timer, 5, 0, 0, 0, 0],
-            Action::Exec => [timer, 6, 0, 0, 0, 0],
+            TimerAction::Set(expiry) => (Opcode::Set, transmute!(expiry)),
+            TimerAction::Get => (Opcode::Get, [0; 4]),
+            TimerAction::Received => (Opcode::Received, [0; 4]),
+            TimerAction::Delete => (Opcode::Delete, [0; 4]),
+            TimerAction::Exec => (Opcode::Exec, [0; 4]),
         };
-        transmute!(words)
+        transmute!(WireRequest {
+            kind,
+            id,
+            opcode,
+            operands,
+        })
     }
 
-    /// Reads a message; `None` if it is malformed.
+    /// Decodes a message. Returns `None` if it has the wrong size, an unknown kind of timer or an unknown opcode.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        let [timer, action, a, b, c, d] = <[u64; LEN / 8]>::read_from_bytes(bytes).ok()?;
-        let timer = match timer >> 32 {
-            0 => TimerId::Alarm,
-            1 => TimerId::Posix(timer as u32),
-            2 => TimerId::Descriptor(timer as u32),
-            _ => return None,
+        let wire = WireRequest::try_read_from_bytes(bytes).ok()?;
+        let timer = match wire.kind {
+            TimerKind::Alarm => TimerId::Alarm,
+            TimerKind::Posix => TimerId::Posix(wire.id),
+            TimerKind::Descriptor => TimerId::Descriptor(wire.id),
         };
-        let action = match action {
-            1 => Action::Create {
-                is_date: a != 0,
+        let create: WireCreate = transmute!(wire.operands);
+        let action = match wire.opcode {
+            Opcode::Create => TimerAction::Create {
+                is_date: create.is_date != 0,
                 notification: Notification {
-                    signal: b as u32,
-                    thread: c as u32,
-                    value: d,
+                    signal: create.signal as u32,
+                    thread: create.thread as u32,
+                    value: create.value,
                 },
             },
-            2 => Action::Set {
-                deadline: a,
-                date_deadline: b,
-                interval: c,
-                node: d as u32,
-                cancels: d >> 32 != 0,
-            },
-            3 => Action::Get,
-            4 => Action::Received,
-            5 => Action::Delete,
-            6 => Action::Exec,
-            _ => return None,
+            Opcode::Set => TimerAction::Set(transmute!(wire.operands)),
+            Opcode::Get => TimerAction::Get,
+            Opcode::Received => TimerAction::Received,
+            Opcode::Delete => TimerAction::Delete,
+            Opcode::Exec => TimerAction::Exec,
         };
         Some(Self(timer, action))
     }
 }
 
-impl Reply {
-    /// The message.
+impl TimerReply {
     #[must_use]
     pub fn to_bytes(self) -> [u8; LEN] {
-        let words: [u64; LEN / 8] = [
-            self.rest,
-            self.interval,
-            self.overrun,
-            self.signal.into(),
-            self.is_queued.into(),
-            self.is_cancelled.into(),
-        ];
-        transmute!(words)
+        transmute!(self)
     }
 
-    /// Reads a message; `None` if it is malformed.
+    /// Decodes a message. Returns `None` if it has the wrong size.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        let [rest, interval, overrun, signal, is_queued, is_cancelled] =
-            <[u64; LEN / 8]>::read_from_bytes(bytes).ok()?;
-        Some(Self {
-            rest,
-            interval,
-            overrun,
-            signal: signal as u32,
-            is_queued: is_queued != 0,
-            is_cancelled: is_cancelled != 0,
-        })
+        Self::read_from_bytes(bytes).ok()
     }
 }
 
@@ -203,42 +223,68 @@ impl Reply {
 mod tests {
     use super::*;
 
+    const CREATE: TimerAction = TimerAction::Create {
+        is_date: true,
+        notification: Notification { signal: 34, thread: 7, value: u64::MAX },
+    };
+
+    /// Returns a message in the released format, which is six native 64-bit words.
+    fn message(words: [u64; 6]) -> [u8; 48] {
+        transmute!(words)
+    }
+
     #[test]
-    fn request_survives_encoding() {
-        let notification = Notification {
-            signal: 34,
-            thread: 7,
-            value: u64::MAX,
-        };
-        let create = Action::Create {
-            is_date: true,
-            notification,
-        };
-        let set = Action::Set {
-            deadline: 1,
-            date_deadline: 2,
-            interval: 3,
-            node: 4,
-            cancels: true,
-        };
-        for timer in [
-            TimerId::Alarm,
-            TimerId::Posix(u32::MAX),
-            TimerId::Descriptor(5),
+    fn each_request_has_released_bytes() {
+        let set = TimerAction::Set(Expiry { deadline: 11, date_deadline: 12, interval: 13, node: 14, cancel_on_set: 1 });
+        for (timer, first_word) in [
+            (TimerId::Alarm, 0),
+            (TimerId::Posix(u32::MAX), 0x1_ffff_ffff),
+            (TimerId::Descriptor(5), 0x2_0000_0005),
         ] {
-            for action in [
-                create,
-                set,
-                Action::Get,
-                Action::Received,
-                Action::Delete,
-                Action::Exec,
+            for (action, opcode, [a, b, c, d]) in [
+                (CREATE, 1, [1, 34, 7, u64::MAX]),
+                (set, 2, [11, 12, 13, 1 << 32 | 14]),
+                (TimerAction::Get, 3, [0; 4]),
+                (TimerAction::Received, 4, [0; 4]),
+                (TimerAction::Delete, 5, [0; 4]),
+                (TimerAction::Exec, 6, [0; 4]),
             ] {
-                let request = Request(timer, action);
-                assert_eq!(Request::from_bytes(&request.to_bytes()), Some(request));
-                assert_eq!(Request::from_bytes(&request.to_bytes()[1..]), None);
+                let request = TimerRequest(timer, action);
+                let bytes = message([first_word, opcode, a, b, c, d]);
+                assert_eq!(request.to_bytes(), bytes, "{request:?}");
+                assert_eq!(TimerRequest::from_bytes(&bytes), Some(request));
+                assert_eq!(TimerRequest::from_bytes(&bytes[..47]), None);
             }
         }
-        assert_eq!(Request::from_bytes(&[0; LEN]), None);
+    }
+
+    #[test]
+    fn request_with_unused_bits_set_is_accepted() {
+        for (words, action) in [
+            ([9, 1, 1 << 40, 1 << 32 | 34, 1 << 32 | 7, u64::MAX], CREATE),
+            ([9, 3, 1, 2, 3, 4], TimerAction::Get),
+        ] {
+            let expected = TimerRequest(TimerId::Alarm, action);
+            assert_eq!(TimerRequest::from_bytes(&message(words)), Some(expected));
+        }
+    }
+
+    #[test]
+    fn request_with_unknown_timer_or_opcode_is_rejected() {
+        for (timer, opcode) in [(0, 0), (0, 7), (0, 1 << 32 | 3), (3 << 32, 3), (1 << 40, 3)] {
+            let bytes = message([timer, opcode, 0, 0, 0, 0]);
+            assert_eq!(TimerRequest::from_bytes(&bytes), None);
+        }
+    }
+
+    #[test]
+    fn reply_has_released_bytes() {
+        for (queued, cancelled) in [(1, 0), (0, 1)] {
+            let reply = TimerReply { remaining: 11, interval: 12, overrun: 13, signal: 14, queued, cancelled };
+            let bytes = message([11, 12, 13, 14, queued, cancelled]);
+            assert_eq!(reply.to_bytes(), bytes);
+            assert_eq!(TimerReply::from_bytes(&bytes), Some(reply));
+            assert_eq!(TimerReply::from_bytes(&bytes[..47]), None);
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! [Watches](quorate_preload_protocol::waits::Kind::Watches) file descriptors on behalf of waiting threads.
+//! [Watches](quorate_preload_protocol::waits::WaitKind::Watches) file descriptors on behalf of waiting threads.
 //! Each thread passes the simulation an epoll instance that contains its descriptors.
 
 use std::collections::BTreeMap;

@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
-use quorate_preload_protocol::waits::{Kind, Request};
+use quorate_preload_protocol::waits::{WaitKind, WaitRequest};
 use quorate_random::Rng;
 
 const MICROSECOND: u64 = 1000;
@@ -239,7 +239,7 @@ impl Turns {
     /// Draws the delay and the tie-breaker for a thread's wait, once per wait. A wait that is
     /// repeated after a spurious wake-up keeps its choices, because spurious wake-ups can depend on
     /// the kernel.
-    pub(crate) fn draw(&mut self, process: u32, stream: &mut Stream, wait: &Request, now: u64) {
+    pub(crate) fn draw(&mut self, process: u32, stream: &mut Stream, wait: &WaitRequest, now: u64) {
         let is_first = stream.number == 0;
         if std::mem::replace(&mut stream.number, wait.number) == wait.number
             || (wait.is_repeated && !is_first)
@@ -249,13 +249,13 @@ impl Turns {
         (stream.key, stream.cost) = (stream.rng.next_u64(), stream.cost + TURN_COST);
         stream.delay = (1 + stream.rng.below(LONGEST_DELAY)) * MICROSECOND;
         stream.yields = match wait.kind {
-            Kind::Yield => stream.yields.saturating_add(1),
-            Kind::Stall => stream.yields,
+            WaitKind::Yield => stream.yields.saturating_add(1),
+            WaitKind::Stall => stream.yields,
             _ => 0,
         };
         stream.delay = (stream.delay << (stream.yields / 4).min(10)).min(LONGEST_YIELD);
         stream.delay += std::mem::take(&mut stream.slow_start);
-        if wait.kind == Kind::Stall && stream.stall > 0 {
+        if wait.kind == WaitKind::Stall && stream.stall > 0 {
             self.begin_stall(process, stream, now);
         }
     }
@@ -297,7 +297,7 @@ impl Turns {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorate_preload_protocol::waits::Call;
+    use quorate_preload_protocol::waits::FunctionName;
 
     const MILLISECOND: u64 = 1_000_000;
 
@@ -309,11 +309,11 @@ mod tests {
         })
     }
 
-    fn wait(kind: Kind, number: u64) -> Request {
-        Request {
+    fn wait(kind: WaitKind, number: u64) -> WaitRequest {
+        WaitRequest {
             kind,
             is_repeated: false,
-            call: Call::new("poll"),
+            call: FunctionName::new("poll"),
             date_of: 0,
             thread: 0,
             number,
@@ -332,12 +332,12 @@ mod tests {
         for number in 1..2000 {
             let plan = turns.begin(process, &mut stream, now);
             let kind = if plan.stall_point > 0 {
-                Kind::Stall
+                WaitKind::Stall
             } else {
-                Kind::Turn
+                WaitKind::Turn
             };
             turns.draw(process, &mut stream, &wait(kind, number), now);
-            if kind == Kind::Stall {
+            if kind == WaitKind::Stall {
                 stalls.push(now..now + stream.delay);
             }
             now += stream.delay + 5 * MILLISECOND;
@@ -376,7 +376,7 @@ mod tests {
         let mut slow: Vec<Range<u64>> = Vec::new();
         for child in 2..1000 {
             let now = u64::from(child) * 100 * MILLISECOND;
-            turns.draw(1, &mut parent, &wait(Kind::Turn, child.into()), now);
+            turns.draw(1, &mut parent, &wait(WaitKind::Turn, child.into()), now);
             turns.begin(1, &mut parent, now);
             let delay = turns.stream(child, now).slow_start;
             if delay > 0 {

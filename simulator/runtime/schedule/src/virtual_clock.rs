@@ -12,8 +12,10 @@ use std::path::Path;
 use std::time::SystemTime;
 
 use crate::disk::Disks;
-use quorate_preload_protocol::waits::{Kind, Request};
-use quorate_preload_protocol::{BROKER, SOCKET, disks, timers};
+use quorate_preload_protocol::waits::{WaitKind, WaitRequest};
+use quorate_preload_protocol::{BROKER, SOCKET};
+use quorate_preload_protocol::disks::DiskRequest;
+use quorate_preload_protocol::timers::{self, TimerRequest};
 use quorate_random::Rng;
 use rustix::event::epoll::{self, CreateFlags};
 use rustix::io::Errno;
@@ -42,27 +44,27 @@ const TIMERS: WaitId = WaitId::MAX;
 /// A message that the preload library has sent to the virtual clock.
 enum Decoded {
     /// A process is about to change or sync a file on its node's disk.
-    Disk(disks::Request),
+    Disk(DiskRequest),
     /// A thread begins or ends a wait.
-    Wait(Request),
+    Wait(WaitRequest),
     /// From now on, the connection only passes further connections of its process to the clock.
     Broker,
     /// A process creates, sets or reads a timer. Each such request has a connection of its own.
-    Timer(timers::Request),
+    Timer(TimerRequest),
     /// The connection has been closed, or its message is malformed.
     End,
 }
 
 impl Decoded {
     fn from_bytes(bytes: &[u8]) -> Self {
-        if let Some(request) = disks::Request::from_bytes(bytes) {
+        if let Some(request) = DiskRequest::from_bytes(bytes) {
             Self::Disk(request)
-        } else if let Some(request) = Request::from_bytes(bytes) {
+        } else if let Some(request) = WaitRequest::from_bytes(bytes) {
             Self::Wait(request)
         } else if bytes == BROKER {
             Self::Broker
         } else {
-            timers::Request::from_bytes(bytes).map_or(Self::End, Self::Timer)
+            TimerRequest::from_bytes(bytes).map_or(Self::End, Self::Timer)
         }
     }
 }
@@ -197,7 +199,7 @@ impl VirtualClock {
             return Ok(());
         };
         // The buffer is longer than any valid message, so that a longer message fails to decode.
-        let mut bytes = [0; Request::LEN + timers::LEN];
+        let mut bytes = [0; WaitRequest::LEN + timers::LEN];
         let message = match Message::receive(fd, &mut bytes) {
             Err(Errno::AGAIN | Errno::INTR) => return Ok(()),
             received => received.unwrap_or_default(),
@@ -242,7 +244,7 @@ impl VirtualClock {
 
     /// Handles a thread's message about a wait. The first such message makes the connection that
     /// thread's own.
-    fn receive_wait(&mut self, id: WaitId, request: &Request, message: Message) -> io::Result<()> {
+    fn receive_wait(&mut self, id: WaitId, request: &WaitRequest, message: Message) -> io::Result<()> {
         match self.new.remove(&id) {
             Some(NewConnection { fd, process }) => {
                 let process = message.sender.unwrap_or(process);
@@ -250,7 +252,7 @@ impl VirtualClock {
             }
             None => self.waits.handle(id, request, &self.page),
         }
-        if request.kind == Kind::Watches {
+        if request.kind == WaitKind::Watches {
             // The kernel drops the passed descriptor if this process has reached its open-file
             // limit.
             let poller = message.descriptor.ok_or(Errno::MFILE)?;
@@ -309,11 +311,11 @@ impl VirtualClock {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorate_preload_protocol::timers::{Action, TimerId};
+    use quorate_preload_protocol::timers::{TimerAction, TimerId};
 
     #[test]
     fn message_of_wrong_length_ends_connection() {
-        let timer = timers::Request(TimerId::Alarm, Action::Get).to_bytes();
+        let timer = TimerRequest(TimerId::Alarm, TimerAction::Get).to_bytes();
         assert!(matches!(Decoded::from_bytes(&timer), Decoded::Timer(_)));
         assert!(matches!(Decoded::from_bytes(BROKER), Decoded::Broker));
         for bytes in [&[], &timer[1..], &[&timer[..], &[0]].concat()] {

@@ -4,9 +4,9 @@ use std::sync::atomic::Ordering::Acquire;
 
 use libc::{c_char, c_int};
 use quorate_preload_protocol::disks::{
-    Action, Change, FileId, HiddenSyncs, Request, SMALL_FILE, UNAFFECTED, Use,
+    self, DiskAction, Change, FileId, HiddenSyncs, DiskRequest, SMALL_FILE, UNAFFECTED, FileUse,
 };
-use quorate_preload_protocol::waits::Kind;
+use quorate_preload_protocol::waits::WaitKind;
 
 use crate::processes::environment;
 use crate::scheduling::connection::{self, Connection};
@@ -50,42 +50,47 @@ impl Disk {
     }
 
     /// What happens to the call that an action asks about; `None` if it is made as it is.
-    pub(crate) fn refusal(self, action: Action) -> Option<Refusal> {
+    pub(crate) fn refusal(self, action: DiskAction) -> Option<Refusal> {
         let error = self.error()?;
         let part = self.ask(action).filter(|part| *part != UNAFFECTED)? as usize;
         Some(Refusal { error, part })
     }
 
-    fn ask(self, action: Action) -> Option<u64> {
+    fn ask(self, action: DiskAction) -> Option<u64> {
         atomically(|| {
             let socket = connection::open(self.0)?;
-            let reply = exchange(socket, &Request(environment::node(), action).to_bytes());
+            let reply = exchange(socket, &encode(action));
             close(socket);
             reply.map(u64::from_le_bytes)
         })
     }
 
     /// Reports an action, if power cuts lose writes.
-    pub(crate) fn tell(self, action: Action) {
+    pub(crate) fn tell(self, action: DiskAction) {
         let reason = errno();
         if let Some(connection) = self
             .loses_writes()
             .then(|| Connection::own(self.0))
             .flatten()
         {
-            connection.send_bytes(&Request(environment::node(), action).to_bytes());
+            connection.send_bytes(&encode(action));
         }
         set_errno(reason);
     }
 
     /// Reports a sync, and waits for its end, which is the argument of `action`.
-    pub(crate) fn sync(self, call: &'static str, action: impl FnOnce(u64) -> Action) {
+    pub(crate) fn sync(self, call: &'static str, action: impl FnOnce(u64) -> DiskAction) {
         let (end, reason) = (self.0.after(self.0.sync_time()), errno());
         self.tell(action(end));
-        let wait = Wait::new(self.0, Kind::Parked, call, end);
+        let wait = Wait::new(self.0, WaitKind::Parked, call, end);
         wait.uninterruptible().sleep();
         set_errno(reason);
     }
+}
+
+fn encode(action: DiskAction) -> [u8; disks::LEN] {
+    let node = environment::node();
+    DiskRequest { node, action }.to_bytes()
 }
 
 /// A file or a directory before a call, while the simulation has to know of calls. Its functions keep `errno`.
@@ -120,29 +125,31 @@ impl StoredFile {
     }
 
     /// The `errno` of a call, if the disk lets it fail.
-    pub(crate) fn error_of(self, usage: Use) -> Option<c_int> {
-        Some(self.disk.refusal(Action::Asks(self.id, usage))?.error)
+    pub(crate) fn error_of(self, usage: FileUse) -> Option<c_int> {
+        Some(self.disk.refusal(DiskAction::WillUse(self.id, usage))?.error)
     }
 
-    /// Lets the simulation save what a call is about to [replace](Action::Replaces).
+    /// Lets the simulation save what a call is about to [replace](DiskAction::WillReplace).
     pub(crate) fn before_change(self, start: u64, end: u64) {
+        let file = self.id;
         if self.len == 0 {
             // The C library may have created it unseen, as in `mkstemp`.
-            self.disk.tell(Action::FindsEmpty(self.id));
+            self.disk.tell(DiskAction::FindsEmpty(file));
         } else if self.len > SMALL_FILE && start < self.len && self.disk.loses_writes() {
-            self.disk.ask(Action::Replaces(self.id, start, end));
+            self.disk.ask(DiskAction::WillReplace { file, start, end });
         }
     }
 
     pub(crate) fn report(self, change: Change) {
-        self.disk.tell(Action::Changed(self.id, change));
+        self.disk.tell(DiskAction::Changed(self.id, change));
     }
 
     pub(crate) fn hide(self, syncs: HiddenSyncs) {
-        self.disk.tell(Action::Hides(self.id, syncs));
+        self.disk.tell(DiskAction::HidesSyncs(self.id, syncs));
     }
 
     pub(crate) fn sync(self, call: &'static str) {
-        self.disk.sync(call, |end| Action::Syncs(self.id, end));
+        let file = self.id;
+        self.disk.sync(call, |until| DiskAction::Syncs { file, until });
     }
 }

@@ -4,7 +4,7 @@ use std::ffi::CStr;
 use std::io::Write as _;
 
 use libc::{FILE, c_char, c_int, mode_t};
-use quorate_preload_protocol::disks::{Action, Change, HiddenSyncs};
+use quorate_preload_protocol::disks::{DiskAction, Change, HiddenSyncs};
 
 use crate::files::disk::StoredFile;
 use crate::limits::host_guard::refuse_opening;
@@ -29,9 +29,9 @@ pub(crate) fn after_opening(fd: c_int, flags: c_int) -> c_int {
     let is_of_interest = flags & (libc::O_CREAT | libc::O_TRUNC | libc::O_DSYNC) != 0;
     if let Some(file) = is_of_interest.then(|| StoredFile::of(fd)).flatten() {
         if file.len == 0 && flags & libc::O_TRUNC != 0 {
-            file.report(Change::Resized(0, 0));
+            file.report(Change::Resized { from: 0, to: 0 });
         } else if file.len == 0 {
-            file.disk.tell(Action::FindsEmpty(file.id));
+            file.disk.tell(DiskAction::FindsEmpty(file.id));
         }
         if flags & libc::O_DSYNC != 0 {
             file.hide(HiddenSyncs::OfUnreportedWrites);

@@ -2,7 +2,7 @@
 
 use libc::{c_int, c_void, iovec, size_t, ssize_t};
 use quorate_preload_protocol::NEVER;
-use quorate_preload_protocol::waits::Kind;
+use quorate_preload_protocol::waits::WaitKind;
 
 use crate::randomness::random;
 use crate::scheduling::turns;
@@ -35,7 +35,7 @@ pub(crate) fn await_input(
     let is_device = file.st_mode & libc::S_IFMT == libc::S_IFCHR;
     if is_device && file.st_rdev == FUSE {
         // The last reply has woken a client, whose next request may or may not have arrived until this turn is over.
-        turns::ask(Kind::Turn, call);
+        turns::ask(WaitKind::Turn, call);
     }
     let is_readable = |fd| kernel_poll(&mut [readable(fd)], Some(timespec_of(0)), None) != 0;
     if is_readable(fd) {
@@ -53,7 +53,7 @@ pub(crate) fn await_input(
     }
     attempt().or_else(|| {
         set_errno(reason);
-        let wait = Wait::new(clock, Kind::Polling, call, NEVER).restarting();
+        let wait = Wait::new(clock, WaitKind::Polling, call, NEVER).restarting();
         let finish = |fd| is_readable(fd).then(|| unannounced::call(|| original(fd)));
         let result = wait.until_ready(readable(fd), finish);
         Some(result.unwrap_or_else(|error| fail(error) as ssize_t))

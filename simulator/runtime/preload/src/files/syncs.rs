@@ -1,7 +1,7 @@
 //! `fsync` and the other functions that make writes last through a power cut.
 
 use libc::{FILE, aiocb, c_char, c_int, c_void, size_t};
-use quorate_preload_protocol::disks::{Action, HiddenSyncs, Use};
+use quorate_preload_protocol::disks::{DiskAction, HiddenSyncs, FileUse};
 
 use crate::files::disk::{Disk, StoredFile};
 use crate::files::open::after_opening;
@@ -10,9 +10,9 @@ use crate::support::interpose::interpose;
 
 fn sync_file(call: &'static str, fd: c_int, original: impl FnOnce() -> c_int) -> Option<c_int> {
     let file = StoredFile::of(fd)?;
-    let result = file.error_of(Use::Sync).map_or_else(original, fail);
+    let result = file.error_of(FileUse::Sync).map_or_else(original, fail);
     if result == 0 && call == "syncfs" {
-        file.disk.sync(call, Action::SyncsAll);
+        file.disk.sync(call, |until| DiskAction::SyncsAll { until });
     } else if result == 0 {
         file.sync(call);
     }
@@ -103,20 +103,20 @@ interpose! {
     /// The original returns nothing, and its callers ignore this result.
     ///
     fn sync() -> c_int {
-        Disk::current()?.sync("sync", Action::SyncsAll);
+        Disk::current()?.sync("sync", |until| DiskAction::SyncsAll { until });
         None
     }
 
     fn msync(address: *mut c_void, size: size_t, flags: c_int) -> c_int {
         let (disk, original) = ((flags & libc::MS_SYNC != 0).then(Disk::current)??, msync::original()?);
         let range = (address.addr() as u64, address.addr().saturating_add(size) as u64);
-        if let Some(refusal) = disk.refusal(Action::AsksMapping(range)) {
+        if let Some(refusal) = disk.refusal(DiskAction::WillSyncMapping(range)) {
             return Some(fail(refusal.error));
         }
         // SAFETY: the caller's own arguments.
         let result = unsafe { original(address, size, flags) };
         if result == 0 {
-            disk.sync("msync", |end| Action::SyncsMapping(range, end));
+            disk.sync("msync", |until| DiskAction::SyncsMapping { range, until });
         }
         Some(result)
     }

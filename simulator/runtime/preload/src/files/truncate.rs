@@ -1,7 +1,7 @@
 //! The functions that set the length of a file, or reserve space for it.
 
 use libc::{c_char, c_int, off_t};
-use quorate_preload_protocol::disks::{Change, Use};
+use quorate_preload_protocol::disks::{Change, FileUse};
 
 use crate::files::disk::StoredFile;
 use crate::files::syncs::is_synchronous;
@@ -15,11 +15,12 @@ fn resize(
     len: off_t,
     original: impl FnOnce() -> c_int,
 ) -> Option<c_int> {
-    let len = u64::try_from(len).ok().filter(|len| *len != file.len)?;
-    file.before_change(len, u64::MAX);
+    let from = file.len;
+    let to = u64::try_from(len).ok().filter(|to| *to != from)?;
+    file.before_change(to, u64::MAX);
     let result = original();
     if result == 0 {
-        changed(file, fd, Change::Resized(file.len, len));
+        changed(file, fd, Change::Resized { from, to });
     }
     Some(result)
 }
@@ -42,13 +43,14 @@ pub(crate) fn allocate(
     let file = StoredFile::of(fd)?;
     let start = u64::try_from(offset).ok()?;
     let end = start + u64::try_from(size).ok()?;
-    file.before_change(file.len, end);
+    let from = file.len;
+    file.before_change(from, end);
     let error = file
-        .error_of(Use::WholeWrite(start, end))
+        .error_of(FileUse::WholeWrite { start, end })
         .unwrap_or_else(original);
     match mode {
         _ if error != 0 => {}
-        0 if end > file.len => changed(file, fd, Change::Resized(file.len, end)),
+        0 if end > from => changed(file, fd, Change::Resized { from, to: end }),
         0 | libc::FALLOC_FL_KEEP_SIZE => {}
         _ => changed(file, fd, Change::Other),
     }

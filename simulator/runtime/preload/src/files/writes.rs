@@ -3,7 +3,7 @@
 //! stdio writes by the C library's own calls. Of those, only the ones that `fflush` and `fclose` make can be seen.
 
 use libc::{FILE, c_int, c_uint, c_void, iovec, off_t, size_t, ssize_t};
-use quorate_preload_protocol::disks::{Action, Change, Use};
+use quorate_preload_protocol::disks::{DiskAction, Change, FileUse};
 
 use crate::descriptors::close::before_closing;
 use crate::files::disk::{Disk, StoredFile};
@@ -94,11 +94,12 @@ impl Write {
             Err(_) => position(self.fd),
         };
         let end_of = |size: size_t| start.saturating_add(size as u64);
-        let refusal = |usage| file.disk.refusal(Action::Asks(file.id, usage));
-        let of_first = (self.first.1 > 0).then_some(Use::Write(start, end_of(self.first.1)));
-        let of_all =
-            (self.size > self.first.1).then_some(Use::WholeWrite(start, end_of(self.size)));
-        file.before_change(start, end_of(self.size));
+        let refusal = |usage| file.disk.refusal(DiskAction::WillUse(file.id, usage));
+        let end = end_of(self.first.1);
+        let of_first = (self.first.1 > 0).then_some(FileUse::Write { start, end });
+        let end = end_of(self.size);
+        let of_all = (self.size > self.first.1).then_some(FileUse::WholeWrite { start, end });
+        file.before_change(start, end);
         let result = match of_first.into_iter().chain(of_all).find_map(refusal) {
             None => original(),
             Some(refusal) if refusal.part == 0 => fail(refusal.error) as ssize_t,
@@ -127,12 +128,12 @@ impl Write {
             } else {
                 end_of(result as size_t)
             };
-            let change = if end > file.len {
-                Change::Extended
+            let start = end.saturating_sub(result as u64);
+            file.report(if end > file.len {
+                Change::Extended { start, end }
             } else {
-                Change::Overwrote
-            };
-            file.report(change(end.saturating_sub(result as u64), end));
+                Change::Overwrote { start, end }
+            });
             if flags & libc::O_DSYNC != 0 || self.flags & (libc::RWF_SYNC | libc::RWF_DSYNC) != 0 {
                 file.sync("a write with O_SYNC");
             }

@@ -8,7 +8,7 @@ use std::cell::Cell;
 use std::ffi::c_void;
 
 use libc::{c_int, clockid_t, pthread_cond_t, pthread_mutex_t, timespec};
-use quorate_preload_protocol::waits::Kind;
+use quorate_preload_protocol::waits::WaitKind;
 
 use crate::locking::locks::{lock_mutex, unlock_mutex};
 use crate::locking::shared_condvar::SharedCondition;
@@ -49,9 +49,9 @@ unsafe fn park(
     // SAFETY: by the contract. After a signal of this process, which may unmap it, the variable is not read again.
     let shared = unsafe { SharedCondition::of(condition) }.map(|it| (it, it.first_count()));
     let kind = match shared {
-        None => Kind::Parked,
-        Some(_) if turns::are_taken() => Kind::Retrying,
-        Some(_) => Kind::Sliced,
+        None => WaitKind::Parked,
+        Some(_) if turns::are_taken() => WaitKind::Retrying,
+        Some(_) => WaitKind::Sliced,
     };
     let wait = Wait { kind, ..wait }.uninterruptible();
     let released = Released {
@@ -73,7 +73,7 @@ unsafe fn park(
             condition.addr(),
             attempt,
             |socket, timeout| match kind {
-                Kind::Sliced => slice(socket, timeout),
+                WaitKind::Sliced => slice(socket, timeout),
                 _ => wait.park(socket, timeout),
             },
         )

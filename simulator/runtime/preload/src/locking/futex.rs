@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use libc::{c_int, c_long, clockid_t, timespec};
 use quorate_preload_protocol::NEVER;
-use quorate_preload_protocol::waits::Kind;
+use quorate_preload_protocol::waits::WaitKind;
 
 use crate::locking::timed_waits::{self, Object, time_until};
 use crate::locking::parking;
@@ -99,7 +99,7 @@ unsafe fn wait(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
     let (clock, time) = (Clock::regained()?, arguments[position] as *const timespec);
     // SAFETY: these operations have a time here.
     let wait = match unsafe { nanoseconds_at(time) } {
-        Some(time) if is_relative => Wait::new(clock, Kind::Parked, "futex", clock.after(time)),
+        Some(time) if is_relative => Wait::new(clock, WaitKind::Parked, "futex", clock.after(time)),
         Some(time) => Wait::absolute(clock, "futex", epoch, time),
         None if time.is_null() => timed_waits::untimed("futex")?,
         None => return None,
@@ -150,8 +150,8 @@ unsafe fn park(
     };
     let kind = match operation as c_int & libc::FUTEX_PRIVATE_FLAG {
         _ if !is_plain || address == 0 || address % 4 != 0 => return None,
-        0 => turns::clock().map(|_| Kind::Retrying)?,
-        _ => Kind::Parked,
+        0 => turns::clock().map(|_| WaitKind::Retrying)?,
+        _ => WaitKind::Parked,
     };
     // SAFETY: the program's own word, which is aligned.
     let word = unsafe { AtomicU32::from_ptr(address as *mut u32) };
@@ -161,7 +161,7 @@ unsafe fn park(
         match std::mem::take(&mut is_first) {
             _ if is_woken => Some(0),
             true => has_changed().then_some(libc::EAGAIN),
-            false => (kind == Kind::Retrying && has_changed()).then_some(0),
+            false => (kind == WaitKind::Retrying && has_changed()).then_some(0),
         }
     };
     let wait = Wait { kind, ..wait };

@@ -3,7 +3,7 @@
 //! The C library still keeps their state. This library only waits in its place: with a timeout, and in turns.
 
 use libc::{c_int, clockid_t, pthread_mutex_t, pthread_rwlock_t, pthread_spinlock_t, timespec};
-use quorate_preload_protocol::waits::Kind;
+use quorate_preload_protocol::waits::WaitKind;
 
 use crate::locking::timed_waits::{self, Object};
 use crate::locking::parking;
@@ -213,7 +213,7 @@ interpose! {
             turns::regain()?;
             // SAFETY: the caller's own argument.
             match unsafe { libc::pthread_spin_trylock(lock) } {
-                libc::EBUSY => turns::ask(Kind::Yield, "pthread_spin_lock"),
+                libc::EBUSY => turns::ask(WaitKind::Yield, "pthread_spin_lock"),
                 error => return Some(error),
             }
         }
@@ -224,7 +224,7 @@ interpose! {
             return busy_wait::skips_yield(Clock::current()?).then_some(0);
         }
         turns::clock()?;
-        turns::ask(Kind::Yield, "sched_yield");
+        turns::ask(WaitKind::Yield, "sched_yield");
         Some(0)
     }
 

@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use libc::{c_int, timespec};
 use quorate_preload_protocol::NEVER;
-use quorate_preload_protocol::waits::Kind;
+use quorate_preload_protocol::waits::WaitKind;
 
 use crate::locking::parking;
 use crate::scheduling::turns;
@@ -46,7 +46,7 @@ pub(crate) unsafe fn timed(
 
 /// The wait of a function without a timeout. `None` if the original can have it.
 pub(crate) fn untimed(call: &'static str) -> Option<Wait<'static>> {
-    Some(Wait::new(turns::regain()?, Kind::Parked, call, NEVER))
+    Some(Wait::new(turns::regain()?, WaitKind::Parked, call, NEVER))
 }
 
 /// The real time until an absolute one, for functions that take a relative time.
@@ -68,18 +68,18 @@ pub(crate) fn wait(
     };
     let result_by = |time: &timespec| Some(attempt(time)).filter(|error| *error != libc::ETIMEDOUT);
     let kind = match object {
-        Object::Private(_) => Kind::Parked,
-        _ if turns::are_taken() => Kind::Retrying,
-        _ => Kind::Sliced,
+        Object::Private(_) => WaitKind::Parked,
+        _ if turns::are_taken() => WaitKind::Retrying,
+        _ => WaitKind::Sliced,
     };
     let wait = Wait { kind, ..wait };
     let park = |socket, timeout| wait.park(socket, timeout);
     let result = match kind {
-        Kind::Parked => result_by(&past).map_or_else(
+        WaitKind::Parked => result_by(&past).map_or_else(
             || parking::until(wait, address, |_| result_by(&past), park),
             Ok,
         ),
-        Kind::Retrying => wait.until(|| result_by(&past), park),
+        WaitKind::Retrying => wait.until(|| result_by(&past), park),
         _ => {
             let result = Cell::new(None);
             let slice = |length: u64| {

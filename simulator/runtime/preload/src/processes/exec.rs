@@ -3,7 +3,7 @@
 //! The C library calls its own `execve` directly, so every function is interposed.
 
 use libc::{FILE, c_char, c_int, c_void, pid_t};
-use quorate_preload_protocol::waits::Kind;
+use quorate_preload_protocol::waits::WaitKind;
 
 use crate::processes::varargs::with_list;
 use crate::processes::environment::{self, Strings, current};
@@ -23,7 +23,7 @@ fn during_exec<R>(exec: impl FnOnce() -> R) -> R {
 
 /// The result of a function that starts a process. It returns while the child is still being executed, so the turn ends.
 fn spawned<R>(call: &'static str, result: R) -> R {
-    turns::ask(Kind::Turn, call);
+    turns::ask(WaitKind::Turn, call);
     turns::may_stall(call);
     result
 }

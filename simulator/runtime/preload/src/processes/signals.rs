@@ -7,7 +7,7 @@ use std::ffi::c_void;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use libc::{c_int, pid_t, pthread_t, sighandler_t, siginfo_t, sigval};
-use quorate_preload_protocol::waits::Kind;
+use quorate_preload_protocol::waits::WaitKind;
 
 use crate::limits::crashes::{self, SYNCHRONOUS};
 use crate::scheduling::connection::Connection;
@@ -150,7 +150,7 @@ interpose_installers!(signal bsd_signal sysv_signal __sysv_signal sigset);
 pub(crate) fn announce<R>(sends: bool) -> Option<R> {
     let (clock, reason) = (turns::regain()?, errno());
     if sends {
-        Connection::own(clock).inspect(|own| own.tell(Kind::Signals, 0));
+        Connection::own(clock).inspect(|own| own.tell(WaitKind::Signals, 0));
         set_errno(reason);
     }
     None

@@ -3,7 +3,7 @@
 use std::ffi::c_void;
 
 use libc::{c_int, pid_t, pthread_attr_t, pthread_t};
-use quorate_preload_protocol::waits::Kind;
+use quorate_preload_protocol::waits::WaitKind;
 
 use crate::randomness::random_stream;
 use crate::scheduling::{connection, turns};
@@ -18,7 +18,7 @@ pub(crate) type Routine = unsafe extern "C-unwind" fn(*mut c_void) -> *mut c_voi
 type Start = (Routine, *mut c_void);
 
 unsafe extern "C-unwind" fn begin(start: *mut c_void) -> *mut c_void {
-    turns::ask(Kind::Turn, "pthread_create");
+    turns::ask(WaitKind::Turn, "pthread_create");
     // SAFETY: the allocation of `create`, with the program's own function and argument.
     unsafe {
         let (routine, argument) = start.cast::<Start>().read();
@@ -62,7 +62,7 @@ extern "C" fn in_child() {
     connection::forget_all();
     cpu_time::restart();
     debugger::permit();
-    turns::ask(Kind::Turn, "fork");
+    turns::ask(WaitKind::Turn, "fork");
 }
 
 /// Forks by a function that runs no handlers.

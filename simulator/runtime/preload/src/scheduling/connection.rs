@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU32, AtomicU64, AtomicUsize};
 
 use libc::c_int;
-use quorate_preload_protocol::waits::{Call, Kind, Reply, Request};
+use quorate_preload_protocol::waits::{FunctionName, WaitKind, WaitReply, WaitRequest};
 use quorate_preload_protocol::{NEVER, SOCKET};
 
 use crate::descriptors::awaited::Awaited;
@@ -86,7 +86,7 @@ impl Slot {
     /// Ends the wait of this slot's thread.
     pub(crate) fn wake(&'static self) {
         if self.socket.get().is_some() {
-            Connection(self).tell(Kind::Wake, 0);
+            Connection(self).tell(WaitKind::Wake, 0);
         }
     }
 
@@ -123,7 +123,7 @@ impl Slot {
         if self.socket.has(fd) {
             self.socket.renumber();
             // A thread that polls the old number would never wake up. The reply for a past wait makes it poll again.
-            Connection(self).tell(Kind::Woken, 0);
+            Connection(self).tell(WaitKind::Woken, 0);
             let limit = kernel_now(libc::CLOCK_MONOTONIC) + PATIENCE_NS;
             while self.polled.load(SeqCst) == fd
                 && self.is_of_sibling()
@@ -204,7 +204,7 @@ impl Connection {
     }
 
     /// Sends a request. If the simulation has ended, [`Self::receive`] notices that.
-    pub(crate) fn send(self, request: Request) {
+    pub(crate) fn send(self, request: WaitRequest) {
         self.send_bytes(&request.to_bytes());
     }
 
@@ -222,17 +222,17 @@ impl Connection {
     }
 
     /// Sends a request that begins no wait.
-    pub(crate) fn tell(self, kind: Kind, number: u64) {
+    pub(crate) fn tell(self, kind: WaitKind, number: u64) {
         self.send(request(kind, number));
     }
 
     /// The next reply if there is one. An error means that none will come.
-    pub(crate) fn receive(self, clock: Clock) -> Result<Option<Reply>, ()> {
-        let mut bytes = [0; Reply::LEN];
+    pub(crate) fn receive(self, clock: Clock) -> Result<Option<WaitReply>, ()> {
+        let mut bytes = [0; WaitReply::LEN];
         let (start, size) = (bytes.as_mut_ptr(), bytes.len());
         // SAFETY: the buffer is a local variable of this size.
         match unsafe { direct!(SYS_recvfrom(self.fd(), start, size, libc::MSG_DONTWAIT)) } {
-            1.. => Ok(Reply::from_bytes(&bytes)),
+            1.. => Ok(WaitReply::from_bytes(&bytes)),
             -1 if errno() == libc::EAGAIN => Ok(None),
             -1 if errno() != libc::ECONNRESET => Err(()),
             _ => {
@@ -244,11 +244,11 @@ impl Connection {
 }
 
 /// A request of the calling thread.
-pub(crate) fn request(kind: Kind, number: u64) -> Request {
-    Request {
+pub(crate) fn request(kind: WaitKind, number: u64) -> WaitRequest {
+    WaitRequest {
         kind,
         is_repeated: false,
-        call: Call::new(""),
+        call: FunctionName::new(""),
         date_of: 0,
         thread: IDS.get().1,
         number,

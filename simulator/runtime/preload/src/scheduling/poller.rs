@@ -6,7 +6,7 @@
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering::Relaxed};
 
 use libc::{EPOLL_CTL_ADD, EPOLL_CTL_MOD, c_int, c_short, epoll_event, sigset_t};
-use quorate_preload_protocol::waits::Kind;
+use quorate_preload_protocol::waits::WaitKind;
 
 use crate::descriptors::private::move_high;
 use crate::scheduling::connection::{Connection, request};
@@ -46,7 +46,7 @@ impl Poller {
         // SAFETY: no pointers.
         let poller = unsafe { direct!(SYS_epoll_create1(libc::EPOLL_CLOEXEC)) };
         let poller = (poller >= 0).then(|| move_high(poller))?;
-        let message = request(Kind::Watches, 0).to_bytes();
+        let message = request(WaitKind::Watches, 0).to_bytes();
         let send = || send_with_descriptor(connection.fd(), &message, poller);
         if !(control(poller, EPOLL_CTL_ADD, connection.fd(), 0, 0) && send()) {
             close(poller);

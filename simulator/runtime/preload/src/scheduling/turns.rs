@@ -8,7 +8,7 @@
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-use quorate_preload_protocol::waits::{Kind, Reply};
+use quorate_preload_protocol::waits::{WaitKind, WaitReply};
 use quorate_preload_protocol::{ANY_TURN, NEVER, NO_TURNS};
 
 use crate::scheduling::connection::{self, Connection};
@@ -28,7 +28,7 @@ static ARE_TAKEN: AtomicBool = AtomicBool::new(false);
 thread_local! {
     /// The turn in which the thread was last released.
     static TURN: Cell<u64> = const { Cell::new(NO_TURNS) };
-    /// See [`Reply::points`].
+    /// See [`WaitReply::stall_point`].
     static POINTS: Cell<u32> = const { Cell::new(0) };
     /// The points that it has passed in this turn.
     static PASSED: Cell<u32> = const { Cell::new(0) };
@@ -43,7 +43,7 @@ extern "C" fn start() {
     debugger::offer();
     if Clock::current().is_some_and(|clock| clock.turn() != NO_TURNS) {
         ARE_TAKEN.store(true, Relaxed);
-        ask(Kind::Turn, "execve");
+        ask(WaitKind::Turn, "execve");
     }
 }
 
@@ -68,15 +68,15 @@ pub(crate) fn unscheduled<R>(act: impl FnOnce() -> R) -> R {
 }
 
 /// Takes note of a reply.
-pub(crate) fn begin(reply: &Reply) {
+pub(crate) fn begin(reply: &WaitReply) {
     TURN.set(reply.turn);
-    POINTS.set(reply.points);
+    POINTS.set(reply.stall_point);
     PASSED.set(0);
     cpu_time::begin_turn(reply.cpu_time);
 }
 
 /// Blocks until the thread's next turn. This is no cancellation point, and keeps `errno`.
-pub(crate) fn ask(kind: Kind, call: &'static str) {
+pub(crate) fn ask(kind: WaitKind, call: &'static str) {
     let (Some(clock), reason) = (clock(), errno()) else {
         return;
     };
@@ -108,7 +108,7 @@ fn report_lost_turn() {
     };
     // A thread without a turn was released on purpose, or is the parent of a `vfork`.
     if TURN.get() != NO_TURNS && has_lost_turn(clock) && !wait::is_active() {
-        keeping_errno(|| Connection::own(clock).inspect(|own| own.tell(Kind::RanOutOfTurn, 0)));
+        keeping_errno(|| Connection::own(clock).inspect(|own| own.tell(WaitKind::RanOutOfTurn, 0)));
     }
 }
 
@@ -122,7 +122,7 @@ pub(crate) fn regain() -> Option<Clock> {
 pub(crate) fn resume() -> Option<Clock> {
     let clock = clock()?;
     if has_lost_turn(clock) {
-        ask(Kind::Turn, "a call that was not announced");
+        ask(WaitKind::Turn, "a call that was not announced");
     }
     Some(clock)
 }
@@ -131,9 +131,9 @@ pub(crate) fn resume() -> Option<Clock> {
 pub(crate) fn may_stall(call: &'static str) -> Option<Clock> {
     let clock = regain()?;
     if POINTS.replace(POINTS.get().saturating_sub(1)) == 1 {
-        ask(Kind::Stall, call);
+        ask(WaitKind::Stall, call);
     } else if PASSED.replace(PASSED.get().wrapping_add(1)) == LONGEST_TURN {
-        ask(Kind::Yield, call);
+        ask(WaitKind::Yield, call);
     }
     Some(clock)
 }

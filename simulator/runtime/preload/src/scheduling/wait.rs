@@ -8,7 +8,7 @@ use std::ffi::c_void;
 
 use libc::{c_int, c_short, pollfd, sigset_t, timespec};
 use quorate_preload_protocol::NEVER;
-use quorate_preload_protocol::waits::{Call, Kind, Request, slice_ns};
+use quorate_preload_protocol::waits::{FunctionName, WaitKind, WaitRequest, slice_ns};
 
 use crate::descriptors::awaited;
 use crate::processes::{environment, signals};
@@ -36,7 +36,7 @@ pub(crate) enum OnSignal {
 #[derive(Clone, Copy)]
 pub(crate) struct Wait<'a> {
     pub(crate) clock: Clock,
-    pub(crate) kind: Kind,
+    pub(crate) kind: WaitKind,
     /// The function, for reports.
     pub(crate) call: &'static str,
     pub(crate) deadline: u64,
@@ -67,7 +67,7 @@ struct Announced<'a> {
 
 impl Wait<'_> {
     /// A wait that a signal handler ends.
-    pub(crate) fn new(clock: Clock, kind: Kind, call: &'static str, deadline: u64) -> Self {
+    pub(crate) fn new(clock: Clock, kind: WaitKind, call: &'static str, deadline: u64) -> Self {
         Self {
             clock,
             kind,
@@ -85,7 +85,7 @@ impl Wait<'_> {
     pub(crate) fn absolute(clock: Clock, call: &'static str, epoch: Epoch, time: u64) -> Self {
         Self {
             date: (epoch == Epoch::Unix).then_some(time),
-            ..Self::new(clock, Kind::Parked, call, clock.time_of(epoch, time))
+            ..Self::new(clock, WaitKind::Parked, call, clock.time_of(epoch, time))
         }
     }
 
@@ -163,7 +163,7 @@ impl Wait<'_> {
     /// Announces the wait and blocks, once. Returns the error of `block`, or 0.
     pub(crate) fn once(self, mut block: impl FnMut(c_int, Option<timespec>) -> c_int) -> c_int {
         let Some(connection) = Connection::own(self.clock) else {
-            let limit = if self.kind == Kind::Polling {
+            let limit = if self.kind == WaitKind::Polling {
                 NEVER
             } else {
                 UNCONNECTED_NS
@@ -186,12 +186,12 @@ impl Wait<'_> {
             IS_PENDING.set(true);
             let arm = |all| Slot::own().is_some_and(|it| it.poller.arm(connection, number, all));
             let is_watched = turns::are_taken() && self.descriptors.is_some_and(arm);
-            connection.send(Request {
+            connection.send(WaitRequest {
                 is_repeated: self.is_repeated,
-                call: Call::new(self.call),
+                call: FunctionName::new(self.call),
                 deadline: self.deadline,
                 date_of: self.date.map_or(0, |_| environment::node()),
-                ..request(if is_watched { Kind::Parked } else { self.kind }, number)
+                ..request(if is_watched { WaitKind::Parked } else { self.kind }, number)
             });
             if self.deadline != self.present_deadline() {
                 return 0;
@@ -212,7 +212,7 @@ impl Wait<'_> {
             }
         });
         // The reply may have arrived while the process was stopped.
-        if self.kind != Kind::Retrying {
+        if self.kind != WaitKind::Retrying {
             turns::resume();
         }
         error
@@ -293,9 +293,9 @@ fn leave(connection: Connection, clock: Clock, mask: Option<&sigset_t>) {
     }
     if !turns::are_taken() {
         IS_PENDING.set(false);
-        return connection.tell(Kind::Left, NUMBER.get());
+        return connection.tell(WaitKind::Left, NUMBER.get());
     }
-    connection.tell(Kind::Woken, NUMBER.get());
+    connection.tell(WaitKind::Woken, NUMBER.get());
     without_cancellation(|| {
         while IS_PENDING.get() {
             connection.poll(|socket| kernel_poll(&mut [readable(socket)], None, mask));
@@ -323,7 +323,7 @@ extern "C-unwind" fn finish(announced: *mut c_void) {
 /// gone.
 fn rouse(connection: Connection) {
     if ACTIVE.get() != 0 {
-        connection.tell(Kind::Woken, ACTIVE.get());
+        connection.tell(WaitKind::Woken, ACTIVE.get());
     }
 }
 

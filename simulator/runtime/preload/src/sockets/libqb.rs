@@ -8,7 +8,7 @@ use std::ffi::c_void;
 use std::sync::atomic::{AtomicPtr, Ordering::Relaxed};
 
 use libc::{iovec, size_t, ssize_t};
-use quorate_preload_protocol::waits::Kind;
+use quorate_preload_protocol::waits::WaitKind;
 
 use crate::limits::refusals;
 use crate::scheduling::connection::Connection;
@@ -77,7 +77,7 @@ fn multicast(connection: *mut c_void, send: impl FnOnce() -> ssize_t + Copy) -> 
         .iter()
         .any(|other| other.load(Relaxed) == connection)
     {
-        Connection::own(clock).inspect(|own| own.tell(Kind::SendsConcurrently, 0));
+        Connection::own(clock).inspect(|own| own.tell(WaitKind::SendsConcurrently, 0));
     }
     let null = std::ptr::null_mut();
     let mut slots = SENDING.iter();

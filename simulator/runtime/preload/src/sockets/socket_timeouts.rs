@@ -9,7 +9,7 @@ use libc::{
     c_int, c_uint, c_void, iovec, mmsghdr, msghdr, size_t, sockaddr, socklen_t, ssize_t, timespec,
     timeval,
 };
-use quorate_preload_protocol::waits::Kind;
+use quorate_preload_protocol::waits::WaitKind;
 
 use crate::descriptors::awaited;
 use crate::files::read;
@@ -114,7 +114,7 @@ impl TimedCall {
         };
         let wait = Wait::new(
             self.clock,
-            Kind::Polling,
+            WaitKind::Polling,
             "a call on a socket",
             self.deadline,
         );

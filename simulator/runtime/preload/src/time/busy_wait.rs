@@ -12,7 +12,7 @@
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
-use quorate_preload_protocol::waits::Kind;
+use quorate_preload_protocol::waits::WaitKind;
 
 use crate::scheduling::turns;
 use crate::scheduling::wait::{Wait, kernel_poll, readable};
@@ -106,13 +106,13 @@ pub(crate) fn skips_yield(clock: Clock) -> bool {
 
 /// Waits for the time that [polling](crate::limits::polling) has cost. Keeps `errno`.
 pub(crate) fn pay_until(clock: Clock, deadline: u64) {
-    let wait = Wait::new(clock, Kind::Parked, "a loop that polls corosync", deadline);
+    let wait = Wait::new(clock, WaitKind::Parked, "a loop that polls corosync", deadline);
     keeping_errno(|| block(wait, clock.is_manual().then_some(LIMIT_NS)));
 }
 
 fn let_time_pass(clock: Clock, deadline: u64) {
     if !clock.has_ended() {
-        let wait = Wait::new(clock, Kind::Busy, "a loop", deadline);
+        let wait = Wait::new(clock, WaitKind::Busy, "a loop", deadline);
         block(wait, (!turns::are_taken()).then_some(LIMIT_NS));
         cpu_time::add(SLEEP_NS);
         // A program that waits by the clock continues to do so.

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicI32, Ordering};
 
 use libc::{c_int, c_uint, itimerval, timespec, timeval, useconds_t};
-use quorate_preload_protocol::timers::{Action, Reply, TimerId};
+use quorate_preload_protocol::timers::{TimerAction, TimerReply, TimerId};
 
 use crate::processes::environment::run_dir;
 use crate::support::errno::fail;
@@ -14,7 +14,7 @@ use crate::timers::timer_requests::{Setting, atomically, request};
 
 const SECOND: u64 = 1_000_000_000;
 
-fn set(value: u64, interval: u64) -> Option<Reply> {
+fn set(value: u64, interval: u64) -> Option<TimerReply> {
     let before = Setting {
         value,
         interval,
@@ -57,9 +57,9 @@ fn nanoseconds_of(time: timeval) -> Option<u64> {
 /// # Safety
 ///
 /// `setting` is null or valid.
-unsafe fn write_setting(reply: Reply, setting: *mut itimerval) -> c_int {
+unsafe fn write_setting(reply: TimerReply, setting: *mut itimerval) -> c_int {
     // A running timer has at least a microsecond left.
-    let rest = reply.rest.max(if reply.rest > 0 { 1000 } else { 0 });
+    let rest = reply.remaining.max(if reply.remaining > 0 { 1000 } else { 0 });
     let [it_value, it_interval] = [rest, reply.interval].map(|time| timeval_of(timespec_of(time)));
     if !setting.is_null() {
         // SAFETY: by the contract.
@@ -77,7 +77,7 @@ interpose! {
     missing 0;
 
     fn alarm(seconds: c_uint) -> c_uint {
-        let rest = set(u64::from(seconds) * SECOND, 0)?.rest;
+        let rest = set(u64::from(seconds) * SECOND, 0)?.remaining;
         // Rounded as Linux does: an alarm that is running has at least one second left.
         let rounded = rest.saturating_add(SECOND / 2) / SECOND;
         Some(rounded.max(u64::from(rest > 0)) as c_uint)
@@ -85,7 +85,7 @@ interpose! {
 
     fn ualarm(value: useconds_t, interval: useconds_t) -> useconds_t {
         let [value, interval] = [value, interval].map(|time| nanoseconds_of(timeval { tv_sec: 0, tv_usec: time.into() }));
-        Some((set(value?, interval?)?.rest / 1000) as useconds_t)
+        Some((set(value?, interval?)?.remaining / 1000) as useconds_t)
     }
 }
 
@@ -106,6 +106,6 @@ interpose! {
     fn getitimer(which: c_int, now: *mut itimerval) -> c_int {
         (which == libc::ITIMER_REAL as c_int && !now.is_null()).then_some(())?;
         // SAFETY: the caller's own argument.
-        Some(unsafe { write_setting(request(TimerId::Alarm, Action::Get)?, now) })
+        Some(unsafe { write_setting(request(TimerId::Alarm, TimerAction::Get)?, now) })
     }
 }

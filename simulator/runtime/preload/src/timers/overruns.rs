@@ -7,7 +7,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use libc::{c_int, c_void, siginfo_t, signalfd_siginfo, sigset_t};
-use quorate_preload_protocol::timers::{Action, Reply, TimerId};
+use quorate_preload_protocol::timers::{TimerAction, TimerReply, TimerId};
 
 use crate::processes::signals::sigaction;
 use crate::support::errno::fail;
@@ -56,14 +56,14 @@ pub(crate) fn watch(signal: c_int) {
 }
 
 /// The overruns as the kernel returns them.
-pub(crate) fn count(reply: Reply) -> c_int {
+pub(crate) fn count(reply: TimerReply) -> c_int {
     c_int::try_from(reply.overrun).unwrap_or(c_int::MAX)
 }
 
 /// The overruns of a signal that the program has received, if it is from a timer of the simulation.
 fn received(signal: c_int, code: c_int, timer: u32) -> Option<c_int> {
     (is_watched(signal) && code == libc::SI_TIMER).then_some(())?;
-    request(TimerId::Posix(timer), Action::Received).map(count)
+    request(TimerId::Posix(timer), TimerAction::Received).map(count)
 }
 
 /// Completes what a function has written that returned `signal`, and returns that.

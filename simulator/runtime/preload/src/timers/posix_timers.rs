@@ -5,7 +5,7 @@
 use std::sync::atomic::{AtomicI32, Ordering};
 
 use libc::{c_int, clockid_t, itimerspec, sigevent, timer_t};
-use quorate_preload_protocol::timers::{Action, Notification, Request, TimerId};
+use quorate_preload_protocol::timers::{TimerAction, Notification, TimerRequest, TimerId};
 
 use crate::support::fd::close;
 use crate::support::errno::fail;
@@ -70,7 +70,7 @@ pub(crate) unsafe fn created(clock: clockid_t, event: *const sigevent, id: timer
     let notification = notification(unsafe { event.as_ref() }, id)?;
     request(
         timer(id),
-        Action::Create {
+        TimerAction::Create {
             is_date,
             notification,
         },
@@ -114,20 +114,20 @@ pub(crate) unsafe fn set(
 ///
 /// As for the C library's function.
 pub(crate) unsafe fn get(id: timer_t, now: *mut itimerspec) -> Option<c_int> {
-    let reply = request(timer(id), Action::Get).filter(|_| !now.is_null())?;
+    let reply = request(timer(id), TimerAction::Get).filter(|_| !now.is_null())?;
     // SAFETY: the caller's own argument.
     Some(unsafe { write_setting(reply, now) })
 }
 
 /// `timer_getoverrun`.
 pub(crate) fn overrun(id: timer_t) -> Option<c_int> {
-    request(timer(id), Action::Get).map(overruns::count)
+    request(timer(id), TimerAction::Get).map(overruns::count)
 }
 
 /// The part of `timer_delete` that precedes the kernel's.
 pub(crate) fn delete(id: timer_t) {
     if Clock::current().is_some() {
-        timer_thread::exclusively(|| request(timer(id), Action::Delete));
+        timer_thread::exclusively(|| request(timer(id), TimerAction::Delete));
     }
 }
 
@@ -137,7 +137,7 @@ pub(crate) fn during_exec<R>(exec: impl FnOnce() -> R) -> R {
     let clock = (owner != 0 && owner == own_process())
         .then(Clock::current)
         .flatten();
-    let announce = |clock| atomically(|| open(clock, |_| Request(TimerId::Alarm, Action::Exec)));
+    let announce = |clock| atomically(|| open(clock, |_| TimerRequest(TimerId::Alarm, TimerAction::Exec)));
     let connection = clock.and_then(announce);
     let result = exec();
     if let Some((socket, _)) = connection {

@@ -4,7 +4,7 @@ use std::mem::MaybeUninit;
 
 use libc::{c_int, itimerspec};
 use quorate_preload_protocol::NEVER;
-use quorate_preload_protocol::timers::{Action, LEN, Reply, Request, TimerId};
+use quorate_preload_protocol::timers::{Expiry, TimerAction, LEN, TimerReply, TimerRequest, TimerId};
 
 use crate::processes::environment;
 use crate::scheduling::{connection, turns};
@@ -39,13 +39,13 @@ pub(crate) fn atomically<R>(act: impl FnOnce() -> R) -> R {
 }
 
 /// Sends the request for a new connection, and returns that with the reply. Call it [`atomically`].
-pub(crate) fn open(clock: Clock, request: impl FnOnce(c_int) -> Request) -> Option<(c_int, Reply)> {
+pub(crate) fn open(clock: Clock, request: impl FnOnce(c_int) -> TimerRequest) -> Option<(c_int, TimerReply)> {
     let socket = connection::open(clock)?;
     let reply = exchange::<LEN>(socket, &request(socket).to_bytes());
     if reply.is_none() {
         close(socket);
     }
-    Some((socket, Reply::from_bytes(&reply?)?))
+    Some((socket, TimerReply::from_bytes(&reply?)?))
 }
 
 /// Sends a request, and returns the reply if that has the expected size. Call it [`atomically`].
@@ -73,10 +73,10 @@ pub(crate) fn exchange<const N: usize>(socket: c_int, request: &[u8]) -> Option<
 }
 
 /// The reply to a request; `None` in real time, and if the timer is the kernel's.
-pub(crate) fn request(timer: TimerId, action: Action) -> Option<Reply> {
+pub(crate) fn request(timer: TimerId, action: TimerAction) -> Option<TimerReply> {
     let clock = Clock::regained()?;
     atomically(|| {
-        let (socket, reply) = open(clock, |_| Request(timer, action))?;
+        let (socket, reply) = open(clock, |_| TimerRequest(timer, action))?;
         close(socket);
         Some(reply)
     })
@@ -120,9 +120,9 @@ impl Setting {
     }
 
     /// Sets a timer of the simulation, and returns its previous state.
-    pub(crate) fn apply(self, timer: TimerId) -> Option<Reply> {
+    pub(crate) fn apply(self, timer: TimerId) -> Option<TimerReply> {
         let clock = Clock::current()?;
-        let set = Action::Set {
+        let expiry = Expiry {
             deadline: self.deadline(clock, Epoch::Boot),
             date_deadline: self.deadline(clock, Epoch::Unix),
             interval: self.interval,
@@ -131,9 +131,9 @@ impl Setting {
             } else {
                 0
             },
-            cancels: self.cancels,
+            cancel_on_set: self.cancels.into(),
         };
-        request(timer, set)
+        request(timer, TimerAction::Set(expiry))
     }
 
     /// For a timer of the kernel, the absolute setting that is as far away as this one is in virtual time. `None` if it
@@ -156,9 +156,9 @@ impl Setting {
 /// # Safety
 ///
 /// `setting` is null or valid.
-pub(crate) unsafe fn write_setting(reply: Reply, setting: *mut itimerspec) -> c_int {
+pub(crate) unsafe fn write_setting(reply: TimerReply, setting: *mut itimerspec) -> c_int {
     if !setting.is_null() {
-        let (it_value, it_interval) = (timespec_of(reply.rest), timespec_of(reply.interval));
+        let (it_value, it_interval) = (timespec_of(reply.remaining), timespec_of(reply.interval));
         // SAFETY: by the contract.
         unsafe {
             setting.write(itimerspec {

@@ -8,7 +8,7 @@ use std::mem::MaybeUninit;
 use std::sync::atomic::{AtomicI32, Ordering};
 
 use libc::{c_int, itimerspec, siginfo_t, timer_t};
-use quorate_preload_protocol::timers::{Action, Notification, TimerId};
+use quorate_preload_protocol::timers::{TimerAction, Notification, TimerId};
 
 use crate::support::kernel::yield_processor;
 use crate::time::clock::timespec_of;
@@ -106,7 +106,7 @@ extern "C" fn relay(_: *mut c_void) -> *mut c_void {
             let id: timer_t = info.si_value().sival_ptr;
             // The simulation does not know a timer that has been deleted.
             exclusively(|| {
-                request(TimerId::Posix(id.addr() as u32), Action::Get).and_then(|_| expire(id))
+                request(TimerId::Posix(id.addr() as u32), TimerAction::Get).and_then(|_| expire(id))
             });
         }
     }

@@ -5,7 +5,7 @@
 //! `read` adds those that followed it.
 
 use libc::{c_int, c_void, clockid_t, itimerspec, socklen_t};
-use quorate_preload_protocol::timers::{Action, Notification, Request, TimerId};
+use quorate_preload_protocol::timers::{TimerAction, Notification, TimerRequest, TimerId};
 
 use crate::support::fd::inode;
 use crate::sockets::socket_timeouts::option;
@@ -35,13 +35,13 @@ fn timer(fd: c_int) -> Option<TimerId> {
 ///
 /// The buffer has 8 bytes.
 pub(crate) unsafe fn after_read(fd: c_int, buffer: *mut c_void) -> bool {
-    let Some(reply) = timer(fd).and_then(|timer| request(timer, Action::Received)) else {
+    let Some(reply) = timer(fd).and_then(|timer| request(timer, TimerAction::Received)) else {
         return true;
     };
     let count = buffer.cast::<u64>();
     // SAFETY: by the contract.
     unsafe { count.write_unaligned(count.read_unaligned().saturating_add(reply.overrun)) };
-    !reply.is_cancelled
+    reply.cancelled == 0
 }
 
 interpose! {
@@ -50,8 +50,8 @@ interpose! {
     fn timerfd_create(clock_id: clockid_t, flags: c_int) -> c_int {
         let is_known = flags & !(libc::TFD_CLOEXEC | libc::TFD_NONBLOCK) == 0;
         let (clock, epoch) = (Clock::current()?, Epoch::of(clock_id).filter(|_| is_known)?);
-        let create = Action::Create { is_date: epoch == Epoch::Unix, notification: Notification::default() };
-        let (socket, _) = atomically(|| open(clock, |socket| Request(id(socket), create)))?;
+        let create = TimerAction::Create { is_date: epoch == Epoch::Unix, notification: Notification::default() };
+        let (socket, _) = atomically(|| open(clock, |socket| TimerRequest(id(socket), create)))?;
         let mark = MARK;
         // SAFETY: a local variable of this size.
         unsafe {
@@ -74,7 +74,7 @@ interpose! {
         };
         let before = atomically(|| {
             let before = setting.apply(timer)?;
-            if before.is_queued {
+            if before.queued != 0 {
                 // SAFETY: an empty buffer, for which the message is discarded.
                 unsafe { libc::recv(fd, std::ptr::null_mut(), 0, libc::MSG_DONTWAIT) };
             }
@@ -82,14 +82,14 @@ interpose! {
         });
         Some(match before {
             None => fail(libc::EIO),
-            Some(before) if before.is_cancelled && setting.cancels && setting.value != 0 => fail(libc::ECANCELED),
+            Some(before) if before.cancelled != 0 && setting.cancels && setting.value != 0 => fail(libc::ECANCELED),
             // SAFETY: the caller's own argument.
             Some(before) => unsafe { write_setting(before, old) },
         })
     }
 
     fn timerfd_gettime(fd: c_int, now: *mut itimerspec) -> c_int {
-        let reply = request(timer(fd)?, Action::Get);
+        let reply = request(timer(fd)?, TimerAction::Get);
         // SAFETY: the caller's own argument.
         Some(unsafe { write_setting(reply.unwrap_or_default(), now) })
     }

@@ -4,7 +4,7 @@
 //! program sees neither the additional entry nor, after a signal, a change.
 
 use libc::{c_int, c_short, nfds_t, pollfd, sigset_t, size_t, timespec};
-use quorate_preload_protocol::waits::{Kind, hint};
+use quorate_preload_protocol::waits::{WaitKind, hint};
 
 use crate::limits::{polling, refusals};
 use crate::scheduling::wait::{Wait, count_of, poll_real_raw, readable};
@@ -54,7 +54,7 @@ pub(crate) unsafe fn wait_of<'a>(
         mask: unsafe { mask.as_ref() },
         ..Wait::new(
             clock,
-            Kind::Polling,
+            WaitKind::Polling,
             call,
             if timeout == 0 {
                 0

@@ -3,7 +3,7 @@
 use libc::{
     c_char, c_int, c_uint, c_void, clockid_t, mqd_t, pthread_t, sembuf, size_t, ssize_t, timespec,
 };
-use quorate_preload_protocol::waits::Kind;
+use quorate_preload_protocol::waits::WaitKind;
 
 use crate::locking::timed_waits::{self, Object, time_until};
 use crate::scheduling::wait::Wait;
@@ -27,7 +27,7 @@ unsafe fn wait_for(
     // SAFETY: by the contract.
     let deadline = clock.after(unsafe { nanoseconds_at(timeout) }?);
     let replace = |error, from, to| if error == from { to } else { error };
-    let wait = Wait::new(clock, Kind::Sliced, call, deadline);
+    let wait = Wait::new(clock, WaitKind::Sliced, call, deadline);
     let error = timed_waits::wait(wait, Object::Other, Epoch::Boot, |until| {
         replace(
             attempt(&time_until(Epoch::Boot, until)),

@@ -1,7 +1,7 @@
 //! `sleep`, `nanosleep` and their variants.
 
 use libc::{c_int, c_uint, clockid_t, timespec, useconds_t};
-use quorate_preload_protocol::waits::Kind;
+use quorate_preload_protocol::waits::WaitKind;
 
 use crate::scheduling::wait::Wait;
 use crate::support::errno::{fail, result_of};
@@ -11,7 +11,7 @@ use crate::time::clock::{Clock, Epoch, nanoseconds_at, timespec_of};
 
 /// Sleeps until a deadline, or a signal: returns 0 or `EINTR`.
 pub(crate) fn sleep_until(clock: Clock, deadline: u64) -> c_int {
-    sleep_in(Wait::new(clock, Kind::Parked, "sleep", deadline))
+    sleep_in(Wait::new(clock, WaitKind::Parked, "sleep", deadline))
 }
 
 fn sleep_in(wait: Wait<'_>) -> c_int {

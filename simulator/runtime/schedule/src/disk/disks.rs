@@ -6,7 +6,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use quorate_preload_protocol::disks::{Action, Request, UNAFFECTED, Use};
+use quorate_preload_protocol::disks::{DiskAction, DiskRequest, UNAFFECTED, FileUse};
 use quorate_preload_protocol::programs::{FILES, NODE_PREFIX, NOT_PRELOADED, Obstacle};
 use quorate_random::Rng;
 
@@ -41,7 +41,7 @@ pub struct Disks {
     /// Present while power cuts lose writes.
     all: Option<BTreeMap<u32, Disk>>,
     /// The syncs that wait for [`Self::begin_syncs`], with their processes.
-    deferred: Vec<(u32, Request)>,
+    deferred: Vec<(u32, DiskRequest)>,
     now: u64,
     /// For each node: the number of its power cuts, its last error once a call has met that, and when a call last failed.
     cuts: BTreeMap<u32, u64>,
@@ -83,22 +83,23 @@ impl Disks {
     }
 
     /// Handles the message of a process, and returns the reply if it has one.
-    pub fn handle(&mut self, process: u32, Request(node, action): Request) -> Option<u64> {
+    pub fn handle(&mut self, process: u32, request: DiskRequest) -> Option<u64> {
+        let DiskRequest { node, action } = request;
         match action {
-            Action::Asks((device, number), usage) => {
+            DiskAction::WillUse((device, number), usage) => {
                 return Some(self.fail(node, Some(device), &[number], usage));
             }
-            Action::AsksMapping(range) => {
+            DiskAction::WillSyncMapping(range) => {
                 let inodes = mapped_inodes(process, range).unwrap_or_default();
-                return Some(self.fail(node, None, &inodes, Use::Sync));
+                return Some(self.fail(node, None, &inodes, FileUse::Sync));
             }
-            Action::Syncs(..) | Action::SyncsMapping(..) | Action::SyncsAll(_) => {
+            DiskAction::Syncs { .. } | DiskAction::SyncsMapping { .. } | DiskAction::SyncsAll { .. } => {
                 self.syncs.push(node);
-                self.deferred.push((process, Request(node, action)));
+                self.deferred.push((process, request));
             }
-            _ => self.apply(process, Request(node, action)),
+            _ => self.apply(process, request),
         }
-        matches!(action, Action::Replaces(..)).then_some(0)
+        matches!(action, DiskAction::WillReplace { .. }).then_some(0)
     }
 
     /// Begins the requested syncs. The caller has passed on all messages so far: a change that another thread has made before
@@ -109,20 +110,20 @@ impl Disks {
         }
     }
 
-    fn apply(&mut self, process: u32, Request(node, action): Request) {
+    fn apply(&mut self, process: u32, DiskRequest { node, action }: DiskRequest) {
         self.on(node, |disk| {
             match action {
-                Action::Changed(file, change) => disk.change(file, change),
-                Action::Replaces(file, start, end) => disk.save(file, start..end)?,
-                Action::Syncs(file, end) => disk.sync(file, end)?,
-                Action::SyncsAll(end) => disk.sync_all(end)?,
-                Action::SyncsMapping(range, end) => match mapped_inodes(process, range) {
-                    Some(inodes) => disk.sync_numbers(&inodes, end)?,
-                    None => disk.sync_all(end)?,
+                DiskAction::Changed(file, change) => disk.change(file, change),
+                DiskAction::WillReplace { file, start, end } => disk.save(file, start..end)?,
+                DiskAction::Syncs { file, until } => disk.sync(file, until)?,
+                DiskAction::SyncsAll { until } => disk.sync_all(until)?,
+                DiskAction::SyncsMapping { range, until } => match mapped_inodes(process, range) {
+                    Some(inodes) => disk.sync_numbers(&inodes, until)?,
+                    None => disk.sync_all(until)?,
                 },
-                Action::Hides(file, syncs) => disk.hide_syncs(file, syncs)?,
-                Action::FindsEmpty(file) => disk.find_empty(file),
-                Action::Asks(..) | Action::AsksMapping(_) => {}
+                DiskAction::HidesSyncs(file, syncs) => disk.hide_syncs(file, syncs)?,
+                DiskAction::FindsEmpty(file) => disk.find_empty(file),
+                DiskAction::WillUse(..) | DiskAction::WillSyncMapping(_) => {}
             }
             Ok(())
         });
@@ -197,7 +198,7 @@ impl Disks {
     }
 
     /// The reply to a program that is about to use a file while its node's disk fails.
-    fn fail(&mut self, node: u32, device: Option<u64>, numbers: &[u64], usage: Use) -> u64 {
+    fn fail(&mut self, node: u32, device: Option<u64>, numbers: &[u64], usage: FileUse) -> u64 {
         let disk = match self.errors.remove(&node) {
             Some(disk) => Ok(disk),
             None => self
@@ -218,8 +219,8 @@ impl Disks {
             return 0;
         }
         let size = match usage {
-            Use::Write(start, end) => end.saturating_sub(start),
-            Use::WholeWrite(..) | Use::Sync => 0,
+            FileUse::Write { start, end } => end.saturating_sub(start),
+            FileUse::WholeWrite { .. } | FileUse::Sync => 0,
         };
         let mut rng = stream(self.seed ^ self.now, &path);
         let part = (size > 1 && rng.one_in(2)).then(|| (1 + rng.below(size - 1), size));

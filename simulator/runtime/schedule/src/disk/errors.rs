@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::PathBuf;
 
-use quorate_preload_protocol::disks::{FileId, Use};
+use quorate_preload_protocol::disks::{FileId, FileUse};
 
 use super::extents;
 use super::inode::Kind;
@@ -42,7 +42,7 @@ impl FailingDisk {
         &mut self,
         device: Option<u64>,
         numbers: &[u64],
-        usage: Use,
+        usage: FileUse,
     ) -> io::Result<Option<Hit>> {
         self.tree.read_changes()?;
         let devices = device.map_or_else(|| self.tree.devices.clone(), |device| [device].into());
@@ -56,14 +56,14 @@ impl FailingDisk {
         };
         let succeeds = match usage {
             _ if !self.is_full || inode.kind != Kind::File => false,
-            Use::Write(start, end) | Use::WholeWrite(start, end) => {
+            FileUse::Write { start, end } | FileUse::WholeWrite { start, end } => {
                 extents::has_space(&inode.open_to_read()?, start..end)?
             }
-            Use::Sync if device.is_none() => {
+            FileUse::Sync if device.is_none() => {
                 extents::has_space(&inode.open_to_read()?, 0..inode.metadata()?.len())?
             }
             // A file system may find out only now that earlier writes have no space, unless that was reserved.
-            Use::Sync => match self.last_calls.get(&inode.id) {
+            FileUse::Sync => match self.last_calls.get(&inode.id) {
                 Some(has_succeeded) => *has_succeeded,
                 None => extents::reserved_end(&inode.open_to_read()?)? > 0,
             },

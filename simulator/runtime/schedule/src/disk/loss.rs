@@ -86,13 +86,13 @@ impl Lengths {
         };
         for &(serial, change) in changes {
             match change {
-                Change::Overwrote(..) => {}
-                Change::Extended(_, end) => lengths.had.push(end),
-                Change::Resized(from, to) if to > from && serial > committed => {
+                Change::Overwrote { .. } => {}
+                Change::Extended { end, .. } => lengths.had.push(end),
+                Change::Resized { from, to } if to > from && serial > committed => {
                     lengths.had.push(to);
                     lengths.leaps.push(from + 1..to);
                 }
-                Change::Resized(_, to) => {
+                Change::Resized { to, .. } => {
                     lengths = Self {
                         in_place: lengths.in_place.min(to),
                         least: to.min(new),
@@ -233,7 +233,7 @@ mod tests {
     fn growth_by_ftruncate_is_never_torn() {
         let expected = [(0, 0), (512, 488), (1000, 0)];
         assert_eq!(
-            results(0, 1000, &[Resized(0, 1000), Overwrote(0, 1000)]),
+            results(0, 1000, &[Resized { from: 0, to: 1000 }, Overwrote { start: 0, end: 1000 }]),
             expected
         );
     }
@@ -245,7 +245,7 @@ mod tests {
             results(
                 0,
                 1100,
-                &[Extended(0, 100), Extended(100, 700), Extended(700, 1100)]
+                &[Extended { start: 0, end: 100 }, Extended { start: 100, end: 700 }, Extended { start: 700, end: 1100 }]
             ),
             expected
         );
@@ -255,7 +255,7 @@ mod tests {
     fn overwritten_file_is_torn_only_at_sectors() {
         let expected = [(0, 1000), (512, 488), (1000, 0)];
         assert_eq!(
-            results(1000, 1000, &[Overwrote(0, 100), Overwrote(100, 1000)]),
+            results(1000, 1000, &[Overwrote { start: 0, end: 100 }, Overwrote { start: 100, end: 1000 }]),
             expected
         );
     }
@@ -267,7 +267,7 @@ mod tests {
             results(
                 1000,
                 1000,
-                &[Overwrote(0, 7), Resized(1000, 0), Extended(0, 1000)]
+                &[Overwrote { start: 0, end: 7 }, Resized { from: 1000, to: 0 }, Extended { start: 0, end: 1000 }]
             ),
             expected
         );

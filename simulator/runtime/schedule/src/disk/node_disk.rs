@@ -68,7 +68,7 @@ impl Disk {
     pub(crate) fn change(&mut self, id: FileId, change: Change) {
         if let Some(file) = self.tree.inode(id) {
             file.history.borrow_mut().add_change(self.serial, change);
-        } else if let Change::Resized(_, 0) = change {
+        } else if let Change::Resized { to: 0, .. } = change {
             self.find_empty(id);
         } else if let Some(history) = self.unnamed.get_mut(&id) {
             history.add_change(self.serial, change);

@@ -11,7 +11,7 @@ use std::io;
 use std::os::fd::{AsFd as _, BorrowedFd, OwnedFd};
 use std::sync::Arc;
 
-use quorate_preload_protocol::timers::{Action, Notification, Reply, Request, TimerId};
+use quorate_preload_protocol::timers::{TimerAction, Notification, TimerReply, TimerRequest, TimerId};
 use quorate_random::Rng;
 use rustix::event::epoll::{self, CreateFlags};
 use rustix::net::{RecvFlags, SendFlags, recv, send};
@@ -83,15 +83,15 @@ impl Timers {
         &mut self,
         connection: OwnedFd,
         process: u32,
-        request: Request,
+        request: TimerRequest,
         now: u64,
     ) -> io::Result<()> {
         // Remove stale timers first, because pids and timer ids are reused.
         self.remove_ended()?;
-        let (connection, Request(id, action)) = (Arc::new(connection), request);
+        let (connection, TimerRequest(id, action)) = (Arc::new(connection), request);
         let name = name(process, id);
         match action {
-            Action::Create { notification, .. } => {
+            TimerAction::Create { notification, .. } => {
                 self.create(&connection, process, id, notification)
             }
             _ if id == TimerId::Alarm && !self.table.contains(name) => {
@@ -112,13 +112,13 @@ impl Timers {
             return Ok(());
         };
         match (id, action) {
-            (TimerId::Descriptor(_), Action::Create { .. }) => {
+            (TimerId::Descriptor(_), TimerAction::Create { .. }) => {
                 self.watch(&connection, process, Role::Descriptor(name))?
             }
-            (_, Action::Exec) => self.watch(&connection, process, Role::Exec)?,
-            (_, Action::Delete) => drop(self.table.remove(name)),
+            (_, TimerAction::Exec) => self.watch(&connection, process, Role::Exec)?,
+            (_, TimerAction::Delete) => drop(self.table.remove(name)),
             // Another timer may have been waiting to send the signal that was just received.
-            (_, Action::Received) => drop(self.table.refresh(now)),
+            (_, TimerAction::Received) => drop(self.table.refresh(now)),
             _ => {}
         }
         let _ = send(&connection, &reply.to_bytes(), SendFlags::NOSIGNAL);
@@ -227,28 +227,25 @@ impl Timers {
     }
 }
 
-fn perform(timer: &mut Timer, action: Action, now: u64) -> Reply {
+fn perform(timer: &mut Timer, action: TimerAction, now: u64) -> TimerReply {
     timer.refresh(now);
     let before = timer.reply(now);
     match action {
-        Action::Create { is_date, .. } => timer.is_date = is_date,
-        Action::Set {
-            deadline,
-            date_deadline,
-            interval,
-            node,
-            cancels,
-        } => {
+        TimerAction::Create { is_date, .. } => timer.is_date = is_date,
+        TimerAction::Set(expiry) => {
             let deadline = if timer.is_date {
-                date_deadline
+                expiry.date_deadline
             } else {
-                deadline
+                expiry.deadline
             };
-            timer.date = (timer.is_date && node != 0).then_some(Date { node, cancels });
-            timer.set(now, deadline, interval);
+            timer.date = (timer.is_date && expiry.node != 0).then_some(Date {
+                node: expiry.node,
+                cancels: expiry.cancel_on_set != 0,
+            });
+            timer.set(now, deadline, expiry.interval);
         }
-        Action::Received => return timer.acknowledge(now),
-        Action::Get | Action::Delete | Action::Exec => {}
+        TimerAction::Received => return timer.acknowledge(now),
+        TimerAction::Get | TimerAction::Delete | TimerAction::Exec => {}
     }
     before
 }

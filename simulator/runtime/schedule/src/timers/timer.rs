@@ -8,7 +8,7 @@ use std::os::fd::{AsFd as _, OwnedFd};
 use std::sync::Arc;
 
 use quorate_preload_protocol::NEVER;
-use quorate_preload_protocol::timers::{Notification, Reply, TimerId};
+use quorate_preload_protocol::timers::{Notification, TimerReply, TimerId};
 use rustix::net::{SendFlags, send};
 use rustix::process::Signal;
 
@@ -127,8 +127,8 @@ impl Timer {
         })
     }
 
-    pub(super) fn reply(&self, now: u64) -> Reply {
-        let rest = match now.checked_sub(self.deadline) {
+    pub(super) fn reply(&self, now: u64) -> TimerReply {
+        let remaining = match now.checked_sub(self.deadline) {
             _ if self.deadline == NEVER => 0,
             None => self.deadline - now,
             Some(_) if self.next_deadline().is_some() => 1,
@@ -136,13 +136,13 @@ impl Timer {
                 .checked_rem(self.interval)
                 .map_or(0, |part| self.interval - part),
         };
-        Reply {
-            rest,
+        TimerReply {
+            remaining,
             interval: self.interval,
             overrun: self.overrun,
-            signal: self.notification.signal,
-            is_queued: self.is_queued,
-            is_cancelled: self.is_cancelled,
+            signal: self.notification.signal.into(),
+            queued: self.is_queued.into(),
+            cancelled: self.is_cancelled.into(),
         }
     }
 
@@ -200,7 +200,7 @@ impl Timer {
 
     /// Records that the program has received the timer's last expiration, and returns the reply
     /// with the overrun count.
-    pub(super) fn acknowledge(&mut self, now: u64) -> Reply {
+    pub(super) fn acknowledge(&mut self, now: u64) -> TimerReply {
         // Trust the program's report even if the signal is still pending, because another timer may
         // have sent the same signal.
         if self.is_queued && !self.is_descriptor() {

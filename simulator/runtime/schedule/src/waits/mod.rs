@@ -14,7 +14,7 @@ use std::ops::Range;
 use std::os::fd::OwnedFd;
 use std::time::Duration;
 
-use quorate_preload_protocol::waits::{Kind, Reply, Request};
+use quorate_preload_protocol::waits::{WaitKind, WaitReply, WaitRequest};
 use quorate_preload_protocol::{NEVER, NO_TURNS};
 use rustix::net::{SendFlags, send};
 
@@ -86,14 +86,14 @@ struct Waiter {
     fd: OwnedFd,
     id: ThreadId,
     /// The last wait that the thread announced.
-    wait: Request,
+    wait: WaitRequest,
     phase: Phase,
     position: Option<Position>,
     /// The thread's random number stream in a seeded run, assigned when the thread is first
     /// scheduled.
     stream: Option<Stream>,
     /// The last reply sent to the thread, kept in case the thread asks for it again.
-    reply: Reply,
+    reply: WaitReply,
     /// The sequence number of the thread's last wait for which a descriptor became ready. The
     /// readiness can be seen before the wait's announcement arrives.
     ready_for: u64,
@@ -115,7 +115,7 @@ pub(crate) struct Waits {
     ready: BTreeSet<WaitId>,
     /// The woken threads that run without a virtual delay, such as the threads of a check command.
     urgent: VecDeque<WaitId>,
-    /// The threads that must [retry](Kind::Retrying) a call to learn that their wait is over, each
+    /// The threads that must [retry](WaitKind::Retrying) a call to learn that their wait is over, each
     /// with whether anything has happened since its last attempt.
     retrying: BTreeMap<WaitId, bool>,
     /// The one thread that the seeded schedule currently allows to run.
@@ -131,7 +131,7 @@ pub(crate) struct Waits {
     /// The processes in which two threads have sent on one libcpg handle at once. The value is the
     /// process's node and name, or `None` once reported.
     concurrent: BTreeMap<u32, Option<String>>,
-    /// The node and name of a process that [resumed without permission](Kind::RanOutOfTurn) from
+    /// The node and name of a process that [resumed without permission](WaitKind::RanOutOfTurn) from
     /// the scheduler, until the user is warned.
     pub(crate) out_of_turn: Option<String>,
     /// The log of what programs have done, for comparing two runs; `None` while logging is off.
@@ -184,7 +184,7 @@ impl Waits {
         id: WaitId,
         fd: OwnedFd,
         process: u32,
-        first: &Request,
+        first: &WaitRequest,
         page: &Page,
     ) {
         let thread = match first.thread {
@@ -198,14 +198,14 @@ impl Waits {
         let waiter = Waiter {
             fd,
             id: ThreadId { process, thread },
-            wait: Request {
+            wait: WaitRequest {
                 number: 0,
                 ..*first
             },
             phase: Phase::Running,
             position: None,
             stream: None,
-            reply: Reply::default(),
+            reply: WaitReply::default(),
             ready_for: 0,
             was_silent: false,
         };
@@ -237,7 +237,7 @@ impl Waits {
     }
 
     /// Handles a thread's message to the simulation, such as the start or the end of a wait.
-    pub(crate) fn handle(&mut self, id: WaitId, request: &Request, page: &Page) {
+    pub(crate) fn handle(&mut self, id: WaitId, request: &WaitRequest, page: &Page) {
         let Some(waiter) = self.waiters.get_mut(&id) else {
             return;
         };
@@ -248,41 +248,41 @@ impl Waits {
             request.number == waiter.wait.number,
         );
         match request.kind {
-            Kind::Wake if phase == Phase::Waiting => self.end(id),
-            Kind::Woken if is_present && phase == Phase::Waiting => self.end(id),
-            Kind::Woken if is_present && phase == Phase::Ready => {}
+            WaitKind::Wake if phase == Phase::Waiting => self.end(id),
+            WaitKind::Woken if is_present && phase == Phase::Waiting => self.end(id),
+            WaitKind::Woken if is_present && phase == Phase::Ready => {}
             // A signal handler reported the wake-up before the thread had announced the wait.
-            Kind::Woken if is_new => self.begin(
+            WaitKind::Woken if is_new => self.begin(
                 id,
-                &Request {
-                    kind: Kind::Turn,
+                &WaitRequest {
+                    kind: WaitKind::Turn,
                     ..*request
                 },
                 page,
             ),
-            Kind::Woken => reply(
+            WaitKind::Woken => reply(
                 &waiter.fd,
-                &Reply {
+                &WaitReply {
                     number: request.number,
                     ..waiter.reply
                 },
             ),
-            Kind::Left if is_present => self.set_phase(id, Phase::Running),
-            Kind::SendsConcurrently => {
+            WaitKind::Left if is_present => self.set_phase(id, Phase::Running),
+            WaitKind::SendsConcurrently => {
                 _ = self
                     .concurrent
                     .entry(process)
                     .or_insert_with(|| Some(process::title(process)))
             }
-            Kind::RanOutOfTurn => self.out_of_turn = Some(process::title(process)),
-            Kind::Signals => self.suspects.are_all = true,
-            Kind::Wake | Kind::Left | Kind::Watches => {}
+            WaitKind::RanOutOfTurn => self.out_of_turn = Some(process::title(process)),
+            WaitKind::Signals => self.suspects.are_all = true,
+            WaitKind::Wake | WaitKind::Left | WaitKind::Watches => {}
             _ if is_new => self.begin(id, request, page),
             _ => {}
         }
     }
 
-    fn begin(&mut self, id: WaitId, wait: &Request, page: &Page) {
+    fn begin(&mut self, id: WaitId, wait: &WaitRequest, page: &Page) {
         self.set_phase(id, Phase::Waiting);
         let Some(waiter) = self.waiters.get_mut(&id) else {
             return;
@@ -311,11 +311,11 @@ impl Waits {
             }
         }
         match wait.kind {
-            Kind::Turn | Kind::Yield | Kind::Stall => self.end(id),
-            Kind::Parked if is_ready => self.end(id),
-            Kind::Polling => _ = self.polling.insert(id, ThreadId { process, thread }),
-            Kind::Retrying => _ = self.retrying.insert(id, false),
-            Kind::Busy => *self.busy_waits.entry(process).or_default() += 1,
+            WaitKind::Turn | WaitKind::Yield | WaitKind::Stall => self.end(id),
+            WaitKind::Parked if is_ready => self.end(id),
+            WaitKind::Polling => _ = self.polling.insert(id, ThreadId { process, thread }),
+            WaitKind::Retrying => _ = self.retrying.insert(id, false),
+            WaitKind::Busy => *self.busy_waits.entry(process).or_default() += 1,
             _ => {}
         }
     }
@@ -364,7 +364,7 @@ impl Waits {
         let is_in_slice = self
             .waiters
             .get(&id)
-            .is_some_and(|it| it.wait.kind == Kind::Sliced);
+            .is_some_and(|it| it.wait.kind == WaitKind::Sliced);
         self.set_phase(
             id,
             if is_in_slice {
@@ -374,17 +374,17 @@ impl Waits {
             },
         );
         if let Some(waiter) = self.waiters.get_mut(&id) {
-            waiter.reply = Reply {
+            waiter.reply = WaitReply {
                 number: waiter.wait.number,
                 turn,
-                points: plan.stall_point,
+                stall_point: plan.stall_point,
                 cpu_time: plan.cpu_time,
             };
             reply(&waiter.fd, &waiter.reply);
         }
     }
 
-    /// Marks all threads that wait by [retrying](Kind::Retrying) a call as due for another attempt.
+    /// Marks all threads that wait by [retrying](WaitKind::Retrying) a call as due for another attempt.
     fn something_happened(&mut self) {
         self.retrying.values_mut().for_each(|is_due| *is_due = true);
     }
@@ -454,7 +454,7 @@ impl Waits {
     /// start running.
     pub(crate) fn awaits_first_turn(&self, process: u32) -> bool {
         let first = self.waiter_of(ThreadId::main_of(process));
-        first.is_some_and(|it| it.wait.number == 1 && it.wait.kind == Kind::Turn)
+        first.is_some_and(|it| it.wait.number == 1 && it.wait.kind == WaitKind::Turn)
             && process::threads(process).len() == 1
     }
 
@@ -481,7 +481,7 @@ impl Waits {
         {
             None | Some((Phase::Running, _)) => Announced::Nothing,
             Some((Phase::Overdue, _)) => Announced::Overdue,
-            Some((Phase::Waiting, Kind::Polling | Kind::Sliced)) => Announced::Watched,
+            Some((Phase::Waiting, WaitKind::Polling | WaitKind::Sliced)) => Announced::Watched,
             Some(_) => Announced::Parked,
         }
     }
@@ -492,7 +492,7 @@ impl Waits {
         let call = wait.call.name();
         Some(match (phase, wait.kind, wait.deadline) {
             (Phase::Running, ..) => return None,
-            (Phase::Ready, Kind::Stall, _) => format!("stalls in {call}"),
+            (Phase::Ready, WaitKind::Stall, _) => format!("stalls in {call}"),
             (Phase::Ready, ..) => format!("waits for its turn after {call}"),
             (.., NEVER) => format!("waits in {call}"),
             _ => format!(
@@ -537,6 +537,6 @@ impl Waits {
 
 /// Sends a reply to a waiting thread. Errors are ignored, because they mean that the thread has
 /// exited.
-fn reply(connection: &OwnedFd, reply: &Reply) {
+fn reply(connection: &OwnedFd, reply: &WaitReply) {
     let _ = send(connection, &reply.to_bytes(), SendFlags::NOSIGNAL);
 }
