@@ -7,8 +7,8 @@ use crate::files::disk::{Disk, StoredFile};
 use crate::files::{truncate, open, syncs, writes};
 use crate::limits::{cluster_file, host_guard};
 use crate::locking::{futex, locks};
-use crate::processes::exec::completed;
-use crate::processes::not_preloaded::examine;
+use crate::processes::exec::with_child_env;
+use crate::processes::not_preloaded::check_program;
 use crate::processes::{broker, exec, signals, hostname, threads};
 use crate::randomness::random;
 use crate::support::errno::{fail, result_of};
@@ -48,11 +48,11 @@ pub(crate) unsafe extern "C-unwind" fn syscall(
     let result = unsafe {
         futex::call(number, arguments)
             .or_else(|| host_guard::refuse_system_call(number, arguments).map(c_long::from))
-            .or_else(|| of_process(number, arguments, kernel))
-            .or_else(|| of_posix_timer(number, arguments, kernel))
-            .or_else(|| of_time(number, arguments))
-            .or_else(|| of_descriptor(number, arguments, kernel))
-            .or_else(|| of_disk(number, arguments))
+            .or_else(|| process_call(number, arguments, kernel))
+            .or_else(|| posix_timer_call(number, arguments, kernel))
+            .or_else(|| time_call(number, arguments))
+            .or_else(|| descriptor_call(number, arguments, kernel))
+            .or_else(|| disk_call(number, arguments))
     };
     result.unwrap_or_else(|| kernel(arguments))
 }
@@ -62,7 +62,7 @@ pub(crate) unsafe extern "C-unwind" fn syscall(
 /// # Safety
 ///
 /// As for the system call.
-unsafe fn of_process(
+unsafe fn process_call(
     number: c_long,
     arguments: [usize; 6],
     kernel: impl Fn([usize; 6]) -> c_long,
@@ -73,10 +73,10 @@ unsafe fn of_process(
         match number {
             libc::SYS_execve => call!(exec::execve(a, b, c)),
             libc::SYS_execveat => {
-                examine(a as c_int, b as *const _);
+                check_program(a as c_int, b as *const _);
                 let start =
                     |envp| posix_timers::during_exec(|| kernel([a, b, c, envp as usize, e, f]));
-                completed(d as *const _, start).unwrap_or_else(|| fail(libc::ENOMEM).into())
+                with_child_env(d as *const _, start).unwrap_or_else(|| fail(libc::ENOMEM).into())
             }
             // A fork: one of the two is the flags, and the other a null stack.
             libc::SYS_clone if (a | b) & libc::CLONE_VM as usize == 0 => {
@@ -114,7 +114,7 @@ unsafe fn of_process(
 /// # Safety
 ///
 /// As for the system call.
-unsafe fn of_posix_timer(
+unsafe fn posix_timer_call(
     number: c_long,
     arguments: [usize; 6],
     kernel: impl Fn([usize; 6]) -> c_long,
@@ -149,7 +149,7 @@ unsafe fn of_posix_timer(
 }
 
 /// The calls that close or replace descriptors.
-fn of_descriptor(
+fn descriptor_call(
     number: c_long,
     [a, b, c, ..]: [usize; 6],
     kernel: impl Fn([usize; 6]) -> c_long,
@@ -172,7 +172,7 @@ fn of_descriptor(
 /// # Safety
 ///
 /// As for the system call.
-unsafe fn of_disk(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
+unsafe fn disk_call(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
     let [a, b, c, d, _, f] = arguments;
     let may_write = |flags: usize| {
         flags as c_int & libc::O_ACCMODE != libc::O_RDONLY && Disk::current().is_some()
@@ -224,7 +224,7 @@ unsafe fn of_disk(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
 /// # Safety
 ///
 /// As for the system call.
-unsafe fn of_time(number: c_long, [a, b, c, d, e, f]: [usize; 6]) -> Option<c_long> {
+unsafe fn time_call(number: c_long, [a, b, c, d, e, f]: [usize; 6]) -> Option<c_long> {
     // In real time the kernel gets the call: the C library may be too old to have the function.
     macro_rules! virtual_call {
         ($($call:tt)*) => {{

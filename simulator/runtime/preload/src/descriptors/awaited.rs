@@ -9,16 +9,16 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst};
 use libc::c_int;
 
 use crate::descriptors::private::copy_high;
-use crate::scheduling::connection::Slot;
-use crate::scheduling::poller::{Descriptors, MOST};
+use crate::scheduling::connection::ThreadSlot;
+use crate::scheduling::poller::{Descriptors, MAX_FDS};
 use crate::support::fd::close;
 use crate::support::cleanup::with_cleanup;
 
 /// The descriptors of one thread. They form a stack, because a signal handler may wait during another wait.
-pub(crate) struct Awaited {
+pub(crate) struct AwaitedFds {
     count: AtomicUsize,
     /// The program's number in the lower half. The upper half has the copy, or 0.
-    entries: [AtomicU64; MOST + 8],
+    entries: [AtomicU64; MAX_FDS + 8],
 }
 
 const NUMBER: u64 = u32::MAX as u64;
@@ -27,11 +27,11 @@ fn copy_in(entry: u64) -> Option<c_int> {
     (entry > NUMBER).then_some((entry >> 32) as c_int)
 }
 
-impl Awaited {
+impl AwaitedFds {
     pub(crate) const fn new() -> Self {
         Self {
             count: AtomicUsize::new(0),
-            entries: [const { AtomicU64::new(0) }; MOST + 8],
+            entries: [const { AtomicU64::new(0) }; MAX_FDS + 8],
         }
     }
 
@@ -64,7 +64,7 @@ impl Awaited {
     }
 
     /// Copies each file whose present descriptor `is_closing`. Returns whether there was one.
-    pub(crate) fn rescue(&self, is_closing: impl Fn(c_int) -> bool) -> bool {
+    pub(crate) fn duplicate(&self, is_closing: impl Fn(c_int) -> bool) -> bool {
         let mut has_copied = false;
         for entry in self.used() {
             let old = entry.load(SeqCst);
@@ -83,7 +83,7 @@ impl Awaited {
 
 /// Returns to the program's numbers, as the kernel does when it restarts a call after a signal handler.
 pub(crate) fn restart() {
-    let entries = Slot::own().into_iter().flat_map(|slot| slot.awaited.used());
+    let entries = ThreadSlot::own().into_iter().flat_map(|slot| slot.awaited.used());
     entries
         .filter_map(|entry| copy_in(entry.fetch_and(NUMBER, SeqCst)))
         .for_each(close);
@@ -92,9 +92,9 @@ pub(crate) fn restart() {
 /// Calls `act`, during which other threads cannot close the files of these descriptors.
 pub(crate) fn holding_all<R>(all: Descriptors<'_>, act: impl FnOnce() -> R) -> R {
     extern "C-unwind" fn release(count: *mut c_void) {
-        Slot::own().inspect(|slot| slot.awaited.truncate(count.addr()));
+        ThreadSlot::own().inspect(|slot| slot.awaited.truncate(count.addr()));
     }
-    let Some(Slot { awaited, .. }) = Slot::own() else {
+    let Some(ThreadSlot { awaited, .. }) = ThreadSlot::own() else {
         return act();
     };
     with_cleanup(
@@ -109,7 +109,7 @@ pub(crate) fn holding_all<R>(all: Descriptors<'_>, act: impl FnOnce() -> R) -> R
 
 /// The same for one descriptor. `act` gets a function that returns the present descriptor of its file.
 pub(crate) fn holding<R>(fd: c_int, act: impl FnOnce(&dyn Fn() -> c_int) -> R) -> R {
-    let entry = Slot::own().and_then(|slot| slot.awaited.entries.get(slot.awaited.used().len()));
+    let entry = ThreadSlot::own().and_then(|slot| slot.awaited.entries.get(slot.awaited.used().len()));
     let present = || {
         entry
             .and_then(|entry| copy_in(entry.load(SeqCst)))

@@ -18,7 +18,7 @@ pub(crate) fn before_closing(first: c_int, last: c_int) {
             |fd| (first..=last).contains(&fd) && slot.is_of_sibling() && !is_private(fd);
         keeping_errno(|| {
             // Without turns, the waiter polls the old number by itself.
-            if slot.awaited.rescue(is_closing) && !turns::are_taken() {
+            if slot.awaited.duplicate(is_closing) && !turns::are_enabled() {
                 slot.wake();
             }
         });

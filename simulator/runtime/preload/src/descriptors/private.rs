@@ -21,7 +21,7 @@ const FIRST: c_int = 960;
 static LOWEST: AtomicI32 = AtomicI32::new(FIRST);
 
 /// The descriptors that belong to no thread.
-static OF_PROCESS: [&Private; 4] = [
+static OF_PROCESS: [&PrivateFd; 4] = [
     &broker::CONNECTION,
     &REPORTS.kept,
     &ADDRESSES.kept,
@@ -29,14 +29,14 @@ static OF_PROCESS: [&Private; 4] = [
 ];
 
 /// A private socket or file.
-pub(crate) struct Private {
+pub(crate) struct PrivateFd {
     /// The inode in the upper half, and the descriptor in the lower one.
     socket: AtomicU64,
     /// The process that has opened it.
     owner: AtomicI32,
 }
 
-impl Private {
+impl PrivateFd {
     pub(crate) const fn new() -> Self {
         Self {
             socket: AtomicU64::new(0),
@@ -105,7 +105,7 @@ pub(crate) fn is_private(fd: c_int) -> bool {
 pub(crate) fn next(mut first: c_int) -> Option<c_int> {
     loop {
         let of_threads = slots().iter().flat_map(|slot| slot.numbers());
-        let all = of_threads.chain(OF_PROCESS.map(Private::number));
+        let all = of_threads.chain(OF_PROCESS.map(PrivateFd::number));
         let lowest = all.filter(|fd| *fd >= first).min()?;
         if is_private(lowest) {
             return Some(lowest);

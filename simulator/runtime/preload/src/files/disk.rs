@@ -144,7 +144,7 @@ impl StoredFile {
         self.disk.tell(DiskAction::Changed(self.id, change));
     }
 
-    pub(crate) fn hide(self, syncs: HiddenSyncs) {
+    pub(crate) fn hide_syncs(self, syncs: HiddenSyncs) {
         self.disk.tell(DiskAction::HidesSyncs(self.id, syncs));
     }
 

@@ -34,7 +34,7 @@ pub(crate) fn after_opening(fd: c_int, flags: c_int) -> c_int {
             file.disk.tell(DiskAction::FindsEmpty(file.id));
         }
         if flags & libc::O_DSYNC != 0 {
-            file.hide(HiddenSyncs::OfUnreportedWrites);
+            file.hide_syncs(HiddenSyncs::OfUnreportedWrites);
         }
     }
     fd
@@ -45,7 +45,7 @@ pub(crate) fn after_opening(fd: c_int, flags: c_int) -> c_int {
 /// # Safety
 ///
 /// `path` is a string if the descriptor is valid.
-unsafe fn opened(path: *const c_char, fd: c_int) -> c_int {
+unsafe fn replace_proc_file(path: *const c_char, fd: c_int) -> c_int {
     // Opening a FIFO blocks.
     turns::resume();
     // SAFETY: by the contract.
@@ -54,15 +54,15 @@ unsafe fn opened(path: *const c_char, fd: c_int) -> c_int {
         Some(b"/proc/loadavg") => write_load,
         _ => return fd,
     };
-    let (reason, mut text) = (errno(), Text::new([0; 128]));
+    let (reason, mut text) = (errno(), ProcText::new([0; 128]));
     without_cancellation(|| write(fd, &mut text).map(|()| replace(fd, &text)));
     set_errno(reason);
     fd
 }
 
-type Text = std::io::Cursor<[u8; 128]>;
+type ProcText = std::io::Cursor<[u8; 128]>;
 
-fn write_uptime(fd: c_int, text: &mut Text) -> Option<()> {
+fn write_uptime(fd: c_int, text: &mut ProcText) -> Option<()> {
     let (now, mut actual) = (clock_gettime::read(Epoch::Boot)?, [0_u8; 64]);
     // SAFETY: a local variable of this size.
     let size = unsafe { libc::pread(fd, actual.as_mut_ptr().cast(), actual.len(), 0) };
@@ -75,7 +75,7 @@ fn write_uptime(fd: c_int, text: &mut Text) -> Option<()> {
     text.write_all(idle).ok()
 }
 
-fn write_load(_: c_int, text: &mut Text) -> Option<()> {
+fn write_load(_: c_int, text: &mut ProcText) -> Option<()> {
     let load = turns::clock()?.load();
     (0..3)
         .try_for_each(|_| write!(text, "{}.{:02} ", load / 100, load % 100))
@@ -84,7 +84,7 @@ fn write_load(_: c_int, text: &mut Text) -> Option<()> {
     text.write_all(b"1/1 1\n").ok()
 }
 
-fn replace(fd: c_int, text: &Text) {
+fn replace(fd: c_int, text: &ProcText) {
     // SAFETY: the name is terminated, and the text has this size.
     unsafe {
         let file = libc::memfd_create(c"proc".as_ptr(), libc::MFD_CLOEXEC);
@@ -118,7 +118,7 @@ macro_rules! interpose_opens {
                 }
                 before_opening(directory, path, flags);
                 // SAFETY: the caller's own arguments.
-                let fd = unsafe { opened(path, $name::original()?($($dir,)? path, flags $(, $mode)?)) };
+                let fd = unsafe { replace_proc_file(path, $name::original()?($($dir,)? path, flags $(, $mode)?)) };
                 Some(after_opening(fd, flags))
             })*
         }
@@ -184,7 +184,7 @@ interpose! {
             before_opening(libc::AT_FDCWD, path, flags);
             let stream = fopen::original()?(path, mode);
             if !stream.is_null() {
-                random::after_fopen(opened(path, libc::fileno(stream)), stream);
+                random::after_fopen(replace_proc_file(path, libc::fileno(stream)), stream);
                 after_opening(libc::fileno(stream), flags);
             }
             Some(stream)

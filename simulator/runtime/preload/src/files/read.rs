@@ -80,7 +80,7 @@ fn read_by(fd: c_int, original: impl Fn(c_int) -> ssize_t) -> ssize_t {
 /// # Safety
 ///
 /// The buffer is valid.
-unsafe fn completed(fd: c_int, buffer: iovec, result: ssize_t) -> ssize_t {
+unsafe fn after_read(fd: c_int, buffer: iovec, result: ssize_t) -> ssize_t {
     let Ok(size @ 1..) = usize::try_from(result).map(|size| size.min(buffer.iov_len)) else {
         return result;
     };
@@ -106,7 +106,7 @@ interpose! {
         // SAFETY: the caller's own arguments.
         unsafe {
             let timed = (size > 0).then(|| transfer_parts(Direction::Receive, fd, &part, 1)).flatten();
-            Some(timed.unwrap_or_else(|| completed(fd, part, read_by(fd, |fd| original(fd, buffer, size)))))
+            Some(timed.unwrap_or_else(|| after_read(fd, part, read_by(fd, |fd| original(fd, buffer, size)))))
         }
     }
 
@@ -122,7 +122,7 @@ interpose! {
         // SAFETY: the caller's own arguments; there is a first part if bytes were read.
         unsafe {
             transfer_parts(Direction::Receive, fd, parts, count).or_else(|| match read_by(fd, |fd| original(fd, parts, count)) {
-                result @ 1.. => Some(completed(fd, *parts, result)),
+                result @ 1.. => Some(after_read(fd, *parts, result)),
                 result => Some(result),
             })
         }

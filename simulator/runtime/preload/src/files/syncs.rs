@@ -20,8 +20,8 @@ fn sync_file(call: &'static str, fd: c_int, original: impl FnOnce() -> c_int) ->
 }
 
 /// Spares a file that is going to be synced in the background. Returns `None`, so that the original is called.
-fn spare<R>(fd: c_int) -> Option<R> {
-    StoredFile::of(fd)?.hide(HiddenSyncs::OfAll);
+fn hide_syncs<R>(fd: c_int) -> Option<R> {
+    StoredFile::of(fd)?.hide_syncs(HiddenSyncs::OfAll);
     None
 }
 
@@ -50,7 +50,7 @@ pub(crate) unsafe fn after_submitting(requests: *const *const IoRequest, count: 
         let request = unsafe { &**requests.add(at) };
         let flags = (request.key_and_flags >> 32) as c_int;
         if SYNCS.contains(&request.operation) || flags & (libc::RWF_SYNC | libc::RWF_DSYNC) != 0 {
-            spare::<()>(request.fd);
+            hide_syncs::<()>(request.fd);
         }
     }
 }
@@ -69,9 +69,9 @@ pub(crate) fn is_synchronous(fd: c_int) -> bool {
 /// A shell without this library may have opened the streams of a program with `O_SYNC`.
 #[used]
 #[unsafe(link_section = ".init_array")]
-static EXAMINE_STREAMS: extern "C" fn() = examine_streams;
+static REPORT_STREAMS: extern "C" fn() = report_streams;
 
-extern "C" fn examine_streams() {
+extern "C" fn report_streams() {
     for fd in [libc::STDOUT_FILENO, libc::STDERR_FILENO] {
         if Disk::current().is_some() && is_synchronous(fd) {
             after_opening(fd, libc::O_DSYNC);
@@ -123,7 +123,7 @@ interpose! {
 
     fn aio_fsync(operation: c_int, request: *mut aiocb) -> c_int {
         // SAFETY: the caller's own argument.
-        spare(unsafe { request.as_ref() }?.aio_fildes)
+        hide_syncs(unsafe { request.as_ref() }?.aio_fildes)
     }
 
     fn aio_fsync64(operation: c_int, request: *mut aiocb) -> c_int {

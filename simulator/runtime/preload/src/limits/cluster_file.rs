@@ -5,7 +5,7 @@ use std::fmt;
 use libc::{c_int, c_ulong};
 use quorate_preload_protocol::{programs, reports};
 
-use crate::descriptors::private::Private;
+use crate::descriptors::private::PrivateFd;
 use crate::processes::environment::{any_run_dir, run_dir};
 use crate::sockets::node_socket::open_in_cluster;
 use crate::support::fd::{close, status};
@@ -22,7 +22,7 @@ pub(super) static DEBTS: ClusterFile = ClusterFile::new(programs::DEBTS, 0);
 pub(crate) struct ClusterFile {
     name: &'static str,
     flags: c_int,
-    pub(crate) kept: Private,
+    pub(crate) kept: PrivateFd,
 }
 
 impl ClusterFile {
@@ -30,7 +30,7 @@ impl ClusterFile {
         Self {
             name,
             flags: flags | libc::O_RDWR,
-            kept: Private::new(),
+            kept: PrivateFd::new(),
         }
     }
 

@@ -13,7 +13,7 @@ use crate::processes::environment::{FIRST_PROCESS, is_check};
 use crate::processes::first_process;
 
 /// Signals that a thread's own instructions raise. If one arrives during a wait, another thread has sent it.
-pub(crate) const SYNCHRONOUS: [c_int; 7] = [
+pub(crate) const CRASH_SIGNALS: [c_int; 7] = [
     libc::SIGSEGV,
     libc::SIGBUS,
     libc::SIGFPE,
@@ -45,7 +45,7 @@ pub(crate) fn of_self(info: &siginfo_t) {
 
 /// Reports a child whose status from `wait` shows a crash.
 pub(crate) fn of_child(process: pid_t, status: c_int) {
-    let is_crash = libc::WIFSIGNALED(status) && SYNCHRONOUS.contains(&libc::WTERMSIG(status));
+    let is_crash = libc::WIFSIGNALED(status) && CRASH_SIGNALS.contains(&libc::WTERMSIG(status));
     if is_crash && FIRST_PROCESS.get().is_some() && !is_check() {
         report(Fact::Crash {
             process,
@@ -58,7 +58,7 @@ pub(crate) fn of_child(process: pid_t, status: c_int) {
 
 /// Reports a signal to other processes, if it would look like their crash.
 pub(crate) fn before_sending(receiver: pid_t, signal: c_int) {
-    if SYNCHRONOUS.contains(&signal) && receiver as u32 != std::process::id() {
+    if CRASH_SIGNALS.contains(&signal) && receiver as u32 != std::process::id() {
         report(Fact::Sent {
             process: receiver.max(0),
             signal,

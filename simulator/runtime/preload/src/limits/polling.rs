@@ -19,7 +19,7 @@ use crate::time::clock::Clock;
 const MILLISECOND: u64 = 1_000_000;
 
 /// A wait takes more real time than a call, so debts are paid in multiples of this time.
-const INSTALMENT: u64 = 10 * MILLISECOND;
+const WAIT_GRANULARITY: u64 = 10 * MILLISECOND;
 
 /// The price of a call in nanoseconds. Each cost is several times the real time of the call, so that
 /// loops on several nodes still keep up with the wall clock.
@@ -85,7 +85,7 @@ pub(crate) fn charge_connection() {
 /// machine, and the scheduler recognizes the loop by its CPU time instead.
 pub(super) fn charge_refused_multicast() {
     static PAID_OFF: AtomicU64 = AtomicU64::new(0);
-    if turns::are_taken() {
+    if turns::are_enabled() {
         charge_process(REFUSED_MULTICAST, &PAID_OFF);
     }
 }
@@ -114,7 +114,7 @@ fn charge(price: Price, update: impl Fn(&dyn Fn(u64) -> u64) -> Option<u64>) {
     let paid_off = update(&|before| before.max(now).saturating_add(price.cost));
     let due = paid_off.unwrap_or(0).saturating_sub(price.allowance);
     if due > now && !clock.has_ended() {
-        pay_until(clock, due.next_multiple_of(INSTALMENT));
+        pay_until(clock, due.next_multiple_of(WAIT_GRANULARITY));
         if clock.is_manual() && clock.now() == now {
             // The test has stopped time, so each further wait would only slow the program down.
             update(&|_| now);

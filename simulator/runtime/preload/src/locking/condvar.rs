@@ -50,7 +50,7 @@ unsafe fn park(
     let shared = unsafe { SharedCondition::of(condition) }.map(|it| (it, it.first_count()));
     let kind = match shared {
         None => WaitKind::Parked,
-        Some(_) if turns::are_taken() => WaitKind::Retrying,
+        Some(_) if turns::are_enabled() => WaitKind::Retrying,
         Some(_) => WaitKind::Sliced,
     };
     let wait = Wait { kind, ..wait }.uninterruptible();

@@ -70,13 +70,13 @@ unsafe fn take<L: Lock>(
     // SAFETY: by the contract.
     let object = match unsafe { L::is_private(lock) } {
         // Without turns, the original wait for a condition unlocks a mutex unseen.
-        Some(true) if turns::are_taken() => Object::Private(lock.addr()),
+        Some(true) if turns::are_enabled() => Object::Private(lock.addr()),
         Some(_) => Object::Shared(lock.addr()),
         None => Object::Other,
     };
     let attempt = |until: &timespec| {
         // SAFETY: by the contract.
-        if turns::are_taken() && unsafe { access.is_overtaking(lock) } {
+        if turns::are_enabled() && unsafe { access.is_overtaking(lock) } {
             return libc::ETIMEDOUT;
         }
         attempt(until)
@@ -123,7 +123,7 @@ pub(crate) unsafe fn unlock_mutex(mutex: *mut pthread_mutex_t) -> Option<c_int> 
 }
 
 /// The result of a function that does not wait. A loop around it waits nevertheless.
-pub(crate) fn tried(call: &'static str, attempt: impl FnOnce() -> c_int) -> Option<c_int> {
+pub(crate) fn try_once(call: &'static str, attempt: impl FnOnce() -> c_int) -> Option<c_int> {
     let (clock, result) = (turns::may_stall(call)?, attempt());
     if result != 0 {
         busy_wait::count(clock);
@@ -140,7 +140,7 @@ macro_rules! interpose_locks {
             fn $try(lock: *mut $type) -> c_int {
                 let original = $try::original()?;
                 // SAFETY: the caller's own argument.
-                tried(stringify!($try), || unsafe { if Access::$access.is_overtaking(lock) { libc::EBUSY } else { original(lock) } })
+                try_once(stringify!($try), || unsafe { if Access::$access.is_overtaking(lock) { libc::EBUSY } else { original(lock) } })
             }
 
             $(fn $untimed(lock: *mut $type) -> c_int {
@@ -220,7 +220,7 @@ interpose! {
     }
 
     fn sched_yield() -> c_int {
-        if !turns::are_taken() {
+        if !turns::are_enabled() {
             return busy_wait::skips_yield(Clock::current()?).then_some(0);
         }
         turns::clock()?;

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst, fence};
 
 use libc::{c_int, timespec};
 
-use crate::scheduling::connection::{Slot, slots};
+use crate::scheduling::connection::{ThreadSlot, slots};
 use crate::scheduling::wait::Wait;
 use crate::support::cleanup::with_cleanup;
 use crate::support::errno::{errno, set_errno};
@@ -25,7 +25,7 @@ pub(crate) fn until<R>(
     mut attempt: impl FnMut(bool) -> Option<R>,
     mut block: impl FnMut(c_int, Option<timespec>) -> c_int,
 ) -> Result<R, c_int> {
-    let Some(slot) = Slot::own() else {
+    let Some(slot) = ThreadSlot::own() else {
         return wait.until(|| attempt(true), block);
     };
     let is_woken = || slot.address.load(SeqCst) != address;
@@ -51,7 +51,7 @@ pub(crate) fn until<R>(
 
 /// A wake-up that no attempt has seen goes to the next thread.
 extern "C-unwind" fn leave(address: *mut c_void) {
-    let is_woken = Slot::own().is_some_and(|slot| slot.address.swap(0, SeqCst) != address as usize);
+    let is_woken = ThreadSlot::own().is_some_and(|slot| slot.address.swap(0, SeqCst) != address as usize);
     PARKED.fetch_sub(1, SeqCst);
     if is_woken {
         wake(address as usize, 1);

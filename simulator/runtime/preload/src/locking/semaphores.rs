@@ -2,7 +2,7 @@
 
 use libc::{c_int, clockid_t, sem_t, timespec};
 
-use crate::locking::locks::{field, tried};
+use crate::locking::locks::{field, try_once};
 use crate::locking::timed_waits::{self, Object};
 use crate::locking::parking;
 use crate::scheduling::turns;
@@ -45,7 +45,7 @@ interpose! {
     fn sem_trywait(semaphore: *mut sem_t) -> c_int {
         let original = sem_trywait::original()?;
         // SAFETY: the caller's own argument.
-        tried("sem_trywait", || unsafe { original(semaphore) })
+        try_once("sem_trywait", || unsafe { original(semaphore) })
     }
 
     fn sem_timedwait(semaphore: *mut sem_t, until: *const timespec) -> c_int {

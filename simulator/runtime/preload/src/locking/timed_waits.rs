@@ -69,7 +69,7 @@ pub(crate) fn wait(
     let result_by = |time: &timespec| Some(attempt(time)).filter(|error| *error != libc::ETIMEDOUT);
     let kind = match object {
         Object::Private(_) => WaitKind::Parked,
-        _ if turns::are_taken() => WaitKind::Retrying,
+        _ if turns::are_enabled() => WaitKind::Retrying,
         _ => WaitKind::Sliced,
     };
     let wait = Wait { kind, ..wait };

@@ -9,7 +9,7 @@ use libc::c_int;
 
 use crate::locking::locks::field;
 use crate::locking::parking;
-use crate::scheduling::connection::{Slot, slots};
+use crate::scheduling::connection::{ThreadSlot, slots};
 use crate::support::cleanup::with_cleanup;
 
 /// The fields `__cur_writer` and `__flags` of a `pthread_rwlock_t`.
@@ -47,7 +47,7 @@ impl Access {
     /// As for [`Self::is_overtaking`].
     pub(super) unsafe fn queued<L>(self, lock: *mut L, wait: impl FnOnce() -> c_int) -> c_int {
         extern "C-unwind" fn leave(lock: *mut c_void) {
-            Slot::own().inspect(|slot| slot.wanted_lock.store(0, SeqCst));
+            ThreadSlot::own().inspect(|slot| slot.wanted_lock.store(0, SeqCst));
             // The writer may have given up.
             parking::wake(lock.addr(), usize::MAX);
         }
@@ -55,7 +55,7 @@ impl Access {
         if self != Self::Write || unsafe { field(lock, FLAGS) } != PREFERS_WRITERS {
             return wait();
         }
-        Slot::own().inspect(|slot| slot.wanted_lock.store(lock.addr(), SeqCst));
+        ThreadSlot::own().inspect(|slot| slot.wanted_lock.store(lock.addr(), SeqCst));
         with_cleanup(leave, lock.cast(), wait)
     }
 }

@@ -6,7 +6,7 @@
 use libc::{c_char, c_int, uid_t};
 use quorate_preload_protocol::BROKER;
 
-use crate::descriptors::private::Private;
+use crate::descriptors::private::PrivateFd;
 use crate::scheduling::connection;
 use crate::support::fd::{close, send_with_descriptor};
 use crate::support::errno::{errno, fail, set_errno};
@@ -16,7 +16,7 @@ use crate::time::clock::Clock;
 
 const KIND: c_int = libc::SOCK_SEQPACKET | libc::SOCK_CLOEXEC;
 
-pub(crate) static CONNECTION: Private = Private::new();
+pub(crate) static CONNECTION: PrivateFd = PrivateFd::new();
 
 /// Opens the connection if there is none. Keeps `errno`, and returns `None` so that the original is called.
 pub(crate) fn prepare() -> Option<c_int> {

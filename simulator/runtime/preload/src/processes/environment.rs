@@ -269,7 +269,7 @@ unsafe fn missing<'a>(envp: Strings, extra: Extra<'a>) -> [Option<Variable<'a>>;
 /// # Safety
 ///
 /// As for [`strings`].
-pub(crate) unsafe fn completed<R>(
+pub(crate) unsafe fn with_variables<R>(
     envp: Strings,
     extra: Extra<'_>,
     start: impl FnOnce(Strings) -> R,
@@ -320,7 +320,7 @@ pub(crate) fn restore(extra: Extra<'_>) {
     // SAFETY: the environment of the process; each string is copied before the scratch memory ends. The new entries are
     // the last ones, so the old list is not read after it has changed.
     unsafe {
-        completed(own, extra, |envp| {
+        with_variables(own, extra, |envp| {
             let added = missing(own, extra).into_iter().flatten().count();
             let entries = strings(envp);
             for entry in entries.clone().skip(entries.count() - added) {

@@ -7,7 +7,7 @@ use quorate_preload_protocol::waits::WaitKind;
 
 use crate::processes::varargs::with_list;
 use crate::processes::environment::{self, Strings, current};
-use crate::processes::not_preloaded::{examine, examine_in_path};
+use crate::processes::not_preloaded::{check_program, check_in_path};
 use crate::processes::own_cluster;
 use crate::randomness::random_stream;
 use crate::scheduling::turns;
@@ -33,16 +33,16 @@ fn spawned<R>(call: &'static str, result: R) -> R {
 /// # Safety
 ///
 /// `envp` is null or a list of strings.
-pub(crate) unsafe fn completed<R>(envp: Strings, start: impl FnOnce(Strings) -> R) -> Option<R> {
+pub(crate) unsafe fn with_child_env<R>(envp: Strings, start: impl FnOnce(Strings) -> R) -> Option<R> {
     // SAFETY: by the contract.
-    random_stream::with_variable(|stream| unsafe { environment::completed(envp, stream, start) })
+    random_stream::with_variable(|stream| unsafe { environment::with_variables(envp, stream, start) })
 }
 
 /// Calls an original function with the completed environment as its last argument, or its last but one.
 macro_rules! start {
     ($original:ident($($argument:expr),*; $envp:expr $(, $flags:expr)?), $no_memory:expr) => {{
         let original = $original::original()?;
-        let started = completed($envp, |envp| original($($argument,)* envp $(, $flags)?));
+        let started = with_child_env($envp, |envp| original($($argument,)* envp $(, $flags)?));
         Some(started.unwrap_or_else(|| $no_memory(libc::ENOMEM)))
     }};
 }
@@ -53,8 +53,8 @@ interpose! {
     fn execve(path: *const c_char, argv: Strings, envp: Strings) -> c_int {
         // SAFETY: the caller's own arguments.
         unsafe {
-            examine(libc::AT_FDCWD, path);
-            own_cluster::yield_to_command(path, argv);
+            check_program(libc::AT_FDCWD, path);
+            own_cluster::before_reexec(path, argv);
             during_exec(|| start!(execve(path, argv; envp), fail))
         }
     }
@@ -62,8 +62,8 @@ interpose! {
     fn execvpe(file: *const c_char, argv: Strings, envp: Strings) -> c_int {
         // SAFETY: the caller's own arguments.
         unsafe {
-            examine_in_path(file);
-            own_cluster::yield_to_command(file, argv);
+            check_in_path(file);
+            own_cluster::before_reexec(file, argv);
             during_exec(|| start!(execvpe(file, argv; envp), fail))
         }
     }
@@ -71,7 +71,7 @@ interpose! {
     fn execveat(dir: c_int, path: *const c_char, argv: Strings, envp: Strings, flags: c_int) -> c_int {
         // SAFETY: the caller's own arguments.
         unsafe {
-            examine(dir, path);
+            check_program(dir, path);
             during_exec(|| start!(execveat(dir, path, argv; envp, flags), fail))
         }
     }
@@ -88,7 +88,7 @@ interpose! {
     fn posix_spawn(pid: *mut pid_t, path: *const c_char, actions: *const c_void, attributes: *const c_void, argv: Strings, envp: Strings) -> c_int {
         // SAFETY: the caller's own arguments.
         unsafe {
-            examine(libc::AT_FDCWD, path);
+            check_program(libc::AT_FDCWD, path);
             spawned("posix_spawn", start!(posix_spawn(pid, path, actions, attributes, argv; envp), c_int::from))
         }
     }
@@ -96,7 +96,7 @@ interpose! {
     fn posix_spawnp(pid: *mut pid_t, file: *const c_char, actions: *const c_void, attributes: *const c_void, argv: Strings, envp: Strings) -> c_int {
         // SAFETY: the caller's own arguments.
         unsafe {
-            examine_in_path(file);
+            check_in_path(file);
             spawned("posix_spawnp", start!(posix_spawnp(pid, file, actions, attributes, argv; envp), c_int::from))
         }
     }
@@ -104,7 +104,7 @@ interpose! {
     fn pidfd_spawn(fd: *mut c_int, path: *const c_char, actions: *const c_void, attributes: *const c_void, argv: Strings, envp: Strings) -> c_int {
         // SAFETY: the caller's own arguments.
         unsafe {
-            examine(libc::AT_FDCWD, path);
+            check_program(libc::AT_FDCWD, path);
             spawned("pidfd_spawn", start!(pidfd_spawn(fd, path, actions, attributes, argv; envp), c_int::from))
         }
     }
@@ -112,7 +112,7 @@ interpose! {
     fn pidfd_spawnp(fd: *mut c_int, file: *const c_char, actions: *const c_void, attributes: *const c_void, argv: Strings, envp: Strings) -> c_int {
         // SAFETY: the caller's own arguments.
         unsafe {
-            examine_in_path(file);
+            check_in_path(file);
             spawned("pidfd_spawnp", start!(pidfd_spawnp(fd, file, actions, attributes, argv; envp), c_int::from))
         }
     }

@@ -12,10 +12,10 @@ use crate::support::cleanup::without_cancellation;
 
 #[used]
 #[unsafe(link_section = ".init_array")]
-static EXAMINE_SELF: extern "C" fn() = examine_self;
+static RECORD_IF_GO: extern "C" fn() = record_if_go;
 
 /// Records this program if it is written in Go. It then has Go's build id as a note.
-extern "C" fn examine_self() {
+extern "C" fn record_if_go() {
     unsafe extern "C" fn has_note(
         info: *mut libc::dl_phdr_info,
         _: usize,
@@ -55,7 +55,7 @@ extern "C" fn examine_self() {
 /// # Safety
 ///
 /// `path` is null or a string.
-pub(crate) unsafe fn examine(dir: c_int, path: *const c_char) -> bool {
+pub(crate) unsafe fn check_program(dir: c_int, path: *const c_char) -> bool {
     let (Some(run_dir), false) = (run_dir(), path.is_null()) else {
         return false;
     };
@@ -90,7 +90,7 @@ pub(crate) unsafe fn examine(dir: c_int, path: *const c_char) -> bool {
 /// # Safety
 ///
 /// `file` is null or a string.
-pub(crate) unsafe fn examine_in_path(file: *const c_char) {
+pub(crate) unsafe fn check_in_path(file: *const c_char) {
     if file.is_null() || run_dir().is_none() {
         return;
     }
@@ -98,7 +98,7 @@ pub(crate) unsafe fn examine_in_path(file: *const c_char) {
     unsafe {
         let name = CStr::from_ptr(file).to_bytes_with_nul();
         if name.contains(&b'/') {
-            examine(libc::AT_FDCWD, file);
+            check_program(libc::AT_FDCWD, file);
             return;
         }
         let list = libc::getenv(c"PATH".as_ptr());
@@ -117,7 +117,7 @@ pub(crate) unsafe fn examine_in_path(file: *const c_char) {
             path.iter_mut()
                 .zip(bytes)
                 .for_each(|(to, from)| *to = *from);
-            if fits && examine(libc::AT_FDCWD, path.as_ptr().cast()) {
+            if fits && check_program(libc::AT_FDCWD, path.as_ptr().cast()) {
                 return;
             }
         }

@@ -84,7 +84,7 @@ unsafe extern "C" fn start(count: c_int, arguments: Strings) {
 /// # Safety
 ///
 /// The arguments are those of execve(2).
-pub(super) unsafe fn yield_to_command(path: *const c_char, arguments: Strings) {
+pub(super) unsafe fn before_reexec(path: *const c_char, arguments: Strings) {
     let file_at = |path: *const c_char| {
         // SAFETY: the structure is plain data and writable, and the kernel checks the path.
         unsafe {

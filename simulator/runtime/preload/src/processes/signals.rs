@@ -1,6 +1,6 @@
 //! In turns, a signal handler runs only when its thread is released. That of a periodic timer gets the [overruns].
 //!
-//! The kernel still chooses the thread and keeps the flags and masks. It calls [`run`] in place of the program's handler.
+//! The kernel still chooses the thread and keeps the flags and masks. It calls [`trampoline`] in place of the program's handler.
 
 use std::cell::Cell;
 use std::ffi::c_void;
@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use libc::{c_int, pid_t, pthread_t, sighandler_t, siginfo_t, sigval};
 use quorate_preload_protocol::waits::WaitKind;
 
-use crate::limits::crashes::{self, SYNCHRONOUS};
+use crate::limits::crashes::{self, CRASH_SIGNALS};
 use crate::scheduling::connection::Connection;
 use crate::scheduling::{turns, wait};
 use crate::support::errno::{errno, fail, set_errno};
@@ -22,24 +22,24 @@ static HANDLERS: [AtomicUsize; 65] = [const { AtomicUsize::new(0) }; 65];
 
 /// How many handlers have run in a thread.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Seen {
+pub(crate) struct HandlerCounts {
     all: u32,
     /// Those without `SA_RESTART`.
     pub(crate) interrupting: u32,
 }
 
 thread_local! {
-    static SEEN: Cell<Seen> = const { Cell::new(Seen { all: 0, interrupting: 0 }) };
+    static COUNTS: Cell<HandlerCounts> = const { Cell::new(HandlerCounts { all: 0, interrupting: 0 }) };
 }
 
-pub(crate) fn seen() -> Seen {
-    SEEN.get()
+pub(crate) fn handler_counts() -> HandlerCounts {
+    COUNTS.get()
 }
 
 /// A handler with one parameter ignores the others.
 type Handler = unsafe extern "C-unwind" fn(c_int, *mut siginfo_t, *mut c_void);
 
-unsafe extern "C-unwind" fn run(number: c_int, info: *mut siginfo_t, context: *mut c_void) {
+unsafe extern "C-unwind" fn trampoline(number: c_int, info: *mut siginfo_t, context: *mut c_void) {
     let reason = errno();
     let handler = HANDLERS
         .get(number as usize)
@@ -50,19 +50,19 @@ unsafe extern "C-unwind" fn run(number: c_int, info: *mut siginfo_t, context: *m
         sigaction::original().map(|original| original(number, std::ptr::null(), &mut action));
         action.sa_flags
     };
-    let is_sent = !SYNCHRONOUS.contains(&number) || wait::is_active();
+    let is_sent = !CRASH_SIGNALS.contains(&number) || wait::is_active();
     if let Some(clock) = is_sent.then(turns::clock).flatten() {
         wait::interrupt(clock);
         turns::resume();
-        let Seen { all, interrupting } = SEEN.get();
-        SEEN.set(Seen {
+        let HandlerCounts { all, interrupting } = COUNTS.get();
+        COUNTS.set(HandlerCounts {
             all: all.wrapping_add(1),
             interrupting: interrupting.wrapping_add((flags & libc::SA_RESTART == 0).into()),
         });
     }
     if flags & libc::SA_SIGINFO != 0 {
         // SAFETY: with this flag the kernel has written it.
-        unsafe { overruns::complete(number, info) };
+        unsafe { overruns::fill_in(number, info) };
     }
     set_errno(reason);
     // SAFETY: the program has installed this function as a handler.
@@ -80,11 +80,11 @@ fn replace(
 ) -> Option<sighandler_t> {
     const SIG_HOLD: sighandler_t = 2;
     let (own, saved) = (
-        run as Handler as sighandler_t,
+        trampoline as Handler as sighandler_t,
         HANDLERS.get(number as usize)?,
     );
     let is_function = new > SIG_HOLD && new != libc::SIG_ERR && new != own;
-    let is_replaced = is_function && (overruns::is_watched(number) || turns::are_taken());
+    let is_replaced = is_function && (overruns::is_watched(number) || turns::are_enabled());
     let before = if is_replaced {
         saved.swap(new, Relaxed)
     } else {

@@ -61,7 +61,7 @@ extern "C" fn in_child() {
     random_stream::in_child();
     connection::forget_all();
     cpu_time::restart();
-    debugger::permit();
+    debugger::allow_tracing();
     turns::ask(WaitKind::Turn, "fork");
 }
 

@@ -9,8 +9,8 @@ use libc::c_int;
 use quorate_preload_protocol::waits::{FunctionName, WaitKind, WaitReply, WaitRequest};
 use quorate_preload_protocol::{NEVER, SOCKET};
 
-use crate::descriptors::awaited::Awaited;
-use crate::descriptors::private::Private;
+use crate::descriptors::awaited::AwaitedFds;
+use crate::descriptors::private::PrivateFd;
 use crate::processes::{broker, environment};
 use crate::scheduling::poller::Poller;
 use crate::scheduling::turns;
@@ -22,13 +22,13 @@ use crate::support::kernel::{direct, yield_processor};
 use crate::time::clock::{Clock, kernel_now};
 
 /// What other threads of the process know of a thread.
-pub(crate) struct Slot {
+pub(crate) struct ThreadSlot {
     is_taken: AtomicBool,
-    socket: Private,
+    socket: PrivateFd,
     /// The number by which the thread is polling its socket, or 0.
     polled: AtomicI32,
     pub(crate) poller: Poller,
-    pub(crate) awaited: Awaited,
+    pub(crate) awaited: AwaitedFds,
     /// The object for which it is [parked](crate::locking::parking), or 0, and the order of arrival.
     pub(crate) address: AtomicUsize,
     pub(crate) ticket: AtomicU64,
@@ -37,13 +37,13 @@ pub(crate) struct Slot {
 }
 
 /// Further threads wait in real time.
-static SLOTS: [Slot; 8192] = [const {
-    Slot {
+static SLOTS: [ThreadSlot; 8192] = [const {
+    ThreadSlot {
         is_taken: AtomicBool::new(false),
-        socket: Private::new(),
+        socket: PrivateFd::new(),
         polled: AtomicI32::new(0),
         poller: Poller::new(),
-        awaited: Awaited::new(),
+        awaited: AwaitedFds::new(),
         address: AtomicUsize::new(0),
         ticket: AtomicU64::new(0),
         wanted_lock: AtomicUsize::new(0),
@@ -57,17 +57,17 @@ static USED: AtomicUsize = AtomicUsize::new(0);
 static KEY: AtomicU32 = AtomicU32::new(0);
 
 thread_local! {
-    static OWN: Cell<Option<&'static Slot>> = const { Cell::new(None) };
+    static OWN: Cell<Option<&'static ThreadSlot>> = const { Cell::new(None) };
     /// The process that has connected, and the thread's id for requests. The child of a `vfork` shares them.
     static IDS: Cell<(c_int, u32)> = const { Cell::new((0, 0)) };
 }
 
 /// The slots that may be taken.
-pub(crate) fn slots() -> &'static [Slot] {
+pub(crate) fn slots() -> &'static [ThreadSlot] {
     SLOTS.get(..USED.load(SeqCst)).unwrap_or(&SLOTS)
 }
 
-impl Slot {
+impl ThreadSlot {
     /// The calling thread's.
     pub(crate) fn own() -> Option<&'static Self> {
         OWN.get().or_else(|| {
@@ -112,19 +112,19 @@ impl Slot {
     /// Stops using a descriptor, if it is one of this slot's.
     pub(crate) fn vacate(&'static self, fd: c_int) {
         /// The real time for which the simulation may be stopped.
-        const PATIENCE_NS: u64 = 5_000_000_000;
+        const TIMEOUT_NS: u64 = 5_000_000_000;
 
         if !self.has(fd) || !self.socket.is_of_this_process() {
             return;
         }
-        self.awaited.rescue(|copy| copy == fd);
+        self.awaited.duplicate(|copy| copy == fd);
         // For the present wait, the simulation's copy is enough.
         self.poller.close(Connection(self));
         if self.socket.has(fd) {
             self.socket.renumber();
             // A thread that polls the old number would never wake up. The reply for a past wait makes it poll again.
             Connection(self).tell(WaitKind::Woken, 0);
-            let limit = kernel_now(libc::CLOCK_MONOTONIC) + PATIENCE_NS;
+            let limit = kernel_now(libc::CLOCK_MONOTONIC) + TIMEOUT_NS;
             while self.polled.load(SeqCst) == fd
                 && self.is_of_sibling()
                 && kernel_now(libc::CLOCK_MONOTONIC) < limit
@@ -163,25 +163,25 @@ fn key() -> Option<libc::pthread_key_t> {
 
 /// Closes the connections that the child of a `fork` has inherited.
 pub(crate) fn forget_all() {
-    slots().iter().for_each(Slot::free);
+    slots().iter().for_each(ThreadSlot::free);
     OWN.set(None);
 }
 
 /// Whether the calling thread is the child of a `vfork`, and so shares its variables with a thread that has connected.
-pub(crate) fn is_borrowed() -> bool {
+pub(crate) fn is_vfork_child() -> bool {
     // SAFETY: no arguments.
     IDS.get().0 != unsafe { libc::getpid() }
 }
 
 /// A socket that is readable when there is a reply.
 #[derive(Clone, Copy)]
-pub(crate) struct Connection(&'static Slot);
+pub(crate) struct Connection(&'static ThreadSlot);
 
 impl Connection {
     /// The calling thread's; `None` if it cannot reach the simulation.
     pub(crate) fn own(clock: Clock) -> Option<Self> {
-        let slot = Slot::own().filter(|_| !clock.has_ended())?;
-        if slot.socket.get().is_some() && !is_borrowed() {
+        let slot = ThreadSlot::own().filter(|_| !clock.has_ended())?;
+        if slot.socket.get().is_some() && !is_vfork_child() {
             return Some(Self(slot));
         }
         // SAFETY: no arguments.

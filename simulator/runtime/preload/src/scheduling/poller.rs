@@ -19,7 +19,7 @@ use crate::support::kernel::direct;
 pub(crate) type Descriptors<'a> = &'a dyn Fn(&mut dyn FnMut(c_int, c_short)) -> bool;
 
 /// A thread with more descriptors polls them itself.
-pub(crate) const MOST: usize = 128;
+pub(crate) const MAX_FDS: usize = 128;
 
 /// Whether the process has ever created one.
 static HAS_SIGNALFD: AtomicBool = AtomicBool::new(false);
@@ -63,14 +63,14 @@ impl Poller {
 
     /// Has the simulation end the wait of this number when a descriptor is ready. Returns whether it will.
     pub(crate) fn arm(&self, connection: Connection, number: u64, all: Descriptors<'_>) -> bool {
-        let (mut merged, mut count) = ([(0, 0); MOST + 1], 0);
+        let (mut merged, mut count) = ([(0, 0); MAX_FDS + 1], 0);
         let is_described = all(&mut |fd, events| {
             let known = merged[..count].iter().position(|other| other.0 == fd);
-            let at = known.unwrap_or(count).min(MOST);
+            let at = known.unwrap_or(count).min(MAX_FDS);
             merged[at] = (fd, merged[at].1 | events);
             count = count.max(at + 1);
         });
-        if !is_described || count == 0 || count > MOST || may_await_signalfd() {
+        if !is_described || count == 0 || count > MAX_FDS || may_await_signalfd() {
             return is_described && count == 0;
         }
         let Some(poller) = self.get(connection).or_else(|| self.open(connection)) else {

@@ -23,7 +23,7 @@ use crate::tools::debugger;
 const LONGEST_TURN: u32 = 100_000;
 
 /// Constructors of other libraries run before this is set, and so without turns.
-static ARE_TAKEN: AtomicBool = AtomicBool::new(false);
+static ARE_ENABLED: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
     /// The turn in which the thread was last released.
@@ -40,22 +40,22 @@ thread_local! {
 static START: extern "C" fn() = start;
 
 extern "C" fn start() {
-    debugger::offer();
+    debugger::await_attach();
     if Clock::current().is_some_and(|clock| clock.turn() != NO_TURNS) {
-        ARE_TAKEN.store(true, Relaxed);
+        ARE_ENABLED.store(true, Relaxed);
         ask(WaitKind::Turn, "execve");
     }
 }
 
 /// The clock, if the calling thread runs in turns.
 pub(crate) fn clock() -> Option<Clock> {
-    if !ARE_TAKEN.load(Relaxed) || IS_UNSCHEDULED.get() {
+    if !ARE_ENABLED.load(Relaxed) || IS_UNSCHEDULED.get() {
         return None;
     }
     Clock::current().filter(|clock| !clock.has_ended())
 }
 
-pub(crate) fn are_taken() -> bool {
+pub(crate) fn are_enabled() -> bool {
     clock().is_some()
 }
 
@@ -142,7 +142,7 @@ pub(crate) fn may_stall(call: &'static str) -> Option<Clock> {
 /// turn.
 pub(crate) fn during_exec<R>(exec: impl FnOnce() -> R) -> R {
     let turn = TURN.get();
-    if are_taken() && connection::is_borrowed() {
+    if are_enabled() && connection::is_vfork_child() {
         TURN.set(NO_TURNS);
     }
     let result = exec();

@@ -12,7 +12,7 @@ use quorate_preload_protocol::waits::{FunctionName, WaitKind, WaitRequest, slice
 
 use crate::descriptors::awaited;
 use crate::processes::{environment, signals};
-use crate::scheduling::connection::{Connection, Slot, request};
+use crate::scheduling::connection::{Connection, ThreadSlot, request};
 use crate::scheduling::poller::Descriptors;
 use crate::scheduling::turns;
 use crate::support::cleanup::{with_cleanup, without_cancellation};
@@ -90,7 +90,7 @@ impl Wait<'_> {
     }
 
     /// The deadline after the steps of the date so far.
-    fn present_deadline(self) -> u64 {
+    fn current_deadline(self) -> u64 {
         let of_date = |date| self.clock.time_of(Epoch::Unix, date);
         self.date.map_or(self.deadline, of_date)
     }
@@ -129,19 +129,19 @@ impl Wait<'_> {
                     break Ok(result);
                 }
             }
-            self.deadline = self.present_deadline();
+            self.deadline = self.current_deadline();
             if error != 0 || self.clock.now() >= self.deadline {
                 set_errno(reason);
                 break Err(if error == 0 { libc::ETIMEDOUT } else { error });
             }
-            let before = signals::seen();
+            let before = signals::handler_counts();
             error = match self.descriptors {
-                Some(all) if turns::are_taken() => {
+                Some(all) if turns::are_enabled() => {
                     awaited::holding_all(all, || self.once(&mut block))
                 }
                 _ => self.once(&mut block),
             };
-            let after = signals::seen();
+            let after = signals::handler_counts();
             if error == libc::EINTR || after != before {
                 let ends = match self.on_signal {
                     OnSignal::Continues => false,
@@ -184,8 +184,8 @@ impl Wait<'_> {
         let error = with_cleanup(finish, (&raw mut announced).cast(), || {
             NUMBER.set(number);
             IS_PENDING.set(true);
-            let arm = |all| Slot::own().is_some_and(|it| it.poller.arm(connection, number, all));
-            let is_watched = turns::are_taken() && self.descriptors.is_some_and(arm);
+            let arm = |all| ThreadSlot::own().is_some_and(|it| it.poller.arm(connection, number, all));
+            let is_watched = turns::are_enabled() && self.descriptors.is_some_and(arm);
             connection.send(WaitRequest {
                 is_repeated: self.is_repeated,
                 call: FunctionName::new(self.call),
@@ -193,7 +193,7 @@ impl Wait<'_> {
                 date_of: self.date.map_or(0, |_| environment::node()),
                 ..request(if is_watched { WaitKind::Parked } else { self.kind }, number)
             });
-            if self.deadline != self.present_deadline() {
+            if self.deadline != self.current_deadline() {
                 return 0;
             }
             loop {
@@ -291,7 +291,7 @@ fn leave(connection: Connection, clock: Clock, mask: Option<&sigset_t>) {
     if !IS_PENDING.get() {
         return;
     }
-    if !turns::are_taken() {
+    if !turns::are_enabled() {
         IS_PENDING.set(false);
         return connection.tell(WaitKind::Left, NUMBER.get());
     }
@@ -315,13 +315,13 @@ extern "C-unwind" fn finish(announced: *mut c_void) {
         announced.wait.mask,
     );
     ACTIVE.set(announced.outer);
-    rouse(announced.connection);
+    wake_outer_wait(announced.connection);
     set_errno(reason);
 }
 
 /// Has a reply sent to the wait that a signal handler has interrupted. That may be just about to block, and its own reply is
 /// gone.
-fn rouse(connection: Connection) {
+fn wake_outer_wait(connection: Connection) {
     if ACTIVE.get() != 0 {
         connection.tell(WaitKind::Woken, ACTIVE.get());
     }
@@ -336,7 +336,7 @@ pub(crate) fn is_active() -> bool {
 pub(crate) fn interrupt(clock: Clock) {
     if let Some(connection) = IS_PENDING.get().then(|| Connection::own(clock)).flatten() {
         leave(connection, clock, None);
-        rouse(connection);
+        wake_outer_wait(connection);
     }
 }
 
@@ -368,7 +368,7 @@ pub(crate) fn kernel_poll(
     mask: Option<&sigset_t>,
 ) -> c_int {
     // SAFETY: pointer and length describe `fds`.
-    unsafe { poll_real_raw(fds.as_mut_ptr(), fds.len(), timeout, mask) }
+    unsafe { kernel_poll_raw(fds.as_mut_ptr(), fds.len(), timeout, mask) }
 }
 
 /// The original `ppoll`, for a program's arguments.
@@ -376,7 +376,7 @@ pub(crate) fn kernel_poll(
 /// # Safety
 ///
 /// As for `ppoll`: the kernel writes to `count` entries of `fds`.
-pub(crate) unsafe fn poll_real_raw(
+pub(crate) unsafe fn kernel_poll_raw(
     fds: *mut pollfd,
     count: usize,
     timeout: Option<timespec>,
@@ -402,7 +402,7 @@ pub(crate) fn pointer<T>(argument: Option<&T>) -> *const T {
 }
 
 /// The result of a function like `poll`, which returns 0 after its timeout.
-pub(crate) fn count_of(result: Result<c_int, c_int>) -> c_int {
+pub(crate) fn poll_result(result: Result<c_int, c_int>) -> c_int {
     result.unwrap_or_else(|error| {
         if error == libc::ETIMEDOUT {
             0

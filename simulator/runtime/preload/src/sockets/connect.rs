@@ -10,7 +10,7 @@ use quorate_preload_protocol::programs::{CONNECTOR, SERVICES, SOCKET_DIRECTORIES
 use crate::limits::{network, polling, refusals};
 use crate::processes::environment::run_dir;
 use crate::processes::own_cluster;
-use crate::sockets::node_socket::{self, PATH, PATH_LEN};
+use crate::sockets::node_socket::{self, PATH_OFFSET, PATH_LEN};
 use crate::support::fd::{close, send_with_descriptor};
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, fail, result_of};
@@ -91,7 +91,7 @@ unsafe fn unix_path<'a>(address: *const sockaddr, len: socklen_t) -> Option<&'a 
     }
     // SAFETY: by the contract.
     let bytes = unsafe { std::slice::from_raw_parts(address.cast::<u8>(), len as usize) };
-    let (family, path) = bytes.split_first_chunk::<PATH>()?;
+    let (family, path) = bytes.split_first_chunk::<PATH_OFFSET>()?;
     (c_int::from(libc::sa_family_t::from_ne_bytes(*family)) == libc::AF_UNIX).then_some(path)
 }
 

@@ -11,9 +11,9 @@ use crate::support::errno::{errno, fail};
 use crate::support::fd::{close, status};
 use crate::support::kernel::direct;
 
-pub(crate) const PATH: usize = offset_of!(sockaddr_un, sun_path);
+pub(crate) const PATH_OFFSET: usize = offset_of!(sockaddr_un, sun_path);
 /// The size of a socket's path, with its NUL.
-pub(crate) const PATH_LEN: usize = size_of::<sockaddr_un>() - PATH;
+pub(crate) const PATH_LEN: usize = size_of::<sockaddr_un>() - PATH_OFFSET;
 
 /// Opens the node's directory, or the cluster's, which contains it (`parent`). Returns -1 and sets `errno` if
 /// it is not trusted.
@@ -81,7 +81,7 @@ fn is_trusted(dir: c_int) -> bool {
 }
 
 fn connect_below(fd: c_int, dir: &CStr, handle: c_int, parent: bool, name: &[u8]) -> c_int {
-    let mut path = Path {
+    let mut path = SocketPath {
         // SAFETY: sockaddr_un is plain data; all zeros is a valid value.
         address: unsafe { std::mem::zeroed() },
         len: 0,
@@ -97,7 +97,7 @@ fn connect_below(fd: c_int, dir: &CStr, handle: c_int, parent: bool, name: &[u8]
     }
     path.push(b"/");
     path.push(name);
-    let len = PATH + path.len + 1;
+    let len = PATH_OFFSET + path.len + 1;
     let address = std::ptr::from_ref(&path.address).cast();
     let Some(connect) = crate::sockets::connect::connect::original() else {
         return fail(libc::ENOSYS);
@@ -107,12 +107,12 @@ fn connect_below(fd: c_int, dir: &CStr, handle: c_int, parent: bool, name: &[u8]
 }
 
 /// A socket address under construction.
-struct Path {
+struct SocketPath {
     address: sockaddr_un,
     len: usize,
 }
 
-impl Path {
+impl SocketPath {
     /// Appends bytes, truncated to the capacity, which callers do not exceed.
     fn push(&mut self, bytes: &[u8]) {
         let room = &mut self.address.sun_path[self.len..PATH_LEN - 1];

@@ -15,7 +15,7 @@ use crate::descriptors::awaited;
 use crate::files::read;
 use crate::limits::network::refuse_or_report;
 use crate::scheduling::turns;
-use crate::scheduling::wait::{Wait, count_of, kernel_poll};
+use crate::scheduling::wait::{Wait, poll_result, kernel_poll};
 use crate::support::errno::{errno, fail, set_errno};
 use crate::support::interpose::interpose;
 use crate::time::clock::{Clock, nanoseconds_at, timespec_of};
@@ -126,7 +126,7 @@ impl TimedCall {
             ))
             .filter(|ready| *ready != 0)
         };
-        let ready = count_of(wait.until_ready(own, attempt));
+        let ready = poll_result(wait.until_ready(own, attempt));
         if ready == 0 {
             set_errno(libc::EAGAIN);
         }
@@ -279,7 +279,7 @@ unsafe fn transfer_many(
 /// Accepts a connection by `original` when there is one; `None` if the original can wait.
 fn await_connection(fd: c_int, original: impl Fn(c_int) -> c_int) -> Option<c_int> {
     let timed = TimedCall::new(Receive, fd, 0);
-    if !(timed.is_some() || turns::are_taken()) || option(fd, libc::SO_ACCEPTCONN, 0) == 0 {
+    if !(timed.is_some() || turns::are_enabled()) || option(fd, libc::SO_ACCEPTCONN, 0) == 0 {
         return None;
     }
     Some(match timed {

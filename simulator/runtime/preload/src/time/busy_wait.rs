@@ -81,7 +81,7 @@ pub(crate) fn count_empty_round(clock: Clock) {
     let now = clock.now();
     if LAST.swap(now, Ordering::Relaxed) != now {
         ROUNDS.store(0, Ordering::Relaxed);
-    } else if ROUNDS.fetch_add(1, Ordering::Relaxed) >= EMPTY_ROUNDS && turns::are_taken() {
+    } else if ROUNDS.fetch_add(1, Ordering::Relaxed) >= EMPTY_ROUNDS && turns::are_enabled() {
         let reason = errno();
         let_time_pass(clock, now + SLEEP_NS);
         set_errno(reason);
@@ -113,7 +113,7 @@ pub(crate) fn pay_until(clock: Clock, deadline: u64) {
 fn let_time_pass(clock: Clock, deadline: u64) {
     if !clock.has_ended() {
         let wait = Wait::new(clock, WaitKind::Busy, "a loop", deadline);
-        block(wait, (!turns::are_taken()).then_some(LIMIT_NS));
+        block(wait, (!turns::are_enabled()).then_some(LIMIT_NS));
         cpu_time::add(SLEEP_NS);
         // A program that waits by the clock continues to do so.
         TIME.store(clock.now(), Ordering::Relaxed);

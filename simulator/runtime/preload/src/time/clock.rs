@@ -200,7 +200,7 @@ fn saturated(time: i128) -> u64 {
 
 /// The timeout of a wait that has none, if this library has to see it.
 pub(crate) fn forever() -> Option<u64> {
-    turns::are_taken().then_some(NEVER)
+    turns::are_enabled().then_some(NEVER)
 }
 
 /// Maps the page. Of several threads that do so at once, the first one's mapping remains.

@@ -23,14 +23,14 @@ fn set(value: u64, interval: u64) -> Option<TimerReply> {
     }
     .apply(TimerId::Alarm);
     if before.is_none() && value != 0 {
-        atomically(reveal_real_alarm);
+        atomically(create_marker_timer);
     }
     before
 }
 
 /// An alarm of the kernel is invisible from outside, unlike a POSIX timer. So a process that cannot reach its cluster
 /// creates one, for which the simulation keeps to real time.
-fn reveal_real_alarm() -> Option<()> {
+fn create_marker_timer() -> Option<()> {
     static PROCESS: AtomicI32 = AtomicI32::new(0);
     // SAFETY: the path is terminated; sigevent is plain data, and the id is written to a local variable.
     unsafe {

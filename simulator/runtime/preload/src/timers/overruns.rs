@@ -71,7 +71,7 @@ fn received(signal: c_int, code: c_int, timer: u32) -> Option<c_int> {
 /// # Safety
 ///
 /// `info` is null or valid.
-pub(crate) unsafe fn complete(signal: c_int, info: *mut siginfo_t) -> c_int {
+pub(crate) unsafe fn fill_in(signal: c_int, info: *mut siginfo_t) -> c_int {
     // SAFETY: by the contract.
     let timer_info = || unsafe { info.cast::<TimerInfo>().as_mut() };
     if let Some(info) = is_watched(signal).then(timer_info).flatten() {
@@ -114,6 +114,6 @@ interpose! {
     fn sigwaitinfo(set: *const sigset_t, info: *mut siginfo_t) -> c_int {
         let original = sigwaitinfo::original()?;
         // SAFETY: the caller's own arguments.
-        Some(unannounced::call(|| unsafe { complete(original(set, info), info) }))
+        Some(unannounced::call(|| unsafe { fill_in(original(set, info), info) }))
     }
 }

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use libc::{sighandler_t, siginfo_t};
 use quorate_preload_protocol::programs::{BACKTRACE, BacktraceFile, DEBUG_SOCKET};
 
-use crate::limits::crashes::{self, SYNCHRONOUS};
+use crate::limits::crashes::{self, CRASH_SIGNALS};
 use crate::limits::exits;
 use crate::processes::environment::{any_run_dir, node, variable};
 use crate::processes::signals::sigaction;
@@ -60,7 +60,7 @@ extern "C" fn start() {
     .is_null()
     {
         IS_ENABLED.store(true, Relaxed);
-        SYNCHRONOUS.into_iter().for_each(watch);
+        CRASH_SIGNALS.into_iter().for_each(watch);
     }
 }
 
@@ -71,7 +71,7 @@ pub(crate) fn handler() -> sighandler_t {
 
 /// Follows a call by which the program has given a signal its default action.
 pub(crate) fn after_reset(number: c_int) {
-    if SYNCHRONOUS.contains(&number) && IS_ENABLED.load(Relaxed) {
+    if CRASH_SIGNALS.contains(&number) && IS_ENABLED.load(Relaxed) {
         HAS_RESET.set(true);
         watch(number);
     }

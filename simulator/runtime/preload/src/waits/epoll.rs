@@ -5,12 +5,12 @@
 
 use libc::{c_int, epoll_event, sigset_t, timespec};
 
-use crate::scheduling::wait::{count_of, readable};
+use crate::scheduling::wait::{poll_result, readable};
 use crate::support::errno::fail;
 use crate::support::interpose::interpose;
 use crate::time::busy_wait;
 use crate::time::clock::Clock;
-use crate::waits::poll::wait_of;
+use crate::waits::poll::poll_wait;
 
 /// Waits for at most `timeout` nanoseconds.
 ///
@@ -29,12 +29,12 @@ unsafe fn wait_for(
         return fail(libc::ENOSYS);
     };
     // SAFETY: by the contract.
-    let wait = unsafe { wait_of(clock, "epoll_wait", timeout, mask) };
+    let wait = unsafe { poll_wait(clock, "epoll_wait", timeout, mask) };
     let attempt = |epoll| {
         // SAFETY: the caller's own arguments.
         Some(unsafe { epoll_pwait(epoll, events, size, 0, mask) }).filter(|ready| *ready != 0)
     };
-    let ready = count_of(wait.until_ready(readable(epoll), attempt));
+    let ready = poll_result(wait.until_ready(readable(epoll), attempt));
     if ready == 0 && timeout == 0 {
         busy_wait::count_empty_round(clock);
     }

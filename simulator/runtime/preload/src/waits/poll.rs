@@ -7,7 +7,7 @@ use libc::{c_int, c_short, nfds_t, pollfd, sigset_t, size_t, timespec};
 use quorate_preload_protocol::waits::{WaitKind, hint};
 
 use crate::limits::{polling, refusals};
-use crate::scheduling::wait::{Wait, count_of, poll_real_raw, readable};
+use crate::scheduling::wait::{Wait, poll_result, kernel_poll_raw, readable};
 use crate::support::errno::fail;
 use crate::support::interpose::interpose;
 use crate::support::scratch;
@@ -25,7 +25,7 @@ fn follow_hint(fds: *mut pollfd, timeout: c_int) -> Option<c_int> {
         hint::SLEEP if Clock::current()?.is_manual() => {
             let timeout = Clock::current()?.timeout_ms(timeout)?;
             // SAFETY: the kernel reads no entry.
-            unsafe { poll_real_raw(fds, 0, Some(timespec_of(timeout)), None) };
+            unsafe { kernel_poll_raw(fds, 0, Some(timespec_of(timeout)), None) };
             return Some(fail(libc::ETIME));
         }
         hint::REFUSED_MULTICAST => refusals::multicast_refused(),
@@ -40,7 +40,7 @@ fn follow_hint(fds: *mut pollfd, timeout: c_int) -> Option<c_int> {
 /// # Safety
 ///
 /// `mask` is null or valid.
-pub(crate) unsafe fn wait_of<'a>(
+pub(crate) unsafe fn poll_wait<'a>(
     clock: Clock,
     call: &'static str,
     timeout: u64,
@@ -76,10 +76,10 @@ unsafe fn poll_for(
     mask: *const sigset_t,
 ) -> c_int {
     // SAFETY: by the contract.
-    let wait = unsafe { wait_of(clock, "poll", timeout, mask) };
+    let wait = unsafe { poll_wait(clock, "poll", timeout, mask) };
     let attempt = || {
         // SAFETY: the caller's own arguments.
-        Some(unsafe { poll_real_raw(fds, count, Some(timespec_of(0)), wait.mask) })
+        Some(unsafe { kernel_poll_raw(fds, count, Some(timespec_of(0)), wait.mask) })
             .filter(|ready| *ready != 0)
     };
     let block = |socket, timeout| {
@@ -89,7 +89,7 @@ unsafe fn poll_for(
             let copy = copy.cast::<pollfd>();
             (0..count).for_each(|at| copy.add(at).write(fds.add(at).read()));
             copy.add(count).write(readable(socket));
-            poll_real_raw(copy, count + 1, timeout, wait.mask)
+            kernel_poll_raw(copy, count + 1, timeout, wait.mask)
                 - c_int::from((*copy.add(count)).revents != 0)
         });
         ready.unwrap_or_else(|| fail(libc::ENOMEM))
@@ -102,7 +102,7 @@ unsafe fn poll_for(
             .for_each(|entry| each(entry.fd, entry.events));
         true
     };
-    count_of(
+    poll_result(
         Wait {
             descriptors: Some(&list),
             ..wait

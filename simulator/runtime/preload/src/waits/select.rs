@@ -6,14 +6,14 @@
 use libc::{c_int, c_short, fd_set, sigset_t, timespec, timeval};
 
 use crate::descriptors::private::is_private;
-use crate::scheduling::wait::{Wait, count_of, pointer};
+use crate::scheduling::wait::{Wait, poll_result, pointer};
 use crate::support::fd::close;
 use crate::support::errno::{errno, fail, keeping_errno};
 use crate::support::interpose::interpose;
 use crate::support::scratch;
 use crate::support::kernel::direct;
 use crate::time::clock::{Clock, timespec_of, timeval_of};
-use crate::waits::poll::wait_of;
+use crate::waits::poll::poll_wait;
 
 const BITS: usize = u64::BITS as usize;
 
@@ -98,7 +98,7 @@ fn is_open(fd: usize) -> bool {
 
 /// The number of descriptors to examine. Linux stops at the end of the process's table, so `select(getdtablesize(), ...)` works
 /// with an ordinary set. The private descriptors must not count for that.
-fn examined(count: c_int) -> Option<usize> {
+fn descriptor_limit(count: c_int) -> Option<usize> {
     let count = usize::try_from(count).ok()?;
     if count <= libc::FD_SETSIZE || is_open(count - 1) {
         return Some(count);
@@ -178,7 +178,7 @@ unsafe fn select_for(
         words: count.div_ceil(BITS),
     };
     // SAFETY: by the contract.
-    let wait = unsafe { wait_of(clock, "select", timeout, mask) };
+    let wait = unsafe { poll_wait(clock, "select", timeout, mask) };
     let mut has_waited = false;
     let attempt = || {
         // SAFETY: the caller's own sets; the copy has this size.
@@ -213,7 +213,7 @@ unsafe fn select_for(
     };
     // SAFETY: the caller's own sets.
     let list = |each: &mut dyn FnMut(c_int, c_short)| unsafe { sets.list(count, each) };
-    count_of(
+    poll_result(
         Wait {
             descriptors: Some(&list),
             ..wait
@@ -229,7 +229,7 @@ interpose! {
         count: c_int, read: *mut fd_set, write: *mut fd_set, except: *mut fd_set, timeout: *mut timeval
     ) -> c_int {
         let (clock, sets) = (Clock::regained()?, [read, write, except]);
-        let count = examined(count)?;
+        let count = descriptor_limit(count)?;
         // SAFETY: the caller's own argument.
         let Some(limit) = (unsafe { timeout.as_ref() }) else {
             // SAFETY: the caller's own arguments.
@@ -252,7 +252,7 @@ interpose! {
         timeout: *const timespec, mask: *const sigset_t
     ) -> c_int {
         let clock = Clock::regained()?;
-        let count = examined(count)?;
+        let count = descriptor_limit(count)?;
         let sets = [read, write, except];
         // SAFETY: the caller's own arguments.
         Some(unsafe {

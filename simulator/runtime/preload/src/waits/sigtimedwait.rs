@@ -14,7 +14,7 @@ use crate::support::errno::{errno, fail};
 use crate::support::interpose::interpose;
 use crate::time::clock::{Clock, timespec_of};
 use crate::timers::overruns;
-use crate::waits::poll::wait_of;
+use crate::waits::poll::poll_wait;
 
 interpose! {
     missing fail(libc::ENOSYS);
@@ -22,12 +22,12 @@ interpose! {
     fn sigtimedwait(set: *const sigset_t, info: *mut siginfo_t, timeout: *const timespec) -> c_int {
         let (clock, original) = (Clock::regained()?, sigtimedwait::original()?);
         // SAFETY: the caller's own arguments, but for the time.
-        let take = |timeout: *const timespec| unsafe { overruns::complete(original(set, info, timeout), info) };
+        let take = |timeout: *const timespec| unsafe { overruns::fill_in(original(set, info, timeout), info) };
         if timeout.is_null() {
             return Some(crate::waits::unannounced::call(|| take(timeout)));
         }
         // SAFETY: the caller's own argument.
-        let wait = unsafe { wait_of(clock, "sigtimedwait", clock.timeout_at(timeout)?, std::ptr::null()) };
+        let wait = unsafe { poll_wait(clock, "sigtimedwait", clock.timeout_at(timeout)?, std::ptr::null()) };
         let attempt = || Some(take(&timespec_of(0))).filter(|signal| *signal >= 0 || errno() != libc::EAGAIN);
         let block = |socket, timeout| {
             // SAFETY: the caller's own set, which was just accepted.

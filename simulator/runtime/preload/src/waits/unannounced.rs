@@ -26,7 +26,7 @@ pub(crate) fn call<R>(function: impl FnOnce() -> R) -> R {
 
 /// Whether this library has to see the waits for children.
 fn is_watched() -> bool {
-    turns::are_taken() || FIRST_PROCESS.get().is_some()
+    turns::are_enabled() || FIRST_PROCESS.get().is_some()
 }
 
 macro_rules! interpose_unannounced {
