@@ -21,10 +21,10 @@ pub(crate) struct AwaitedFds {
     entries: [AtomicU64; MAX_FDS + 8],
 }
 
-const NUMBER: u64 = u32::MAX as u64;
+const FD_MASK: u64 = u32::MAX as u64;
 
 fn copy_in(entry: u64) -> Option<c_int> {
-    (entry > NUMBER).then_some((entry >> 32) as c_int)
+    (entry > FD_MASK).then_some((entry >> 32) as c_int)
 }
 
 impl AwaitedFds {
@@ -52,7 +52,7 @@ impl AwaitedFds {
     pub(crate) fn truncate(&self, count: usize) {
         let removed = self.used().iter().skip(count);
         removed
-            .filter_map(|entry| copy_in(entry.swap(NUMBER, SeqCst)))
+            .filter_map(|entry| copy_in(entry.swap(FD_MASK, SeqCst)))
             .for_each(close);
         self.count.fetch_min(count, SeqCst);
     }
@@ -70,7 +70,7 @@ impl AwaitedFds {
             let old = entry.load(SeqCst);
             let fd = copy_in(old).unwrap_or(old as c_int);
             if let Some(copy) = is_closing(fd).then(|| copy_high(fd)).flatten() {
-                let new = (copy as u64) << 32 | old & NUMBER;
+                let new = (copy as u64) << 32 | old & FD_MASK;
                 match entry.compare_exchange(old, new, SeqCst, SeqCst) {
                     Ok(_) => has_copied = true,
                     Err(_) => close(copy),
@@ -85,7 +85,7 @@ impl AwaitedFds {
 pub(crate) fn restart() {
     let entries = ThreadSlot::own().into_iter().flat_map(|slot| slot.awaited.used());
     entries
-        .filter_map(|entry| copy_in(entry.fetch_and(NUMBER, SeqCst)))
+        .filter_map(|entry| copy_in(entry.fetch_and(FD_MASK, SeqCst)))
         .for_each(close);
 }
 
@@ -97,14 +97,11 @@ pub(crate) fn holding_all<R>(all: Descriptors<'_>, act: impl FnOnce() -> R) -> R
     let Some(ThreadSlot { awaited, .. }) = ThreadSlot::own() else {
         return act();
     };
-    with_cleanup(
-        release,
-        std::ptr::without_provenance_mut(awaited.used().len()),
-        || {
-            all(&mut |fd, _| awaited.push(fd));
-            act()
-        },
-    )
+    let count_before = std::ptr::without_provenance_mut(awaited.used().len());
+    with_cleanup(release, count_before, || {
+        all(&mut |fd, _| awaited.push(fd));
+        act()
+    })
 }
 
 /// The same for one descriptor. `act` gets a function that returns the present descriptor of its file.

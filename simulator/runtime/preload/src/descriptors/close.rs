@@ -75,10 +75,8 @@ pub(crate) fn closing_range(
     if flags != 0 || first > last {
         return None;
     }
-    let rest = close_around_private(
-        first.try_into().ok()?,
-        last.try_into().unwrap_or(c_int::MAX),
-    ) as c_uint;
+    let last_possible = last.try_into().unwrap_or(c_int::MAX);
+    let rest = close_around_private(first.try_into().ok()?, last_possible) as c_uint;
     Some(if rest > last { 0 } else { original(rest) })
 }
 

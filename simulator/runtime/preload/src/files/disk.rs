@@ -67,20 +67,15 @@ impl Disk {
 
     /// Reports an action, if power cuts lose writes.
     pub(crate) fn tell(self, action: DiskAction) {
-        let reason = errno();
-        if let Some(connection) = self
-            .loses_writes()
-            .then(|| Connection::own(self.0))
-            .flatten()
-        {
-            connection.send_bytes(&encode(action));
+        if self.loses_writes() {
+            keeping_errno(|| Connection::own(self.0).inspect(|own| own.send_bytes(&encode(action))));
         }
-        set_errno(reason);
     }
 
     /// Reports a sync, and waits for its end, which is the argument of `action`.
     pub(crate) fn sync(self, call: &'static str, action: impl FnOnce(u64) -> DiskAction) {
-        let (end, reason) = (self.0.after(self.0.sync_time()), errno());
+        let end = self.0.after(self.0.sync_time());
+        let reason = errno();
         self.tell(action(end));
         let wait = Wait::new(self.0, WaitKind::Parked, call, end);
         wait.uninterruptible().sleep();

@@ -12,7 +12,7 @@ use crate::randomness::random;
 use crate::scheduling::turns;
 use crate::support::fd::close;
 use crate::support::cleanup::without_cancellation;
-use crate::support::errno::{errno, fail, set_errno};
+use crate::support::errno::{fail, keeping_errno};
 use crate::support::interpose::interpose;
 use crate::time::clock::Epoch;
 use crate::time::clock_gettime;
@@ -54,16 +54,16 @@ unsafe fn replace_proc_file(path: *const c_char, fd: c_int) -> c_int {
         Some(b"/proc/loadavg") => write_load,
         _ => return fd,
     };
-    let (reason, mut text) = (errno(), ProcText::new([0; 128]));
-    without_cancellation(|| write(fd, &mut text).map(|()| replace(fd, &text)));
-    set_errno(reason);
+    let mut text = ProcText::new([0; 128]);
+    keeping_errno(|| without_cancellation(|| write(fd, &mut text).map(|()| replace(fd, &text))));
     fd
 }
 
 type ProcText = std::io::Cursor<[u8; 128]>;
 
 fn write_uptime(fd: c_int, text: &mut ProcText) -> Option<()> {
-    let (now, mut actual) = (clock_gettime::read(Epoch::Boot)?, [0_u8; 64]);
+    let now = clock_gettime::read(Epoch::Boot)?;
+    let mut actual = [0_u8; 64];
     // SAFETY: a local variable of this size.
     let size = unsafe { libc::pread(fd, actual.as_mut_ptr().cast(), actual.len(), 0) };
     // The second number is the idle time of the CPUs.
@@ -88,13 +88,8 @@ fn replace(fd: c_int, text: &ProcText) {
     // SAFETY: the name is terminated, and the text has this size.
     unsafe {
         let file = libc::memfd_create(c"proc".as_ptr(), libc::MFD_CLOEXEC);
-        if libc::pwrite(
-            file,
-            text.get_ref().as_ptr().cast(),
-            text.position() as usize,
-            0,
-        ) > 0
-        {
+        let size = text.position() as usize;
+        if libc::pwrite(file, text.get_ref().as_ptr().cast(), size, 0) > 0 {
             let flags = if libc::fcntl(fd, libc::F_GETFD) == 0 {
                 0
             } else {

@@ -108,7 +108,8 @@ interpose! {
     }
 
     fn msync(address: *mut c_void, size: size_t, flags: c_int) -> c_int {
-        let (disk, original) = ((flags & libc::MS_SYNC != 0).then(Disk::current)??, msync::original()?);
+        let disk = (flags & libc::MS_SYNC != 0).then(Disk::current)??;
+        let original = msync::original()?;
         let range = (address.addr() as u64, address.addr().saturating_add(size) as u64);
         if let Some(refusal) = disk.refusal(DiskAction::WillSyncMapping(range)) {
             return Some(fail(refusal.error));

@@ -27,7 +27,7 @@ unsafe extern "C" {
 pub(crate) struct Write {
     fd: c_int,
     /// The data of which a failing disk may take a part.
-    first: (*const c_void, size_t),
+    first: iovec,
     /// The most bytes that it writes.
     size: size_t,
     /// Negative for the position of the descriptor.
@@ -40,7 +40,7 @@ impl Write {
     pub(crate) fn new(fd: c_int, buffer: *const c_void, size: size_t) -> Self {
         Self {
             fd,
-            first: (buffer, size),
+            first: part_of(buffer, size),
             offset: -1,
             size,
             flags: 0,
@@ -95,32 +95,16 @@ impl Write {
         };
         let end_of = |size: size_t| start.saturating_add(size as u64);
         let refusal = |usage| file.disk.refusal(DiskAction::WillUse(file.id, usage));
-        let end = end_of(self.first.1);
-        let of_first = (self.first.1 > 0).then_some(FileUse::Write { start, end });
+        let first_len = self.first.iov_len;
+        let end = end_of(first_len);
+        let of_first = (first_len > 0).then_some(FileUse::Write { start, end });
         let end = end_of(self.size);
-        let of_all = (self.size > self.first.1).then_some(FileUse::WholeWrite { start, end });
+        let of_all = (self.size > first_len).then_some(FileUse::WholeWrite { start, end });
         file.before_change(start, end);
         let result = match of_first.into_iter().chain(of_all).find_map(refusal) {
             None => original(),
             Some(refusal) if refusal.part == 0 => fail(refusal.error) as ssize_t,
-            Some(refusal) => {
-                let number = if self.offset < 0 {
-                    libc::SYS_write
-                } else {
-                    libc::SYS_pwrite64
-                };
-                let size = refusal.part.min(self.first.1);
-                let arguments = [
-                    self.fd as usize,
-                    self.first.0 as usize,
-                    size,
-                    self.offset as usize,
-                    0,
-                    0,
-                ];
-                // SAFETY: the beginning of the caller's own buffer.
-                unsafe { kernel(number, arguments) as ssize_t }
-            }
+            Some(refusal) => self.write_short(refusal.part),
         };
         if result > 0 && file.disk.loses_writes() {
             let end = if self.offset < 0 {
@@ -139,6 +123,19 @@ impl Write {
             }
         }
         Some(result)
+    }
+
+    fn write_short(self, limit: usize) -> ssize_t {
+        let number = if self.offset < 0 {
+            libc::SYS_write
+        } else {
+            libc::SYS_pwrite64
+        };
+        let buffer = self.first.iov_base as usize;
+        let size = limit.min(self.first.iov_len);
+        let arguments = [self.fd as usize, buffer, size, self.offset as usize, 0, 0];
+        // SAFETY: the beginning of the caller's own buffer.
+        unsafe { kernel(number, arguments) as ssize_t }
     }
 }
 
@@ -160,11 +157,8 @@ unsafe fn flush(stream: *mut FILE, original: impl FnOnce() -> c_int) -> Option<c
             return None;
         }
         let size = __fpending(stream);
-        let write = Write::copying(
-            keeping_errno(|| libc::fileno(stream)),
-            std::ptr::null(),
-            size,
-        );
+        let fd = keeping_errno(|| libc::fileno(stream));
+        let write = Write::copying(fd, std::ptr::null(), size);
         if write.make(|| if original() == 0 { size as ssize_t } else { -1 })? < 0 {
             __fpurge(stream);
             *stream.cast::<c_int>() |= ERROR_SEEN;

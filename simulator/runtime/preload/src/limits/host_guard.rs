@@ -103,10 +103,8 @@ fn resetting_file(directory: c_int, path: *const c_char) -> Option<&'static str>
         if found < 0 && errno() != libc::ENOENT {
             return None;
         }
-        (
-            status.st_mode & libc::S_IFMT,
-            CStr::from_ptr(path).to_bytes(),
-        )
+        let kind = status.st_mode & libc::S_IFMT;
+        (kind, CStr::from_ptr(path).to_bytes())
     };
     let last = name.rsplit(|byte| *byte == b'/').next()?;
     let is_suspect = matches!(kind, libc::S_IFCHR | libc::S_IFLNK)
@@ -144,10 +142,8 @@ fn by_descriptor(file: c_int) -> Option<&'static str> {
             return Some(WATCHDOG);
         }
     }
-    by_name(read_link(
-        &Text::new(format_args!("/proc/self/fd/{file}")),
-        &mut target,
-    ))
+    let link = Text::new(format_args!("/proc/self/fd/{file}"));
+    by_name(read_link(&link, &mut target))
 }
 
 fn read_link<'a>(link: &Text, target: &'a mut [u8]) -> &'a [u8] {

@@ -73,11 +73,8 @@ pub(crate) unsafe fn refuse_or_report(
 /// Reports a socket's datagrams to one address only once in each period.
 fn report_sending(socket: Socket) {
     static RECENT: [AtomicU64; 64] = [const { AtomicU64::new(0) }; 64];
-    let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one((
-        socket.inode,
-        socket.address,
-        period(),
-    ));
+    let key = (socket.inode, socket.address, period());
+    let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(key);
     if RECENT[hash as usize % RECENT.len()].swap(hash, Relaxed) != hash {
         report(Fact::Sends(socket));
     }
@@ -117,9 +114,8 @@ fn report_failed_bind(fd: c_int, address: SocketAddr) -> Option<()> {
             inode: inode(fd),
         }));
     } else if addresses::has_host(address.ip()) == Ok(true) {
-        report(Fact::NoAddress(
-            Text::new(format_args!("{}", address.ip())).as_str(),
-        ));
+        let host = Text::new(format_args!("{}", address.ip()));
+        report(Fact::NoAddress(host.as_str()));
     }
     Some(())
 }

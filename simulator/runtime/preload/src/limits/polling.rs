@@ -52,30 +52,21 @@ const DEBT_SLOTS: usize = 4093;
 
 /// Charges the node for an attempt to connect to its corosync.
 pub(crate) fn charge_connection() {
+    const SIZE: usize = size_of::<u64>();
     static HAS_CONNECTED: AtomicBool = AtomicBool::new(false);
     let price = if HAS_CONNECTED.swap(true, Relaxed) {
         CONNECTION
     } else {
         FIRST_CONNECTION
     };
-    let offset = node() as usize % DEBT_SLOTS * size_of::<u64>();
+    let offset = node() as usize % DEBT_SLOTS * SIZE;
     charge(price, |change| {
         // SAFETY: a local variable of this size.
         DEBTS.with_writable(|file| unsafe {
             let mut paid_off = 0_u64;
-            direct!(SYS_pread64(
-                file,
-                &raw mut paid_off,
-                size_of::<u64>(),
-                offset
-            ));
+            direct!(SYS_pread64(file, &raw mut paid_off, SIZE, offset));
             paid_off = change(paid_off);
-            direct!(SYS_pwrite64(
-                file,
-                &raw const paid_off,
-                size_of::<u64>(),
-                offset
-            ));
+            direct!(SYS_pwrite64(file, &raw const paid_off, SIZE, offset));
             paid_off
         })
     });

@@ -67,16 +67,12 @@ unsafe fn park(
         (is_woken || released.error.get() != Some(0) || is_signalled()).then_some(())
     };
     let mut slice = slices(|length| shared.is_some_and(|(it, count)| it.wait(count, length)));
+    let block = |socket, timeout| match kind {
+        WaitKind::Sliced => slice(socket, timeout),
+        _ => wait.park(socket, timeout),
+    };
     let result = with_cleanup(lock_again, (&raw const released).cast_mut().cast(), || {
-        parking::until(
-            wait,
-            condition.addr(),
-            attempt,
-            |socket, timeout| match kind {
-                WaitKind::Sliced => slice(socket, timeout),
-                _ => wait.park(socket, timeout),
-            },
-        )
+        parking::until(wait, condition.addr(), attempt, block)
     });
     let error = released.error.get().filter(|error| *error != 0);
     error.or(result.err()).unwrap_or(0)

@@ -68,7 +68,8 @@ unsafe fn wake(number: c_long, mut arguments: [usize; 6]) -> Option<c_long> {
         _ => return None,
     };
     turns::regain();
-    let (count, mut parked) = ((count as c_int).max(1) as usize, 0);
+    let count = (count as c_int).max(1) as usize;
+    let mut parked = 0;
     if is_plain {
         parked = parking::wake(address, count);
         arguments[2] = count - parked;
@@ -96,7 +97,8 @@ unsafe fn wake(number: c_long, mut arguments: [usize; 6]) -> Option<c_long> {
 /// As for the system call.
 unsafe fn wait(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
     let (position, epoch, is_relative) = timeout_of(number, arguments)?;
-    let (clock, time) = (Clock::regained()?, arguments[position] as *const timespec);
+    let clock = Clock::regained()?;
+    let time = arguments[position] as *const timespec;
     // SAFETY: these operations have a time here.
     let wait = match unsafe { nanoseconds_at(time) } {
         Some(time) if is_relative => Wait::new(clock, WaitKind::Parked, "futex", clock.after(time)),

@@ -16,6 +16,10 @@ use crate::support::interpose::interpose;
 use crate::time::busy_wait;
 use crate::time::clock::{Clock, Epoch};
 
+const MUTEX_LOCK: usize = 0;
+const MUTEX_KIND: usize = 4;
+const RWLOCK_SHARED: usize = 7;
+
 /// Flags in the field `__kind` of a mutex: robust or shared between processes, and with a protocol for priorities.
 const SHARED: c_int = 16 | 128;
 const PRIORITY: c_int = 32 | 64;
@@ -43,7 +47,7 @@ trait Lock {
 impl Lock for pthread_mutex_t {
     unsafe fn is_private(lock: *mut Self) -> Option<bool> {
         // SAFETY: by the contract.
-        let kind = unsafe { field(lock, 4) };
+        let kind = unsafe { field(lock, MUTEX_KIND) };
         (kind & PRIORITY == 0).then_some(kind & SHARED == 0)
     }
 }
@@ -51,7 +55,7 @@ impl Lock for pthread_mutex_t {
 impl Lock for pthread_rwlock_t {
     unsafe fn is_private(lock: *mut Self) -> Option<bool> {
         // SAFETY: by the contract.
-        Some(unsafe { field(lock, 7) } == 0)
+        Some(unsafe { field(lock, RWLOCK_SHARED) } == 0)
     }
 }
 
@@ -92,15 +96,13 @@ unsafe fn take<L: Lock>(
 ///
 /// The mutex is valid.
 pub(crate) unsafe fn lock_mutex(mutex: *mut pthread_mutex_t) -> Option<c_int> {
-    let (timed, untimed) = (
-        pthread_mutex_timedlock::original()?,
-        pthread_mutex_lock::original()?,
-    );
+    let timed = pthread_mutex_timedlock::original()?;
+    let untimed = pthread_mutex_lock::original()?;
     // SAFETY: by the contract.
     Some(unsafe {
         match timed_waits::untimed("pthread_mutex_lock") {
             // A free one needs no timeout, and only then does ThreadSanitizer examine the order of locks.
-            Some(wait) if field(mutex, 0) != 0 => {
+            Some(wait) if field(mutex, MUTEX_LOCK) != 0 => {
                 take(wait, mutex, Access::Mutex, Epoch::Unix, |until| {
                     timed(mutex, until)
                 })
@@ -124,7 +126,8 @@ pub(crate) unsafe fn unlock_mutex(mutex: *mut pthread_mutex_t) -> Option<c_int> 
 
 /// The result of a function that does not wait. A loop around it waits nevertheless.
 pub(crate) fn try_once(call: &'static str, attempt: impl FnOnce() -> c_int) -> Option<c_int> {
-    let (clock, result) = (turns::may_stall(call)?, attempt());
+    let clock = turns::may_stall(call)?;
+    let result = attempt();
     if result != 0 {
         busy_wait::count(clock);
     }

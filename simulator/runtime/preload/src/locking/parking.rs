@@ -65,7 +65,9 @@ pub(crate) fn wake(address: usize, count: usize) -> usize {
     if PARKED.load(SeqCst) == 0 || address == 0 {
         return 0;
     }
-    let (reason, end, mut woken) = (errno(), TICKETS.load(SeqCst), 0);
+    let reason = errno();
+    let end = TICKETS.load(SeqCst);
+    let mut woken = 0;
     while woken < count {
         let waiting = slots()
             .iter()
@@ -74,11 +76,8 @@ pub(crate) fn wake(address: usize, count: usize) -> usize {
         let Some((_, slot)) = tickets.filter(|it| it.0 < end).min_by_key(|it| it.0) else {
             break;
         };
-        if slot
-            .address
-            .compare_exchange(address, 0, SeqCst, SeqCst)
-            .is_ok()
-        {
+        let claim = slot.address.compare_exchange(address, 0, SeqCst, SeqCst);
+        if claim.is_ok() {
             slot.wake();
             woken += 1;
         }

@@ -83,9 +83,8 @@ pub(crate) fn wait(
         _ => {
             let result = Cell::new(None);
             let slice = |length: u64| {
-                result.set(result_by(&timespec_of(
-                    kernel_now(epoch.kernel_clock()) + length,
-                )));
+                let end = timespec_of(kernel_now(epoch.kernel_clock()) + length);
+                result.set(result_by(&end));
                 result.get().is_some()
             };
             wait.until(|| result.get().or_else(|| result_by(&past)), slices(slice))

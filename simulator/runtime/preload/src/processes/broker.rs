@@ -11,7 +11,7 @@ use crate::scheduling::connection;
 use crate::support::fd::{close, send_with_descriptor};
 use crate::support::errno::{errno, fail, set_errno};
 use crate::support::interpose::interpose;
-use crate::support::kernel::kernel;
+use crate::support::kernel::direct;
 use crate::time::clock::Clock;
 
 const KIND: c_int = libc::SOCK_SEQPACKET | libc::SOCK_CLOEXEC;
@@ -21,20 +21,14 @@ pub(crate) static CONNECTION: PrivateFd = PrivateFd::new();
 /// Opens the connection if there is none. Keeps `errno`, and returns `None` so that the original is called.
 pub(crate) fn prepare() -> Option<c_int> {
     crate::limits::cluster_file::keep_all();
-    let (clock, reason) = (Clock::current()?, errno());
-    if let Some(socket) = CONNECTION
-        .get()
-        .map_or_else(|| connection::open(clock), |_| None)
-    {
-        let (message, flags) = (BROKER.as_ptr() as usize, libc::MSG_NOSIGNAL as usize);
-        let socket = CONNECTION.set(socket) as usize;
+    let clock = Clock::current()?;
+    let reason = errno();
+    let is_missing = CONNECTION.get().is_none();
+    if let Some(socket) = is_missing.then(|| connection::open(clock)).flatten() {
+        let socket = CONNECTION.set(socket);
+        let (start, size) = (BROKER.as_ptr(), BROKER.len());
         // SAFETY: the message is a constant of this size.
-        unsafe {
-            kernel(
-                libc::SYS_sendto,
-                [socket, message, BROKER.len(), flags, 0, 0],
-            )
-        };
+        unsafe { direct!(SYS_sendto(socket, start, size, libc::MSG_NOSIGNAL)) };
     }
     set_errno(reason);
     None
@@ -42,7 +36,8 @@ pub(crate) fn prepare() -> Option<c_int> {
 
 /// Replaces a socket by a connection to the simulation. Keeps `errno`.
 pub(crate) fn connect(socket: c_int) -> bool {
-    let (reason, mut ends) = (errno(), [0; 2]);
+    let reason = errno();
+    let mut ends = [0; 2];
     let connected = CONNECTION.get().is_some_and(|broker| {
         // SAFETY: the array has two descriptors; the socket belongs to the caller.
         unsafe {

@@ -65,18 +65,15 @@ static SAVE: extern "C" fn() = save;
 
 extern "C" fn save() {
     super::first_process::identify();
-    OWN_PATH.store(
-        object_of(save as *const _).dli_fname.cast_mut(),
-        Ordering::Relaxed,
-    );
+    let own_path = object_of(save as *const _).dli_fname;
+    OWN_PATH.store(own_path.cast_mut(), Ordering::Relaxed);
     // SAFETY: the values are terminated. They are copied, because programs overwrite their first environment to change their
     // title.
     unsafe {
         for variable in OF_CLUSTER.into_iter().chain(OF_REQUEST) {
             if let Some(value) = variable.current() {
-                variable
-                    .first
-                    .store(libc::strdup(value.as_ptr()), Ordering::Release);
+                let copy = libc::strdup(value.as_ptr());
+                variable.first.store(copy, Ordering::Release);
             }
         }
     }

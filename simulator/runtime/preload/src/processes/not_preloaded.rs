@@ -7,7 +7,7 @@ use quorate_preload_protocol::programs::{HEAD_LEN, NOT_PRELOADED, Obstacle};
 
 use crate::processes::environment::run_dir;
 use crate::sockets::node_socket::open_in_cluster;
-use crate::support::fd::close;
+use crate::support::fd::{close, iovec_of};
 use crate::support::cleanup::without_cancellation;
 
 #[used]
@@ -74,10 +74,8 @@ pub(crate) unsafe fn check_program(dir: c_int, path: *const c_char) -> bool {
             close(file);
         }
         let owners = [meta.st_uid == libc::getuid(), meta.st_gid == libc::getgid()];
-        let (obstacle, path) = (
-            Obstacle::of(meta.st_mode, owners, &head),
-            CStr::from_ptr(path),
-        );
+        let obstacle = Obstacle::of(meta.st_mode, owners, &head);
+        let path = CStr::from_ptr(path);
         if let Some(obstacle) = obstacle.filter(|it| !it.is_loader(path.to_bytes())) {
             record(run_dir, obstacle, path);
         }
@@ -130,11 +128,7 @@ fn record(run_dir: &CStr, obstacle: Obstacle, path: &CStr) {
     if file < 0 {
         return;
     }
-    let parts = [&[obstacle as u8][..], path.to_bytes_with_nul()];
-    let parts = parts.map(|part| libc::iovec {
-        iov_base: part.as_ptr().cast_mut().cast(),
-        iov_len: part.len(),
-    });
+    let parts = [&[obstacle as u8][..], path.to_bytes_with_nul()].map(iovec_of);
     // SAFETY: both parts are readable.
     unsafe { libc::writev(file, parts.as_ptr(), 2) };
     close(file);

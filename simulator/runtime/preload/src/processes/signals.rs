@@ -36,6 +36,15 @@ pub(crate) fn handler_counts() -> HandlerCounts {
     COUNTS.get()
 }
 
+pub(crate) fn kernel_action(number: c_int) -> libc::sigaction {
+    // SAFETY: sigaction is plain data, and the call only writes one.
+    unsafe {
+        let mut action: libc::sigaction = std::mem::zeroed();
+        sigaction::original().map(|original| original(number, std::ptr::null(), &mut action));
+        action
+    }
+}
+
 /// A handler with one parameter ignores the others.
 type Handler = unsafe extern "C-unwind" fn(c_int, *mut siginfo_t, *mut c_void);
 
@@ -44,12 +53,7 @@ unsafe extern "C-unwind" fn trampoline(number: c_int, info: *mut siginfo_t, cont
     let handler = HANDLERS
         .get(number as usize)
         .map_or(0, |handler| handler.load(Relaxed));
-    // SAFETY: sigaction is plain data, and the call only writes one.
-    let flags = unsafe {
-        let mut action: libc::sigaction = std::mem::zeroed();
-        sigaction::original().map(|original| original(number, std::ptr::null(), &mut action));
-        action.sa_flags
-    };
+    let flags = kernel_action(number).sa_flags;
     let is_sent = !CRASH_SIGNALS.contains(&number) || wait::is_active();
     if let Some(clock) = is_sent.then(turns::clock).flatten() {
         wait::interrupt(clock);
@@ -79,10 +83,8 @@ fn replace(
     install: impl FnOnce(sighandler_t) -> sighandler_t,
 ) -> Option<sighandler_t> {
     const SIG_HOLD: sighandler_t = 2;
-    let (own, saved) = (
-        trampoline as Handler as sighandler_t,
-        HANDLERS.get(number as usize)?,
-    );
+    let own = trampoline as Handler as sighandler_t;
+    let saved = HANDLERS.get(number as usize)?;
     let is_function = new > SIG_HOLD && new != libc::SIG_ERR && new != own;
     let is_replaced = is_function && (overruns::is_watched(number) || turns::are_enabled());
     let before = if is_replaced {

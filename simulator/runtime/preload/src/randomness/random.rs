@@ -6,7 +6,7 @@ use libc::{FILE, c_int, c_uint, c_void, size_t, ssize_t};
 
 use crate::randomness::random_stream::{self, is_seeded};
 use crate::support::fd::status;
-use crate::support::errno::{errno, fail, set_errno};
+use crate::support::errno::{errno, fail, keeping_errno};
 use crate::support::interpose::interpose;
 use crate::waits::unannounced;
 
@@ -33,9 +33,7 @@ fn number() -> Option<u64> {
 
 /// Whether a descriptor is `/dev/random` or `/dev/urandom`.
 fn is_device(fd: c_int) -> bool {
-    let reason = errno();
-    let meta = status(fd);
-    set_errno(reason);
+    let meta = keeping_errno(|| status(fd));
     meta.st_mode & libc::S_IFMT == libc::S_IFCHR
         && [libc::makedev(1, 8), libc::makedev(1, 9)].contains(&meta.st_rdev)
 }

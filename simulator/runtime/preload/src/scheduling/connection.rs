@@ -59,7 +59,8 @@ static KEY: AtomicU32 = AtomicU32::new(0);
 thread_local! {
     static OWN: Cell<Option<&'static ThreadSlot>> = const { Cell::new(None) };
     /// The process that has connected, and the thread's id for requests. The child of a `vfork` shares them.
-    static IDS: Cell<(c_int, u32)> = const { Cell::new((0, 0)) };
+    static PROCESS_ID: Cell<c_int> = const { Cell::new(0) };
+    static THREAD_ID: Cell<u32> = const { Cell::new(0) };
 }
 
 /// The slots that may be taken.
@@ -170,7 +171,7 @@ pub(crate) fn forget_all() {
 /// Whether the calling thread is the child of a `vfork`, and so shares its variables with a thread that has connected.
 pub(crate) fn is_vfork_child() -> bool {
     // SAFETY: no arguments.
-    IDS.get().0 != unsafe { libc::getpid() }
+    PROCESS_ID.get() != unsafe { libc::getpid() }
 }
 
 /// A socket that is readable when there is a reply.
@@ -186,7 +187,8 @@ impl Connection {
         }
         // SAFETY: no arguments.
         let (process, thread) = unsafe { (libc::getpid(), libc::gettid()) };
-        IDS.set((process, if thread == process { 0 } else { thread as u32 }));
+        PROCESS_ID.set(process);
+        THREAD_ID.set(if thread == process { 0 } else { thread as u32 });
         slot.socket.set(open(clock)?);
         Some(Self(slot))
     }
@@ -209,15 +211,9 @@ impl Connection {
     }
 
     pub(crate) fn send_bytes(self, bytes: &[u8]) {
+        let (start, size) = (bytes.as_ptr(), bytes.len());
         // SAFETY: the buffer has this size.
-        let send = || unsafe {
-            direct!(SYS_sendto(
-                self.fd(),
-                bytes.as_ptr(),
-                bytes.len(),
-                libc::MSG_NOSIGNAL
-            ))
-        };
+        let send = || unsafe { direct!(SYS_sendto(self.fd(), start, size, libc::MSG_NOSIGNAL)) };
         while send() < 0 && errno() == libc::EINTR {}
     }
 
@@ -250,7 +246,7 @@ pub(crate) fn request(kind: WaitKind, number: u64) -> WaitRequest {
         is_repeated: false,
         call: FunctionName::new(""),
         date_of: 0,
-        thread: IDS.get().1,
+        thread: THREAD_ID.get(),
         number,
         deadline: NEVER,
     }

@@ -63,7 +63,8 @@ impl Poller {
 
     /// Has the simulation end the wait of this number when a descriptor is ready. Returns whether it will.
     pub(crate) fn arm(&self, connection: Connection, number: u64, all: Descriptors<'_>) -> bool {
-        let (mut merged, mut count) = ([(0, 0); MAX_FDS + 1], 0);
+        let mut merged = [(0, 0); MAX_FDS + 1];
+        let mut count = 0;
         let is_described = all(&mut |fd, events| {
             let known = merged[..count].iter().position(|other| other.0 == fd);
             let at = known.unwrap_or(count).min(MAX_FDS);

@@ -77,9 +77,10 @@ pub(crate) fn begin(reply: &WaitReply) {
 
 /// Blocks until the thread's next turn. This is no cancellation point, and keeps `errno`.
 pub(crate) fn ask(kind: WaitKind, call: &'static str) {
-    let (Some(clock), reason) = (clock(), errno()) else {
+    let Some(clock) = clock() else {
         return;
     };
+    let reason = errno();
     match Connection::own(clock) {
         Some(_) => {
             let wait = Wait::new(clock, kind, call, NEVER);

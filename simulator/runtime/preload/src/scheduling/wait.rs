@@ -65,7 +65,7 @@ struct Announced<'a> {
     outer: u64,
 }
 
-impl Wait<'_> {
+impl<'a> Wait<'a> {
     /// A wait that a signal handler ends.
     pub(crate) fn new(clock: Clock, kind: WaitKind, call: &'static str, deadline: u64) -> Self {
         Self {
@@ -111,6 +111,11 @@ impl Wait<'_> {
         Self { on_signal, ..self }
     }
 
+    pub(crate) fn watching(mut self, descriptors: Descriptors<'a>) -> Self {
+        self.descriptors = Some(descriptors);
+        self
+    }
+
     /// Repeats `attempt` until it has a result, or else returns `ETIMEDOUT` or the error of `block`, such as `EINTR`.
     ///
     /// `block` waits until the attempt may succeed, the given descriptor is readable, or the given real time has passed. It
@@ -120,7 +125,8 @@ impl Wait<'_> {
         mut attempt: impl FnMut() -> Option<R>,
         mut block: impl FnMut(c_int, Option<timespec>) -> c_int,
     ) -> Result<R, c_int> {
-        let (reason, mut error) = (errno(), 0);
+        let reason = errno();
+        let mut error = 0;
         let result = loop {
             // A call with a mask of its own reports either a signal or a result.
             if error == 0 || self.mask.is_none() {
@@ -184,14 +190,17 @@ impl Wait<'_> {
         let error = with_cleanup(finish, (&raw mut announced).cast(), || {
             NUMBER.set(number);
             IS_PENDING.set(true);
-            let arm = |all| ThreadSlot::own().is_some_and(|it| it.poller.arm(connection, number, all));
+            let arm = |all| {
+                ThreadSlot::own().is_some_and(|slot| slot.poller.arm(connection, number, all))
+            };
             let is_watched = turns::are_enabled() && self.descriptors.is_some_and(arm);
+            let kind = if is_watched { WaitKind::Parked } else { self.kind };
             connection.send(WaitRequest {
                 is_repeated: self.is_repeated,
                 call: FunctionName::new(self.call),
                 deadline: self.deadline,
                 date_of: self.date.map_or(0, |_| environment::node()),
-                ..request(if is_watched { WaitKind::Parked } else { self.kind }, number)
+                ..request(kind, number)
             });
             if self.deadline != self.current_deadline() {
                 return 0;
@@ -244,13 +253,8 @@ impl Wait<'_> {
                 each(fd(), own.events);
                 true
             };
-            let descriptors = Some::<Descriptors<'_>>(&list);
             let block = |socket, timeout| self.poll(pollfd { fd: fd(), ..own }, socket, timeout);
-            Wait {
-                descriptors,
-                ..self
-            }
-            .until(|| attempt(fd()), block)
+            self.watching(&list).until(|| attempt(fd()), block)
         })
     }
 
@@ -258,10 +262,8 @@ impl Wait<'_> {
     pub(crate) fn sleep(self) -> c_int {
         // Nothing else ends it, so that it need not poll if there is no connection.
         let park = |socket, _| {
-            self.park(
-                socket,
-                (socket < 0).then(|| self.clock.until(self.deadline)),
-            )
+            let timeout = (socket < 0).then(|| self.clock.until(self.deadline));
+            self.park(socket, timeout)
         };
         match self.until(|| None::<()>, park) {
             Ok(()) | Err(libc::ETIMEDOUT) => 0,
@@ -309,11 +311,8 @@ extern "C-unwind" fn finish(announced: *mut c_void) {
     // SAFETY: the variable of `once`, whose frame still exists when this is called.
     let announced = unsafe { &*announced.cast::<Announced<'_>>() };
     let reason = errno();
-    leave(
-        announced.connection,
-        announced.wait.clock,
-        announced.wait.mask,
-    );
+    let Wait { clock, mask, .. } = announced.wait;
+    leave(announced.connection, clock, mask);
     ACTIVE.set(announced.outer);
     wake_outer_wait(announced.connection);
     set_errno(reason);
@@ -385,15 +384,9 @@ pub(crate) unsafe fn kernel_poll_raw(
     let Some(ppoll) = ppoll::original() else {
         return fail(libc::ENOSYS);
     };
+    let timeout = pointer(timeout.as_ref());
     // SAFETY: by this function's contract.
-    unsafe {
-        ppoll(
-            fds,
-            count as libc::nfds_t,
-            pointer(timeout.as_ref()),
-            pointer(mask),
-        )
-    }
+    unsafe { ppoll(fds, count as libc::nfds_t, timeout, pointer(mask)) }
 }
 
 /// An optional argument for C.
@@ -403,11 +396,9 @@ pub(crate) fn pointer<T>(argument: Option<&T>) -> *const T {
 
 /// The result of a function like `poll`, which returns 0 after its timeout.
 pub(crate) fn poll_result(result: Result<c_int, c_int>) -> c_int {
-    result.unwrap_or_else(|error| {
-        if error == libc::ETIMEDOUT {
-            0
-        } else {
-            fail(error)
-        }
-    })
+    match result {
+        Ok(count) => count,
+        Err(libc::ETIMEDOUT) => 0,
+        Err(error) => fail(error),
+    }
 }

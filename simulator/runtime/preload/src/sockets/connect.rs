@@ -55,10 +55,10 @@ interpose! {
         let name = path.strip_prefix(b"\0")?;
         // SAFETY: the caller's own arguments.
         let connected = unsafe { connect::original()?(fd, address, len) };
-        Some(match connected < 0 && errno() == libc::EPERM {
-            true => result_of(without_cancellation(|| connect_by_server(fd, dir, name))),
-            false => connected,
-        })
+        if connected < 0 && errno() == libc::EPERM {
+            return Some(result_of(without_cancellation(|| connect_by_server(fd, dir, name))));
+        }
+        Some(connected)
     }
 }
 

@@ -29,10 +29,8 @@ pub(crate) unsafe fn parse(address: *const sockaddr, len: socklen_t) -> Option<S
         libc::AF_INET6 => IpAddr::from(*ipv6.first_chunk::<16>()?),
         _ => return None,
     };
-    Some(SocketAddr::new(
-        host.to_canonical(),
-        u16::from_be_bytes(*port),
-    ))
+    let port = u16::from_be_bytes(*port);
+    Some(SocketAddr::new(host.to_canonical(), port))
 }
 
 /// Whether the kernel would refuse this pointer with `EFAULT`. The question is a futex operation
@@ -98,11 +96,7 @@ pub(crate) fn is_local(host: IpAddr) -> bool {
                 let mut peer: sockaddr_in6 = std::mem::zeroed();
                 peer.sin6_family = family as u16;
                 peer.sin6_addr.s6_addr = ipv6.octets();
-                direct!(SYS_connect(
-                    probe,
-                    &raw const peer,
-                    size_of::<sockaddr_in6>()
-                ));
+                direct!(SYS_connect(probe, &raw const peer, size_of_val(&peer)));
                 address_of(probe).is_some_and(|source| source.ip() == host)
             }
         };

@@ -4,7 +4,7 @@
 //! libqb writes a request into its ring without a lock, so that on a real machine the two messages can overwrite each other.
 //! In turns that never happens. A thread can only be stalled inside of the call, which another one then finds.
 
-use std::ffi::c_void;
+use std::ffi::{CStr, c_void};
 use std::sync::atomic::{AtomicPtr, Ordering::Relaxed};
 
 use libc::{iovec, size_t, ssize_t};
@@ -38,11 +38,8 @@ unsafe extern "C-unwind" fn qb_ipcc_sendv(
 ) -> ssize_t {
     type Send = unsafe extern "C-unwind" fn(*mut c_void, *const iovec, size_t) -> ssize_t;
     static ORIGINAL: AtomicPtr<c_void> = AtomicPtr::new(std::ptr::null_mut());
-    let original = find_in_library(
-        &[c"libqb.so.100", c"libqb.so.0"],
-        c"qb_ipcc_sendv",
-        &ORIGINAL,
-    );
+    const LIBQB: [&CStr; 2] = [c"libqb.so.100", c"libqb.so.0"];
+    let original = find_in_library(&LIBQB, c"qb_ipcc_sendv", &ORIGINAL);
     // SAFETY: the address is null, or that of the function of this name.
     let Some(original) = (unsafe { std::mem::transmute::<*mut c_void, Option<Send>>(original) })
     else {

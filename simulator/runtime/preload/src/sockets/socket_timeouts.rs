@@ -7,7 +7,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use libc::{
     c_int, c_uint, c_void, iovec, mmsghdr, msghdr, size_t, sockaddr, socklen_t, ssize_t, timespec,
-    timeval,
 };
 use quorate_preload_protocol::waits::WaitKind;
 
@@ -16,9 +15,9 @@ use crate::files::read;
 use crate::limits::network::refuse_or_report;
 use crate::scheduling::turns;
 use crate::scheduling::wait::{Wait, poll_result, kernel_poll};
-use crate::support::errno::{errno, fail, set_errno};
+use crate::support::errno::{errno, fail, keeping_errno, set_errno};
 use crate::support::interpose::interpose;
-use crate::time::clock::{Clock, nanoseconds_at, timespec_of};
+use crate::time::clock::{Clock, nanoseconds_at, timespec_of, timeval_of};
 use crate::waits::sleep::sleep_until;
 use crate::waits::unannounced;
 
@@ -37,18 +36,10 @@ use Direction::{Receive, Send};
 
 /// An option of a socket. Keeps `errno`.
 pub(crate) fn option<T>(fd: c_int, name: c_int, mut value: T) -> T {
-    let (reason, mut len) = (errno(), size_of::<T>() as socklen_t);
+    let mut len = size_of::<T>() as socklen_t;
+    let buffer = (&raw mut value).cast();
     // SAFETY: a local variable of this size; the types of options are plain data.
-    unsafe {
-        libc::getsockopt(
-            fd,
-            libc::SOL_SOCKET,
-            name,
-            (&raw mut value).cast(),
-            &mut len,
-        )
-    };
-    set_errno(reason);
+    keeping_errno(|| unsafe { libc::getsockopt(fd, libc::SOL_SOCKET, name, buffer, &mut len) });
     value
 }
 
@@ -74,19 +65,11 @@ impl TimedCall {
             return None;
         }
         let clock = Clock::regained()?;
-        let name = if direction == Send {
-            libc::SO_SNDTIMEO
-        } else {
-            libc::SO_RCVTIMEO
+        let name = match direction {
+            Receive => libc::SO_RCVTIMEO,
+            Send => libc::SO_SNDTIMEO,
         };
-        let time = option(
-            fd,
-            name,
-            timeval {
-                tv_sec: 0,
-                tv_usec: 0,
-            },
-        );
+        let time = option(fd, name, timeval_of(timespec_of(0)));
         let timeout = (time.tv_sec as u64)
             .saturating_mul(1_000_000_000)
             .saturating_add(time.tv_usec as u64 * 1000);
@@ -102,29 +85,20 @@ impl TimedCall {
 
     /// Waits until the socket is ready. Otherwise sets `errno`.
     fn wait(self, fd: c_int) -> bool {
-        let events = if self.direction == Send {
-            libc::POLLOUT
-        } else {
-            libc::POLLIN
+        let events = match self.direction {
+            Receive => libc::POLLIN,
+            Send => libc::POLLOUT,
         };
         let own = libc::pollfd {
             fd,
             events,
             revents: 0,
         };
-        let wait = Wait::new(
-            self.clock,
-            WaitKind::Polling,
-            "a call on a socket",
-            self.deadline,
-        );
+        let call = "a call on a socket";
+        let wait = Wait::new(self.clock, WaitKind::Polling, call, self.deadline);
         let attempt = |fd| {
-            Some(kernel_poll(
-                &mut [libc::pollfd { fd, ..own }],
-                Some(timespec_of(0)),
-                None,
-            ))
-            .filter(|ready| *ready != 0)
+            let fds = &mut [libc::pollfd { fd, ..own }];
+            Some(kernel_poll(fds, Some(timespec_of(0)), None)).filter(|ready| *ready != 0)
         };
         let ready = poll_result(wait.until_ready(own, attempt));
         if ready == 0 {
@@ -135,7 +109,8 @@ impl TimedCall {
 
     /// Repeats a call that does not block until it has a result, or the wait ends.
     fn repeat(self, fd: &dyn Fn() -> c_int, attempt: impl Fn(c_int) -> ssize_t) -> ssize_t {
-        let (reason, mut was_ready) = (errno(), false);
+        let reason = errno();
+        let mut was_ready = false;
         loop {
             let result = attempt(fd());
             if result >= 0 {
@@ -403,10 +378,12 @@ interpose! {
     fn recvmmsg(fd: c_int, messages: *mut mmsghdr, count: c_uint, flags: c_int, timeout: *mut timespec) -> c_int {
         let clock = Clock::current()?;
         // Linux compares this timeout with the clock after each message, and not while it waits for one.
-        let deadline = match timeout.is_null() {
-            true => TimedCall::new(Receive, fd, flags).and(Some(None))?,
+        let deadline = if timeout.is_null() {
+            TimedCall::new(Receive, fd, flags)?;
+            None
+        } else {
             // SAFETY: the caller's own argument.
-            false => Some(clock.now().saturating_add(unsafe { nanoseconds_at(timeout) }?)),
+            Some(clock.now().saturating_add(unsafe { nanoseconds_at(timeout) }?))
         };
         let receive = |message, index| {
             let later = if index > 0 && flags & libc::MSG_WAITFORONE != 0 { libc::MSG_DONTWAIT } else { 0 };

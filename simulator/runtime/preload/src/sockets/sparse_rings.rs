@@ -7,8 +7,9 @@ use libc::{c_int, off_t};
 
 use crate::files::truncate::allocate;
 use crate::processes::environment::run_dir;
-use crate::support::errno::{errno, fail, set_errno};
+use crate::support::errno::{fail, keeping_errno};
 use crate::support::interpose::interpose;
+use crate::support::text::Text;
 
 interpose! {
     missing libc::ENOSYS;
@@ -41,18 +42,11 @@ fn is_ring(fd: c_int) -> bool {
     let Some(run_dir) = run_dir() else {
         return false;
     };
-    let mut link = *b"/proc/self/fd/\0\0\0\0\0\0\0\0\0\0\0";
-    let (number, digits) = (
-        fd.unsigned_abs(),
-        fd.unsigned_abs().checked_ilog10().unwrap_or(0),
-    );
-    for (byte, power) in link.iter_mut().skip(14).zip((0..=digits).rev()) {
-        *byte = b'0' + (number / 10_u32.pow(power) % 10) as u8;
-    }
-    let (mut path, reason) = ([0_u8; 512], errno());
+    let link = Text::new(format_args!("/proc/self/fd/{}", fd.unsigned_abs()));
+    let link = link.as_c_str().as_ptr();
+    let mut path = [0_u8; 512];
     // SAFETY: `link` is terminated, and `path` is writable.
-    let len = unsafe { libc::readlink(link.as_ptr().cast(), path.as_mut_ptr().cast(), path.len()) };
-    set_errno(reason);
+    let len = keeping_errno(|| unsafe { libc::readlink(link, path.as_mut_ptr().cast(), path.len()) });
     let path = path.get(..len as usize).unwrap_or_default();
     // Only the name of the cluster's directory is compared, because its path may have links.
     let cluster = run_dir.to_bytes().rsplit(|byte| *byte == b'/').nth(1);

@@ -12,22 +12,21 @@ use std::sync::atomic::{AtomicI32, AtomicPtr, Ordering::Relaxed};
 
 use quorate_preload_protocol::programs::SYSLOG;
 
-use crate::processes::environment::run_dir;
+use crate::processes::environment::{program_name, run_dir};
 use crate::sockets::node_socket;
-use crate::support::fd::close;
+use crate::support::fd::{close, iovec_of};
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, set_errno};
 use crate::support::interpose::{declare_original, interpose};
 use crate::support::kernel::direct;
 
 /// A `va_list` is passed as a pointer on all supported CPUs.
-type List = *mut c_void;
+type VaList = *mut c_void;
 
 unsafe extern "C" {
-    static program_invocation_short_name: *const c_char;
     fn asprintf(text: *mut *mut c_char, format: *const c_char, ...) -> c_int;
     fn __asprintf_chk(text: *mut *mut c_char, flag: c_int, format: *const c_char, ...) -> c_int;
-    fn vasprintf(text: *mut *mut c_char, format: *const c_char, list: List) -> c_int;
+    fn vasprintf(text: *mut *mut c_char, format: *const c_char, list: VaList) -> c_int;
 }
 
 /// The number of words that the variadic functions pass on.
@@ -62,14 +61,9 @@ fn log(priority: c_int, format: impl FnOnce(*mut *mut c_char) -> c_int) {
 
 fn connect() -> Option<c_int> {
     let directory = run_dir()?;
+    let kind = libc::SOCK_DGRAM | libc::SOCK_CLOEXEC;
     // SAFETY: no pointers.
-    let socket = unsafe {
-        direct!(SYS_socket(
-            libc::AF_UNIX,
-            libc::SOCK_DGRAM | libc::SOCK_CLOEXEC,
-            0
-        ))
-    };
+    let socket = unsafe { direct!(SYS_socket(libc::AF_UNIX, kind, 0)) };
     if node_socket::connect(socket, directory, false, SYSLOG.as_bytes()) == 0 {
         return Some(socket);
     }
@@ -82,16 +76,13 @@ fn send(socket: c_int, text: &[u8]) {
     let name = NAME.load(Relaxed);
     // SAFETY: the program keeps the string of `openlog` valid, and the C library its own. All parts are readable.
     unsafe {
-        let name = CStr::from_ptr(if name.is_null() {
-            program_invocation_short_name
+        let name = if name.is_null() {
+            program_name()
         } else {
-            name
-        });
+            CStr::from_ptr(name).to_bytes()
+        };
         let text = text.strip_suffix(b"\n").unwrap_or(text);
-        let parts = [name.to_bytes(), b": ", text, b"\n"].map(|part| libc::iovec {
-            iov_base: part.as_ptr().cast_mut().cast(),
-            iov_len: part.len(),
-        });
+        let parts = [name, b": ", text, b"\n"].map(iovec_of);
         if OPTIONS.load(Relaxed) & libc::LOG_PERROR != 0 {
             direct!(SYS_writev(libc::STDERR_FILENO, parts.as_ptr(), parts.len()));
         }
@@ -156,13 +147,13 @@ interpose! {
         None
     }
 
-    fn vsyslog(priority: c_int, format: *const c_char, list: List) -> () {
+    fn vsyslog(priority: c_int, format: *const c_char, list: VaList) -> () {
         // SAFETY: the caller's own arguments.
         log(priority, |text| unsafe { vasprintf(text, format, list) });
         Some(())
     }
 
-    fn __vsyslog_chk(priority: c_int, flag: c_int, format: *const c_char, list: List) -> () {
+    fn __vsyslog_chk(priority: c_int, flag: c_int, format: *const c_char, list: VaList) -> () {
         // SAFETY: the caller's own arguments.
         unsafe { vsyslog(priority, format, list) };
         Some(())

@@ -2,15 +2,13 @@
 
 use libc::c_int;
 
-use crate::support::errno::errno;
+use crate::support::errno::keeping_errno;
 use crate::support::kernel::direct;
 
 /// Closes a descriptor and keeps `errno`.
 pub(crate) fn close(fd: c_int) {
-    let reason = errno();
     // SAFETY: callers own the descriptor.
-    unsafe { direct!(SYS_close(fd)) };
-    crate::support::errno::set_errno(reason);
+    keeping_errno(|| unsafe { direct!(SYS_close(fd)) });
 }
 
 /// The status of a descriptor; all zeros if it is closed.
@@ -28,13 +26,17 @@ pub(crate) fn inode(socket: c_int) -> u32 {
     status(socket).st_ino as u32
 }
 
+pub(crate) fn iovec_of(bytes: &[u8]) -> libc::iovec {
+    libc::iovec {
+        iov_base: bytes.as_ptr().cast_mut().cast(),
+        iov_len: bytes.len(),
+    }
+}
+
 /// Sends a message with a descriptor.
 pub(crate) fn send_with_descriptor(socket: c_int, bytes: &[u8], fd: c_int) -> bool {
     const FD_LEN: u32 = size_of::<c_int>() as u32;
-    let mut part = libc::iovec {
-        iov_base: bytes.as_ptr().cast_mut().cast(),
-        iov_len: bytes.len(),
-    };
+    let mut part = iovec_of(bytes);
     let mut control = [0_u64; 4];
     // SAFETY: msghdr is plain data; `control` is aligned and has space for one descriptor.
     unsafe {

@@ -82,9 +82,7 @@ pub(crate) fn count_empty_round(clock: Clock) {
     if LAST.swap(now, Ordering::Relaxed) != now {
         ROUNDS.store(0, Ordering::Relaxed);
     } else if ROUNDS.fetch_add(1, Ordering::Relaxed) >= EMPTY_ROUNDS && turns::are_enabled() {
-        let reason = errno();
-        let_time_pass(clock, now + SLEEP_NS);
-        set_errno(reason);
+        keeping_errno(|| let_time_pass(clock, now + SLEEP_NS));
     }
 }
 
@@ -122,13 +120,12 @@ fn let_time_pass(clock: Clock, deadline: u64) {
 
 /// Waits until the deadline, a signal, or the end of a limit in real time.
 fn block(wait: Wait<'_>, limit: Option<u64>) {
-    let poll = |socket, timeout: Option<_>| match kernel_poll(
-        &mut [readable(socket)],
-        timeout.or(limit.map(timespec_of)),
-        None,
-    ) {
-        0 => 1,
-        other => other.min(0),
+    let poll = |socket, timeout: Option<_>| {
+        let timeout = timeout.or(limit.map(timespec_of));
+        match kernel_poll(&mut [readable(socket)], timeout, None) {
+            0 => 1,
+            other => other.min(0),
+        }
     };
     without_cancellation(|| wait.once(poll));
 }

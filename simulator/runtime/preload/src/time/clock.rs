@@ -11,7 +11,7 @@ use crate::scheduling::turns;
 use crate::sockets::node_socket;
 use crate::support::fd::close;
 use crate::support::cleanup::without_cancellation;
-use crate::support::errno::{errno, set_errno};
+use crate::support::errno::keeping_errno;
 use crate::support::kernel::kernel;
 use crate::time::clock_gettime::clock_gettime;
 
@@ -71,9 +71,7 @@ impl Clock {
             if environment::current().is_null() {
                 return None;
             }
-            let reason = errno();
-            page = turns::unscheduled(|| without_cancellation(look_up));
-            set_errno(reason);
+            page = keeping_errno(|| turns::unscheduled(|| without_cancellation(look_up)));
         }
         // SAFETY: a mapping that is never removed.
         (page != NO_PAGE).then(|| Self(unsafe { &*page }))
@@ -109,9 +107,10 @@ impl Clock {
     /// Guesses the epoch of an absolute time, if only the C library or the kernel knows its clock: it is the one whose
     /// current time is nearer.
     pub(crate) fn epoch_of(self, shown: u64) -> Epoch {
-        match shown.abs_diff(self.read(Epoch::Boot)) < shown.abs_diff(self.read(Epoch::Unix)) {
-            true => Epoch::Boot,
-            false => Epoch::Unix,
+        if shown.abs_diff(self.read(Epoch::Boot)) < shown.abs_diff(self.read(Epoch::Unix)) {
+            Epoch::Boot
+        } else {
+            Epoch::Unix
         }
     }
 
@@ -164,12 +163,8 @@ impl Clock {
 
     /// The time until a deadline, in whole microseconds.
     pub(crate) fn until(self, deadline: u64) -> timespec {
-        timespec_of(
-            deadline
-                .saturating_sub(self.now())
-                .div_ceil(1000)
-                .saturating_mul(1000),
-        )
+        let microseconds = deadline.saturating_sub(self.now()).div_ceil(1000);
+        timespec_of(microseconds.saturating_mul(1000))
     }
 
     /// Continues in real time, because the simulation has ended.
@@ -233,24 +228,12 @@ fn map(dir: &CStr) -> *mut ClockPage {
     // only the simulation can change it.
     let page = unsafe {
         let (protection, flags) = (libc::PROT_READ as usize, libc::MAP_SHARED as usize);
-        let all = [
-            0,
-            size_of::<ClockPage>(),
-            protection,
-            flags,
-            file as usize,
-            0,
-        ];
+        let size = size_of::<ClockPage>();
+        let all = [0, size, protection, flags, file as usize, 0];
         // s390x takes the arguments in memory.
         let indirect = [(&raw const all).expose_provenance(); 6];
-        kernel(
-            libc::SYS_mmap,
-            if cfg!(target_arch = "s390x") {
-                indirect
-            } else {
-                all
-            },
-        ) as *mut libc::c_void
+        let is_indirect = cfg!(target_arch = "s390x");
+        kernel(libc::SYS_mmap, if is_indirect { indirect } else { all }) as *mut libc::c_void
     };
     close(file);
     if page == libc::MAP_FAILED {

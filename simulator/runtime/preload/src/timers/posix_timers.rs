@@ -39,23 +39,16 @@ fn notification(event: Option<&sigevent>, id: timer_t) -> Option<Notification> {
             value,
         });
     };
-    let (signal, value) = (
-        event.sigev_signo as u32,
-        event.sigev_value.sival_ptr.addr() as u64,
-    );
+    let to_thread = |thread| Notification {
+        signal: event.sigev_signo as u32,
+        thread,
+        value: event.sigev_value.sival_ptr.addr() as u64,
+    };
     Some(match event.sigev_notify {
         libc::SIGEV_NONE => Notification::default(),
         libc::SIGEV_THREAD => timer_thread::notification(id)?,
-        libc::SIGEV_THREAD_ID => Notification {
-            signal,
-            thread: event.sigev_notify_thread_id as u32,
-            value,
-        },
-        _ => Notification {
-            signal,
-            thread: 0,
-            value,
-        },
+        libc::SIGEV_THREAD_ID => to_thread(event.sigev_notify_thread_id as u32),
+        _ => to_thread(0),
     })
 }
 
@@ -68,13 +61,11 @@ pub(crate) unsafe fn created(clock: clockid_t, event: *const sigevent, id: timer
     let is_date = Clock::current().and(Epoch::of(clock))? == Epoch::Unix;
     // SAFETY: by the contract.
     let notification = notification(unsafe { event.as_ref() }, id)?;
-    request(
-        timer(id),
-        TimerAction::Create {
-            is_date,
-            notification,
-        },
-    )?;
+    let create = TimerAction::Create {
+        is_date,
+        notification,
+    };
+    request(timer(id), create)?;
     OWNER.store(own_process(), Ordering::Relaxed);
     Some(())
 }
@@ -137,7 +128,8 @@ pub(crate) fn during_exec<R>(exec: impl FnOnce() -> R) -> R {
     let clock = (owner != 0 && owner == own_process())
         .then(Clock::current)
         .flatten();
-    let announce = |clock| atomically(|| open(clock, |_| TimerRequest(TimerId::Alarm, TimerAction::Exec)));
+    let request = TimerRequest(TimerId::Alarm, TimerAction::Exec);
+    let announce = |clock| atomically(|| open(clock, |_| request));
     let connection = clock.and_then(announce);
     let result = exec();
     if let Some((socket, _)) = connection {

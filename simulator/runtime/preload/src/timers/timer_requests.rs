@@ -51,15 +51,10 @@ pub(crate) fn open(clock: Clock, request: impl FnOnce(c_int) -> TimerRequest) ->
 /// Sends a request, and returns the reply if that has the expected size. Call it [`atomically`].
 pub(crate) fn exchange<const N: usize>(socket: c_int, request: &[u8]) -> Option<[u8; N]> {
     let mut bytes = [0; N];
+    let (start, size) = (request.as_ptr().cast(), request.len());
     // SAFETY: the buffers have these sizes.
     unsafe {
-        if libc::send(
-            socket,
-            request.as_ptr().cast(),
-            request.len(),
-            libc::MSG_NOSIGNAL,
-        ) < 0
-        {
+        if libc::send(socket, start, size, libc::MSG_NOSIGNAL) < 0 {
             return None;
         }
         loop {

@@ -90,13 +90,8 @@ extern "C" fn relay(_: *mut c_void) -> *mut c_void {
     // SAFETY: siginfo_t is plain data, and the pointers are those of local variables. The C library's own functions
     // would remove the signal from the set.
     unsafe {
-        libc::syscall(
-            libc::SYS_rt_sigprocmask,
-            libc::SIG_BLOCK as usize,
-            set,
-            0_usize,
-            size,
-        );
+        let how = libc::SIG_BLOCK as usize;
+        libc::syscall(libc::SYS_rt_sigprocmask, how, set, 0_usize, size);
         THREAD.store(libc::gettid(), Ordering::Release);
         loop {
             let mut info: siginfo_t = std::mem::zeroed();

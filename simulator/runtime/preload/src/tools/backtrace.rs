@@ -7,7 +7,7 @@
 use std::cell::Cell;
 use std::ffi::{CStr, c_int, c_void};
 use std::io::Write as _;
-use std::ptr::{null, null_mut};
+use std::ptr::null_mut;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use libc::{sighandler_t, siginfo_t};
@@ -16,7 +16,8 @@ use quorate_preload_protocol::programs::{BACKTRACE, BacktraceFile, DEBUG_SOCKET}
 use crate::limits::crashes::{self, CRASH_SIGNALS};
 use crate::limits::exits;
 use crate::processes::environment::{any_run_dir, node, variable};
-use crate::processes::signals::sigaction;
+use crate::processes::signals::{kernel_action, sigaction};
+use crate::tools::sanitizers::find_death_callback_setter;
 use crate::scheduling::turns;
 use crate::sockets::node_socket::open_in_cluster;
 use crate::support::text::Text;
@@ -50,15 +51,7 @@ extern "C" fn start() {
     if !is_wanted || variable(DEBUG_SOCKET).is_some() {
         return;
     }
-    // SAFETY: the name is terminated.
-    if unsafe {
-        libc::dlsym(
-            libc::RTLD_DEFAULT,
-            c"__sanitizer_set_death_callback".as_ptr(),
-        )
-    }
-    .is_null()
-    {
+    if find_death_callback_setter().is_null() {
         IS_ENABLED.store(true, Relaxed);
         CRASH_SIGNALS.into_iter().for_each(watch);
     }
@@ -79,13 +72,7 @@ pub(crate) fn after_reset(number: c_int) {
 
 /// Installs the handler if the signal has its default action.
 fn watch(number: c_int) {
-    // SAFETY: sigaction is plain data, and the call only writes one.
-    let present = unsafe {
-        let mut action: libc::sigaction = std::mem::zeroed();
-        sigaction::original().map(|original| original(number, null(), &mut action));
-        action.sa_sigaction
-    };
-    if present == libc::SIG_DFL {
+    if kernel_action(number).sa_sigaction == libc::SIG_DFL {
         install(number, handler());
     }
 }
@@ -123,12 +110,9 @@ unsafe extern "C" fn on_crash(number: c_int, info: *mut siginfo_t, context: *mut
         turns::unscheduled(|| write_from_caller(&*info, context));
         // The signal arrives when this handler returns, so the core dump shows the instruction that has crashed.
         install(number, libc::SIG_DFL);
-        direct!(SYS_rt_tgsigqueueinfo(
-            libc::getpid(),
-            direct!(SYS_gettid(0)),
-            number,
-            info
-        ));
+        let process = libc::getpid();
+        let thread = direct!(SYS_gettid(0));
+        direct!(SYS_rt_tgsigqueueinfo(process, thread, number, info));
     }
 }
 
@@ -232,10 +216,8 @@ unsafe extern "C" fn write_if_inside(
         let walk = &*walk.cast::<Walk>();
         let address = walk.address.wrapping_sub(object.dlpi_addr);
         let segments = std::slice::from_raw_parts(object.dlpi_phdr, object.dlpi_phnum.into());
-        if !segments
-            .iter()
-            .any(|it| it.p_type == libc::PT_LOAD && address.wrapping_sub(it.p_vaddr) < it.p_memsz)
-        {
+        let mut loaded = segments.iter().filter(|it| it.p_type == libc::PT_LOAD);
+        if !loaded.any(|segment| address.wrapping_sub(segment.p_vaddr) < segment.p_memsz) {
             return 0;
         }
         let mut path = CStr::from_ptr(object.dlpi_name).to_bytes();

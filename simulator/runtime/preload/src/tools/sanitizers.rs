@@ -12,6 +12,7 @@ use quorate_preload_protocol::reports::Cause;
 use crate::limits::exits;
 use crate::processes::environment::variable;
 use crate::support::text::Text;
+use crate::support::fd::iovec_of;
 use crate::support::kernel::direct;
 
 /// The most characters of a summary that fit into a report.
@@ -46,10 +47,8 @@ unsafe extern "C" fn __sanitizer_report_error_summary(summary: *const c_char) {
     // SAFETY: by the contract. The runtime's function of this name has this type.
     unsafe {
         record(CStr::from_ptr(summary));
-        let own = libc::dlsym(
-            libc::RTLD_NEXT,
-            c"__sanitizer_report_error_summary".as_ptr(),
-        );
+        let name = c"__sanitizer_report_error_summary";
+        let own = libc::dlsym(libc::RTLD_NEXT, name.as_ptr());
         if !own.is_null() {
             std::mem::transmute::<*mut c_void, extern "C" fn(*const c_char)>(own)(summary);
         }
@@ -60,6 +59,12 @@ unsafe extern "C" fn __sanitizer_report_error_summary(summary: *const c_char) {
 #[unsafe(no_mangle)]
 extern "C" fn __ubsan_on_report() {
     record(c"UndefinedBehaviorSanitizer: runtime error");
+}
+
+pub(super) fn find_death_callback_setter() -> *mut c_void {
+    let name = c"__sanitizer_set_death_callback";
+    // SAFETY: the name is terminated.
+    unsafe { libc::dlsym(libc::RTLD_DEFAULT, name.as_ptr()) }
 }
 
 extern "C" fn on_death() {
@@ -78,10 +83,7 @@ extern "C" fn watch_death() {
     }
     // SAFETY: the name is terminated, and the function has this type in <sanitizer/common_interface_defs.h>.
     unsafe {
-        let set = libc::dlsym(
-            libc::RTLD_DEFAULT,
-            c"__sanitizer_set_death_callback".as_ptr(),
-        );
+        let set = find_death_callback_setter();
         if !set.is_null() {
             std::mem::transmute::<*mut c_void, extern "C" fn(extern "C" fn())>(set)(on_death);
         }
@@ -95,10 +97,7 @@ fn record(line: &CStr) {
         let line = Text::new(format_args!("{line:.LONGEST_LINE$}"));
         return exits::of_self(Cause::Sanitizer(line.as_str()));
     };
-    let parts = [line.to_bytes(), b"\n"].map(|part| libc::iovec {
-        iov_base: part.as_ptr().cast_mut().cast(),
-        iov_len: part.len(),
-    });
+    let parts = [line.to_bytes(), b"\n"].map(iovec_of);
     let flags = libc::O_WRONLY | libc::O_CREAT | libc::O_APPEND | libc::O_CLOEXEC;
     // SAFETY: the path is terminated, and both parts are readable.
     unsafe {

@@ -46,22 +46,16 @@ pub(crate) unsafe fn poll_wait<'a>(
     timeout: u64,
     mask: *const sigset_t,
 ) -> Wait<'a> {
-    if timeout == 0 {
+    let deadline = if timeout == 0 {
         busy_wait::count(clock);
-    }
+        0
+    } else {
+        clock.after(timeout)
+    };
     Wait {
         // SAFETY: by the contract.
         mask: unsafe { mask.as_ref() },
-        ..Wait::new(
-            clock,
-            WaitKind::Polling,
-            call,
-            if timeout == 0 {
-                0
-            } else {
-                clock.after(timeout)
-            },
-        )
+        ..Wait::new(clock, WaitKind::Polling, call, deadline)
     }
 }
 
@@ -102,13 +96,7 @@ unsafe fn poll_for(
             .for_each(|entry| each(entry.fd, entry.events));
         true
     };
-    poll_result(
-        Wait {
-            descriptors: Some(&list),
-            ..wait
-        }
-        .until(attempt, block),
-    )
+    poll_result(wait.watching(&list).until(attempt, block))
 }
 
 interpose! {

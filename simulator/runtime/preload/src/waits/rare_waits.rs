@@ -29,11 +29,8 @@ unsafe fn wait_for(
     let replace = |error, from, to| if error == from { to } else { error };
     let wait = Wait::new(clock, WaitKind::Sliced, call, deadline);
     let error = timed_waits::wait(wait, Object::Other, Epoch::Boot, |until| {
-        replace(
-            attempt(&time_until(Epoch::Boot, until)),
-            timed_out,
-            libc::ETIMEDOUT,
-        )
+        let error = attempt(&time_until(Epoch::Boot, until));
+        replace(error, timed_out, libc::ETIMEDOUT)
     });
     Some(replace(error, libc::ETIMEDOUT, timed_out))
 }

@@ -6,7 +6,7 @@
 use libc::{c_int, c_short, fd_set, sigset_t, timespec, timeval};
 
 use crate::descriptors::private::is_private;
-use crate::scheduling::wait::{Wait, poll_result, pointer};
+use crate::scheduling::wait::{poll_result, pointer};
 use crate::support::fd::close;
 use crate::support::errno::{errno, fail, keeping_errno};
 use crate::support::interpose::interpose;
@@ -37,11 +37,9 @@ impl Sets {
             let target = unsafe { copy.add(number * words) };
             for at in (0..self.words).filter(|_| !set.is_null()) {
                 // SAFETY: inside of both.
-                unsafe {
-                    target
-                        .add(at)
-                        .write(set.cast::<u64>().add(at).read_unaligned())
-                };
+                let word = unsafe { set.cast::<u64>().add(at).read_unaligned() };
+                // SAFETY: inside of both.
+                unsafe { target.add(at).write(word) };
             }
             copies[number] = target.cast();
         }
@@ -104,22 +102,16 @@ fn descriptor_limit(count: c_int) -> Option<usize> {
         return Some(count);
     }
     let mut beyond_set = libc::FD_SETSIZE..count.min(keeping_errno(table_size).unwrap_or(count));
-    Some(
-        beyond_set
-            .rfind(|fd| is_open(*fd))
-            .map_or(libc::FD_SETSIZE, |highest| highest + 1),
-    )
+    let highest = beyond_set.rfind(|fd| is_open(*fd));
+    Some(highest.map_or(libc::FD_SETSIZE, |fd| fd + 1))
 }
 
 fn table_size() -> Option<usize> {
+    let path = c"/proc/self/status";
     let mut text = [0_u8; 512];
     // SAFETY: the path is terminated, and the buffer has this size.
     unsafe {
-        let file = direct!(SYS_openat(
-            libc::AT_FDCWD,
-            c"/proc/self/status".as_ptr(),
-            libc::O_CLOEXEC
-        ));
+        let file = direct!(SYS_openat(libc::AT_FDCWD, path.as_ptr(), libc::O_CLOEXEC));
         direct!(SYS_read(file, text.as_mut_ptr(), text.len()));
         close(file);
     }
@@ -213,13 +205,7 @@ unsafe fn select_for(
     };
     // SAFETY: the caller's own sets.
     let list = |each: &mut dyn FnMut(c_int, c_short)| unsafe { sets.list(count, each) };
-    poll_result(
-        Wait {
-            descriptors: Some(&list),
-            ..wait
-        }
-        .until(attempt, block),
-    )
+    poll_result(wait.watching(&list).until(attempt, block))
 }
 
 interpose! {
