@@ -1,8 +1,11 @@
 //! The messages by which the preload library reports a program's writes and syncs.
 //!
-//! The simulator needs them to decide what a power cut loses, and which calls fail on a failing disk. The library sends them only while a scenario has one of these two faults enabled.
+//! The simulator needs them to decide what a power cut loses, and which calls fail on a failing
+//! disk. The library sends them only while a scenario has one of these two faults enabled.
 //!
-//! A message names a file by its inode, because a path depends on the program's mount namespace. The library reports all regular files and directories: only the simulator knows which of them are on the node's disk.
+//! A message names a file by its inode, because a path depends on the program's mount namespace.
+//! The library reports all regular files and directories: only the simulator knows which of them
+//! are on the node's disk.
 
 use zerocopy::{IntoBytes, TryFromBytes, transmute};
 
@@ -15,10 +18,13 @@ pub type AddressRange = (u64, u64);
 /// The size of an encoded [`DiskRequest`] in bytes.
 pub const LEN: usize = size_of::<WireRequest>();
 
-/// The reply to [`DiskAction::WillUse`] or [`DiskAction::WillSyncMapping`] if the call may proceed, for example because the file is not on the failing disk.
+/// The reply to [`DiskAction::WillUse`] or [`DiskAction::WillSyncMapping`] if the call may proceed,
+/// for example because the file is not on the failing disk.
 pub const UNAFFECTED: u64 = u64::MAX;
 
-/// The length up to which the simulator copies a whole file at each sync. Before a program changes a longer file, it sends [`DiskAction::WillReplace`], so that the simulator can copy the old bytes.
+/// The length up to which the simulator copies a whole file at each sync. Before a program changes
+/// a longer file, it sends [`DiskAction::WillReplace`], so that the simulator can copy the old
+/// bytes.
 pub const SMALL_FILE: u64 = 64 << 10;
 
 /// What a call has done to a file. Offsets and lengths are in bytes.
@@ -48,7 +54,8 @@ pub enum FileUse {
 /// Says which changes of a file may get synced without a report from the preload library.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum HiddenSyncs {
-    /// The file is open with `O_SYNC` or `O_DSYNC`, so each write that the library does not see may be synced.
+    /// The file is open with `O_SYNC` or `O_DSYNC`, so each write that the library does not see may
+    /// be synced.
     OfUnreportedWrites,
     /// Any change of the file may be synced in the background, for example by `aio_fsync`.
     OfAll,
@@ -63,19 +70,24 @@ pub enum DiskAction {
     Changed(FileId, Change),
     /// The program has seen that a file is empty, so all later content of the file is new.
     FindsEmpty(FileId),
-    /// The program is about to overwrite the offsets `start..end` of a file, or to truncate the file at `start` if `end` is `u64::MAX`. The reply comes when the simulator has saved the old bytes.
+    /// The program is about to overwrite the offsets `start..end` of a file, or to truncate the
+    /// file at `start` if `end` is `u64::MAX`. The reply comes when the simulator has saved the old
+    /// bytes.
     WillReplace { file: FileId, start: u64, end: u64 },
     /// The program syncs a file or a directory, which takes until the virtual time `until`.
     Syncs { file: FileId, until: u64 },
-    /// The program syncs the files that are mapped at these addresses, which takes until the virtual time `until`.
+    /// The program syncs the files that are mapped at these addresses, which takes until the
+    /// virtual time `until`.
     SyncsMapping { range: AddressRange, until: u64 },
     /// The program syncs all files, which takes until the virtual time `until`.
     SyncsAll { until: u64 },
     /// The program will sync a file in a way that the preload library cannot see.
     HidesSyncs(FileId, HiddenSyncs),
-    /// The program is about to use a file while the disk is failing. The reply is 0 if the call must fail, the number of bytes of a short write, or [`UNAFFECTED`].
+    /// The program is about to use a file while the disk is failing. The reply is 0 if the call
+    /// must fail, the number of bytes of a short write, or [`UNAFFECTED`].
     WillUse(FileId, FileUse),
-    /// The program is about to sync the files that are mapped at these addresses while the disk is failing. The reply is 0 if the call must fail, or [`UNAFFECTED`].
+    /// The program is about to sync the files that are mapped at these addresses while the disk is
+    /// failing. The reply is 0 if the call must fail, or [`UNAFFECTED`].
     WillSyncMapping(AddressRange),
 }
 
@@ -108,7 +120,8 @@ enum Opcode {
     FindsEmpty = 15,
 }
 
-/// The layout of an encoded [`DiskRequest`]. On every CPU, `node` is the upper half of the first 64-bit word. Unused words are sent as 0, and ignored by the receiver.
+/// The layout of an encoded [`DiskRequest`]. On every CPU, `node` is the upper half of the first
+/// 64-bit word. Unused words are sent as 0, and ignored by the receiver.
 #[derive(IntoBytes, TryFromBytes)]
 #[repr(C)]
 struct WireRequest {
@@ -213,16 +226,26 @@ mod tests {
             (9, [21, 22, 0, 0], HidesSyncs(file, OfUnreportedWrites)),
             (10, [21, 22, 0, 0], HidesSyncs(file, OfAll)),
             (11, [21, 22, 41, 42], WillUse(file, Write { start, end })),
-            (12, [21, 22, 41, 42], WillUse(file, WholeWrite { start, end })),
+            (
+                12,
+                [21, 22, 41, 42],
+                WillUse(file, WholeWrite { start, end }),
+            ),
             (13, [21, 22, 0, 0], WillUse(file, Sync)),
             (14, [31, 32, 0, 0], WillSyncMapping(range)),
             (15, [21, 22, 0, 0], FindsEmpty(file)),
         ] {
             let request = DiskRequest { node: 7, action };
             assert_eq!(request.to_bytes(), message(opcode, words), "{action:?}");
-            assert_eq!(DiskRequest::from_bytes(&message(opcode, words)), Some(request));
+            assert_eq!(
+                DiskRequest::from_bytes(&message(opcode, words)),
+                Some(request)
+            );
             let unused_set = words.map(|word| if word == 0 { u64::MAX } else { word });
-            assert_eq!(DiskRequest::from_bytes(&message(opcode, unused_set)), Some(request));
+            assert_eq!(
+                DiskRequest::from_bytes(&message(opcode, unused_set)),
+                Some(request)
+            );
         }
     }
 

@@ -1,17 +1,21 @@
-//! The interface between the scheduler of a simulated cluster and the programs in it.
+//! The protocol between the preload library in each program and the simulator of a test cluster.
 //!
-//! Internal to Quorate: any release may change its interface.
+//! Internal to Quorate: any release may change the Rust interface of this crate. The bytes of the
+//! messages must stay as they are, because the library of one release may meet the command of
+//! another.
 //!
-//! **Context.** The clocks, timeouts and turns of programs have to follow the scheduler, through fork, exec, threads, signals
-//! and PID namespaces.
+//! The clocks and timeouts of a program have to follow the simulator's virtual time, and with a
+//! seeded schedule its threads have to run one at a time, in *turns*. That must keep working
+//! through fork, exec, threads, signals and PID namespaces.
 //!
-//! **Decision.** The cluster's directory has two files. Programs map [`PAGE`], which contains the [time](ClockPage),
-//! read-only. [`SOCKET`] accepts a connection for each thread that [waits], and for each request about a [timer](timers).
-//! Messages about [disks] may arrive on any connection.
+//! So the two sides meet at two files in the cluster's directory. Programs map [`PAGE`] read-only,
+//! and read the [time](ClockPage) from it. [`SOCKET`] accepts one connection for each thread that
+//! [waits], and one for each request about a [timer](timers). Messages about [disks] may arrive on
+//! any connection. The size of a message tells the three kinds apart.
 //!
-//! **Consequence.** The kernel closes a connection when its process exits, so that nothing has to be cleaned up, and it
-//! attests the process (`SO_PEERCRED`). If the connection closes, the simulation has ended, and the program continues
-//! in real time.
+//! The kernel closes a connection when its process exits, so nothing has to be cleaned up, and
+//! `SO_PEERCRED` tells the simulator which process has connected. If the simulator closes a
+//! thread's connection, the simulation has ended, and the program continues in real time.
 #![no_std]
 #![forbid(unsafe_code)]
 
@@ -25,26 +29,32 @@ use core::sync::atomic::{
     AtomicBool, AtomicI32, AtomicI64, AtomicU32, AtomicU64, Ordering::Acquire,
 };
 
-/// The name of the file with the [`ClockPage`].
+/// The name of the file in the cluster's directory that contains the [`ClockPage`].
 pub const PAGE: &str = "clock";
 
-/// The name of the `SOCK_SEQPACKET` socket that accepts the connections.
+/// The name of the `SOCK_SEQPACKET` socket in the cluster's directory at which programs connect to
+/// the simulator.
 pub const SOCKET: &str = "timers";
 
-/// The first message of a broker connection to [`SOCKET`], which a program opens before it loses access to the directory.
-/// Each further message has one end of a socket pair as `SCM_RIGHTS`, which the simulation takes as a new connection.
+/// The first message of a broker connection to [`SOCKET`].
+///
+/// A program opens such a connection before it loses access to the cluster's directory, for example
+/// by `chroot`. Each further message carries one end of a socket pair as `SCM_RIGHTS`, which the
+/// simulator treats as a new connection.
 pub const BROKER: &[u8] = b"broker";
 
 /// The deadline of a wait without a timeout, and of a timer that is not running.
 pub const NEVER: u64 = u64::MAX;
 
-/// The [turn](ClockPage::turn) while threads run without turns.
+/// The value of [`ClockPage::turn`] without a seeded schedule, when threads run concurrently.
 pub const NO_TURNS: u64 = 0;
 
-/// The [turn](ClockPage::turn) while a running thread need not stop for others, because it cannot be waited for.
+/// The value of [`ClockPage::turn`] that lets every running thread continue without asking for a
+/// turn. The simulator sets it while it cannot wait for a thread to block.
 pub const ANY_TURN: u64 = u64::MAX;
 
-/// What the simulation shows to all programs.
+/// The shared memory in which the simulator publishes the virtual time and other state. The
+/// simulator writes it, and every program maps it read-only.
 #[derive(Debug)]
 #[repr(C)]
 pub struct ClockPage {
@@ -54,20 +64,24 @@ pub struct ClockPage {
     pub monotonic: AtomicU64,
     /// `CLOCK_REALTIME` at virtual time 0, in nanoseconds.
     pub realtime: AtomicU64,
-    /// The number of the present turn. A thread that was released in an earlier one has to ask for a new one.
+    /// The number of the current turn, which is the time in which one thread may run. A thread that
+    /// was released in an earlier turn has to ask for a new turn.
     pub turn: AtomicU64,
-    /// The load average in hundredths, if threads run in turns.
+    /// The load average that programs see with a seeded schedule, in hundredths.
     pub load: AtomicU64,
-    /// The nanoseconds that a sync takes; 0 while power cuts lose nothing, and programs need not report their writes.
+    /// The virtual nanoseconds that a sync of a file takes. The value is 0 while power cuts lose no
+    /// writes, and programs then need not report their writes.
     pub sync_time: AtomicU64,
-    /// The nodes whose dates or disks a step has changed, followed by unused entries.
+    /// An entry for each node whose date or disk the scenario has changed, followed by unused
+    /// entries.
     pub machines: [MachinePage; 2048],
-    /// Whether time advances only when a control client asks for that.
+    /// Whether virtual time advances only when a control client asks for that.
     pub is_manual: AtomicBool,
 }
 
 impl ClockPage {
-    /// The entry of a node, or else the first unused one.
+    /// Returns the entry of `machines` for a node. If the node has no entry, returns the first
+    /// unused entry.
     #[must_use]
     pub fn machine(&self, node: u32) -> Option<&MachinePage> {
         let mut all = self.machines.iter();
@@ -75,16 +89,16 @@ impl ClockPage {
     }
 }
 
-/// What the simulation shows to the programs of one node.
+/// The part of the [`ClockPage`] with the clock skew and the disk error of one node.
 #[derive(Debug)]
 #[repr(C)]
 pub struct MachinePage {
-    /// The node's id; 0 in an unused entry, whose other fields are 0 as well.
+    /// The node's id. In an unused entry, this field and all others are 0.
     pub node: AtomicU32,
-    /// The `errno` of its disk until `error_end`.
+    /// The `errno` with which calls on the node's disk fail until `error_end`.
     pub error: AtomicI32,
-    /// In virtual nanoseconds.
+    /// The virtual time in nanoseconds at which the node's disk stops failing.
     pub error_end: AtomicU64,
-    /// The nanoseconds by which its `CLOCK_REALTIME` is ahead.
+    /// The nanoseconds by which the node's `CLOCK_REALTIME` is ahead of the cluster's.
     pub skew: AtomicI64,
 }

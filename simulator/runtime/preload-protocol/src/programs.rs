@@ -1,51 +1,64 @@
-//! What the command and the preload library agree on about programs.
+//! The file names and environment variables that the `quorate` command and the preload library
+//! share, and the test of whether the library can be loaded into a program.
 
-/// The file name of the library. The directory of a served cluster has a link of this name to it.
+/// The file name of the preload library. The directory of a served cluster has a link of this name
+/// to the library.
 pub const LIBRARY: &str = "libquorate_preload.so";
 
-/// The end of a path under which the library only redirects connections, and leaves the program in real time. Unlike a
-/// variable, this ends when `LD_PRELOAD` is set anew.
+/// A suffix of the library's path in `LD_PRELOAD` that makes the library only redirect connections,
+/// and leave the program in real time. Unlike a separate variable, this choice ends when
+/// `LD_PRELOAD` gets a new value.
 pub const ONLY_CONNECTING: &str = "/./libquorate_preload.so";
 
-/// The file in the cluster's directory to which the library appends the programs that it cannot be loaded into: the
-/// byte of an [`Obstacle`], the path, and a NUL.
+/// The file in the cluster's directory in which the preload library lists the programs whose calls
+/// it cannot intercept. An entry is the byte of an [`Obstacle`], the program's path, and a NUL.
 pub const NOT_PRELOADED: &str = "not-preloaded";
 
-/// The directory in the cluster's that has `QUORATE_SHARED_DIR` and each `QUORATE_NODE_DIR`, or a link to it.
+/// The entry of the cluster's directory that contains `QUORATE_SHARED_DIR` and each node's
+/// `QUORATE_NODE_DIR`. It is a directory or a link to a directory.
 pub const FILES: &str = "files";
 
-/// What precedes a node's id in the names of its directories: that of its sockets, and that of its files.
+/// The text before a node's id in the names of the node's two directories: the directory of its
+/// sockets, and the directory of its files.
 pub const NODE_PREFIX: &str = "node";
 
-/// The `SOCK_SEQPACKET` socket in the cluster's directory that connects a confined program to an abstract socket of
-/// another one. A request is the abstract name, with the program's socket as `SCM_RIGHTS`; the reply is an errno.
+/// The `SOCK_SEQPACKET` socket in the cluster's directory at which a sandboxed program asks to be
+/// connected to another program's abstract socket. A request is the abstract name, with the
+/// program's socket as `SCM_RIGHTS`. The reply is an errno.
 pub const CONNECTOR: &str = "connector";
 
-/// The variable with a file to which the library appends a line for each report of a sanitizer.
+/// The environment variable with the path of a file to which the preload library appends a line for
+/// each report of a sanitizer.
 pub const SANITIZER_LOG: &core::ffi::CStr = c"QUORATE_SANITIZER_LOG";
 
-/// The variable with a file to which a process that crashes writes its backtrace. Each line has an address within a
-/// program or library in hexadecimal, a space, and the path of that file. The innermost frame comes first.
+/// The environment variable with the path of a file to which a crashing process writes its
+/// backtrace.
+///
+/// Each line is one frame, the innermost first: an address within a program or library in
+/// hexadecimal, a space, and the path of that program or library.
 pub const BACKTRACE: &core::ffi::CStr = c"QUORATE_BACKTRACE";
 
-/// The datagram socket in a node's directory that stands for `/dev/log`. A private node has a real `/dev/log` instead.
+/// The datagram socket in a node's directory that takes the place of `/dev/log`. A private node,
+/// which has its own namespaces, has a real `/dev/log` instead.
 pub const SYSLOG: &str = ".syslog";
 
-/// The variable of a program that may be debugged. It names a socket in the node's directory. Each new process connects
-/// to that, and continues when the connection ends.
+/// The environment variable that lets a debugger attach to a program. It names a socket in the
+/// node's directory. Each new process connects to that socket, and waits until the connection ends.
 pub const DEBUG_SOCKET: &core::ffi::CStr = c"QUORATE_DEBUG_SOCKET";
 
-/// The variable with a scenario, in which the library starts a program that is outside any cluster.
+/// The environment variable with the path of a scenario. If a client program starts outside any
+/// cluster, the preload library starts the program again in a cluster with this scenario.
 pub const SCENARIO: &core::ffi::CStr = c"QUORATE_SCENARIO";
 
-/// The variable with further options for the cluster of [`SCENARIO`].
+/// The environment variable with further command-line options for the cluster that [`SCENARIO`]
+/// starts.
 pub const OPTIONS: &core::ffi::CStr = c"QUORATE_OPTIONS";
 
-/// The variable by which the command says that it has removed [`SCENARIO`] and [`OPTIONS`] on
-/// purpose, so that the library does not restore them.
+/// The environment variable by which the command says that it has removed [`SCENARIO`] and
+/// [`OPTIONS`] on purpose, so that the preload library does not restore them.
 pub const CONSUMED: &core::ffi::CStr = c"QUORATE_SCENARIO_CONSUMED";
 
-/// The beginnings of the file names of the libraries through which programs use corosync.
+/// The prefixes of the file names of the libraries through which programs use corosync.
 pub const CLIENT_LIBRARIES: [&str; 7] = [
     "libvotequorum.so",
     "libquorum.so",
@@ -56,15 +69,15 @@ pub const CLIENT_LIBRARIES: [&str; 7] = [
     "libquorate_clients.so",
 ];
 
-/// The first argument with which the library executes the command for that. The program's file
-/// follows, and then all arguments of the program, from its name on.
+/// The first argument with which the preload library executes the `quorate` command to start the
+/// cluster of [`SCENARIO`]. The path of the program follows, and then the program's whole `argv`.
 pub const PRELOADED: &core::ffi::CStr = c"--preloaded";
 
-/// The subcommands that start other programs, and never use the machine's corosync.
+/// The subcommands of `quorate` that start other programs, and never use the machine's corosync.
 pub const STARTING_SUBCOMMANDS: [&str; 4] = ["run", "search", "serve", "exec"];
 
-/// Where the command is, relative to the directory of libquorate or of the preload library: in an
-/// export or an installation, or in a built source tree.
+/// The paths at which to look for the `quorate` command, relative to the directory of libquorate or
+/// of the preload library. They cover an export, an installation and a built source tree.
 pub const COMMAND_PLACES: [&str; 5] = [
     "../bin/quorate",
     "../../bin/quorate",
@@ -73,18 +86,21 @@ pub const COMMAND_PLACES: [&str; 5] = [
     "../../target/debug/quorate",
 ];
 
-/// The variable that identifies a program's first process, and the standard output of that process.
+/// The environment variable that identifies the process that Quorate has started for a program, and
+/// the standard output of that process. The descendants of the process inherit the value.
 pub const FIRST_PROCESS: &core::ffi::CStr = c"QUORATE_FIRST_PROCESS";
 
-/// The initial value of [`FIRST_PROCESS`]. The library overwrites it in the first process.
+/// The placeholder with which [`FIRST_PROCESS`] starts. The preload library overwrites it in the
+/// program's first process.
 pub const UNKNOWN_PROCESS: &str = "--------------------------------";
 
-/// The variable with the id of the process that a test has attached, in decimal. It is set on a
-/// private node, where that process is only a wrapper outside the node's PID namespace.
+/// The environment variable with the decimal id of the process that a test has attached to a node.
+/// It is set on a private node, where that process is only a wrapper outside the node's PID
+/// namespace.
 pub const ATTACHED: &core::ffi::CStr = c"QUORATE_ATTACHED";
 
-/// Returns the id by which the cluster knows a program, given the values of [`ATTACHED`] and
-/// [`FIRST_PROCESS`]. It is 0 without them.
+/// Returns the process id by which the cluster knows a program, given the values of the variables
+/// [`ATTACHED`] and [`FIRST_PROCESS`]. Returns 0 if neither variable has a valid value.
 #[must_use]
 pub fn program_id(attached: Option<&[u8]>, first: Option<&[u8]>) -> u32 {
     let of_attached = || core::str::from_utf8(attached?).ok()?.parse().ok();
@@ -98,13 +114,13 @@ pub fn program_id(attached: Option<&[u8]>, first: Option<&[u8]>) -> u32 {
     of_attached().or_else(of_first).unwrap_or(0)
 }
 
-/// The name of the file in the cluster's directory that stands for [`BACKTRACE`] in a process
-/// without that variable.
+/// Formats the name of the file in the cluster's directory to which a crashing process writes its
+/// backtrace if the variable [`BACKTRACE`] is not set.
 #[derive(Clone, Copy, Debug)]
 pub struct BacktraceFile {
     /// The node of the crashing process.
     pub node: u32,
-    /// The id of that process on its node.
+    /// The id of the crashing process, as seen on its node.
     pub process: u32,
 }
 
@@ -114,38 +130,44 @@ impl core::fmt::Display for BacktraceFile {
     }
 }
 
-/// Two spellings of 0 and 1 for `PYTHONUNBUFFERED`, by which the library tells the command's value
-/// from the user's. The library switches between them as a process's standard output changes.
+/// The values for "off" and "on" that Quorate gives to `PYTHONUNBUFFERED`. The leading zeros let
+/// the preload library tell these values from a user's. In each new program, the library chooses
+/// the value that suits the program's standard output.
 pub const PYTHON_UNBUFFERED: [&str; 2] = ["000", "001"];
 
-/// The file in the cluster's directory in which the library charges each node for its attempts to
-/// connect. A loop in a shell makes each attempt in a new process.
+/// The file in the cluster's directory with the virtual time that each node owes for its attempts
+/// to connect to corosync. The count is in a file because a retry loop in a shell makes each
+/// attempt in a new process.
 pub const DEBTS: &str = "debts";
 
-/// The file beside a private node's sockets that has the address of its namespaces. It is empty while there are none.
+/// The file beside a private node's sockets that says where to find the node's namespaces. The file
+/// is empty while the node has no namespaces.
 pub const NAMESPACES: &str = "namespaces";
 
 /// The names of corosync's sockets.
 pub const SERVICES: [&str; 5] = ["cmap", "cfg", "cpg", "quorum", "votequorum"];
 
-/// The directories of these sockets if libqb is configured to have them in the file system.
+/// The directories that contain corosync's sockets if libqb is configured to use the file system in
+/// place of abstract sockets.
 pub const SOCKET_DIRECTORIES: [&str; 3] = ["/var/run/", "/run/", "/tmp/"];
 
-/// Why the library does not see a program's calls.
+/// A reason why the preload library cannot intercept a program's calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum Obstacle {
-    /// The program has no dynamic linker.
+    /// The program is statically linked, so no dynamic linker loads the library.
     Static = b's',
-    /// It changes the user or the group.
+    /// The program is set-user-ID or set-group-ID, so the dynamic linker ignores `LD_PRELOAD`.
     SetId = b'u',
-    /// It is for another CPU.
+    /// The program is built for a CPU with another word size or byte order.
     Foreign = b'f',
-    /// The library is loaded, but the program is written in Go, and makes system calls without the C library.
+    /// The library is loaded, but the program is written in Go, and makes system calls without the
+    /// C library.
     Go = b'g',
 }
 
-/// Bytes of a program that contain its program headers.
+/// The number of bytes to read from the start of a program's file for [`Obstacle::of`]. They
+/// contain the ELF program headers.
 pub const HEAD_LEN: usize = 1024;
 
 impl Obstacle {
@@ -154,7 +176,8 @@ impl Obstacle {
         all.into_iter().find(|obstacle| *obstacle as u8 == byte)
     }
 
-    /// The entries of the file [`NOT_PRELOADED`], each with its path.
+    /// Parses the content of the file [`NOT_PRELOADED`], and returns each obstacle with the path of
+    /// its program.
     pub fn entries(file: &[u8]) -> impl Iterator<Item = (Self, &[u8])> {
         let entries = file
             .split(|byte| *byte == 0)
@@ -162,7 +185,7 @@ impl Obstacle {
         entries.filter_map(|(byte, path)| Some((Self::from_byte(*byte)?, path)))
     }
 
-    /// `it is a static program`
+    /// Returns the obstacle as a clause for a message, such as `it is a static program`.
     #[must_use]
     pub const fn reason(self) -> &'static str {
         match self {
@@ -173,8 +196,9 @@ impl Obstacle {
         }
     }
 
-    /// Whether the program at this path is static only because it loads another one, and the library with it: the dynamic
-    /// linker, which `ldd` runs, or a tool of valgrind.
+    /// Returns whether the obstacle is harmless, because the program at `path` only loads another
+    /// program, and the preload library with it. That is true of the dynamic linker, which `ldd`
+    /// runs, and of valgrind's tools.
     #[must_use]
     pub fn is_loader(self, path: &[u8]) -> bool {
         let mut parts = path.rsplit(|byte| *byte == b'/');
@@ -186,21 +210,26 @@ impl Obstacle {
         matches!(self, Self::Static | Self::Foreign) && (is_linker || is_tool)
     }
 
-    /// The obstacle of a file with this mode and these first bytes. `owners` says whether the file's user and its group
-    /// are the real ones of the process.
+    /// Returns what keeps the preload library out of a program, judging by the `mode` of the
+    /// program's file and by `head`, the file's first bytes. The two flags say whether the file's
+    /// user and group are the real user and group of the process.
     #[must_use]
     pub fn of(mode: u32, [same_user, same_group]: [bool; 2], head: &[u8]) -> Option<Self> {
-        // Linux ignores the bits of a script.
+        // Linux ignores the set-user-ID and set-group-ID bits of a script.
         if head.starts_with(b"#!") {
             return None;
         }
+        // The set-group-ID bit counts only together with the group's execute bit.
         if (mode & 0o4000 != 0 && !same_user) || (mode & 0o2010 == 0o2010 && !same_group) {
             return Some(Self::SetId);
         }
+        // After the magic number come the ELF class (2 for 64 bits) and the byte order.
         let native = [2, if cfg!(target_endian = "big") { 2 } else { 1 }];
         if head.strip_prefix(b"\x7fELF")?.get(..2)? != native {
             return Some(Self::Foreign);
         }
+        // Look for the program header that names a dynamic linker. The three offsets are those of
+        // `e_phoff`, `e_phentsize` and `e_phnum` in the ELF header.
         const PT_INTERP: u32 = 3;
         let first = usize::try_from(u64::from_ne_bytes(field(head, 32)?)).ok()?;
         let [len, count] = [field(head, 54)?, field(head, 56)?].map(u16::from_ne_bytes);
@@ -214,6 +243,7 @@ impl Obstacle {
     }
 }
 
+/// Returns the `N` bytes at an offset, or `None` if `bytes` is too short.
 fn field<const N: usize>(bytes: &[u8], at: usize) -> Option<[u8; N]> {
     bytes.get(at..)?.first_chunk().copied()
 }

@@ -1,16 +1,17 @@
-//! What the preload library tells the cluster about things that the daemons cannot see.
+//! The reports in which the preload library tells the cluster about events that the daemons cannot
+//! see, such as a program's own sockets, refused calls and crashes.
 //!
-//! The library appends each [`Report`] to a file as one line. Unlike the connections to the
-//! scheduler, that works with every pace, on real nodes, and in a process that is crashing.
+//! The library appends each [`Report`] to a file as one line of text. Unlike a connection to the
+//! simulator, a file also works in real time, on real nodes, and in a process that is crashing.
 
 use core::fmt;
 use core::net::{IpAddr, SocketAddr};
 
-/// The file in the cluster's directory to which the library appends its reports.
+/// The file in the cluster's directory to which the preload library appends each [`Report`].
 pub const REPORTS: &str = "reports";
 
-/// The file in the cluster's directory that says which addresses programs must not reach. A line is
-/// one of these, and both the cluster and the library append to the file:
+/// The file in the cluster's directory that says which addresses programs must not reach. Both the
+/// cluster and the preload library append to the file. There are two kinds of lines:
 ///
 /// | line | meaning |
 /// |---|---|
@@ -18,104 +19,111 @@ pub const REPORTS: &str = "reports";
 /// | `machine NAMESPACE` | the cluster runs in this PID namespace |
 pub const ADDRESSES: &str = "addresses";
 
-/// The file in the cluster's directory that has the exceptions from [`ADDRESSES`]. A line
-/// `NAMESPACE PROTOCOL ADDRESS:PORT` says that a program listens there, in this network namespace.
+/// The file in the cluster's directory that lists the exceptions from [`ADDRESSES`]. A line
+/// `NAMESPACE PROTOCOL ADDRESS:PORT` says that a program of the cluster listens at that port in
+/// that network namespace.
 pub const PORTS: &str = "ports";
 
-/// Returns whether an address is one for multicast, or looks like one for broadcast.
+/// Returns whether an address is a multicast address, or ends in 255 like an IPv4 broadcast
+/// address.
 #[must_use]
 pub fn is_group(host: IpAddr) -> bool {
     host.is_multicast() || matches!(host, IpAddr::V4(host) if host.octets()[3] == u8::MAX)
 }
 
-/// A line of [`REPORTS`].
+/// An event that a process reports to its cluster, as one line of the file [`REPORTS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Report<'a> {
     /// The node of the reporting process.
     pub node: u32,
-    /// What the process has done.
+    /// What has happened in the reporting process.
     pub fact: Fact<'a>,
 }
 
-/// What a process has done. Only a sanitizer's line may contain spaces.
+/// An event that the preload library has observed in a process. Of the texts in a fact, only a
+/// sanitizer's line may contain spaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fact<'a> {
-    /// It receives at the socket's address.
+    /// The process listens for connections or datagrams at the socket's address.
     Listens(Socket),
-    /// It has connected or sent to the socket's address.
+    /// The process has connected or sent to the socket's address.
     Sends(Socket),
-    /// It could not receive at the socket's address, because the port was in use.
+    /// The process could not bind to or listen at the socket's address, because the port was in
+    /// use.
     PortInUse(Socket),
-    /// It was kept from this address of corosync.conf, or could not resolve this name from there.
+    /// The library has refused the process access to this address from corosync.conf, or the
+    /// process could not resolve this host name from corosync.conf.
     Unreachable(&'a str),
-    /// It could not bind a socket to this address of corosync.conf.
+    /// The process could not bind a socket to this address from corosync.conf.
     NoAddress(&'a str),
-    /// It was kept from acting on the machine through this function or file.
+    /// The library has refused this function or file, with which the process would have reset the
+    /// machine or set its clock.
     Forbidden(&'a str),
-    /// It has found no corosync at the socket of this service.
+    /// The process has found no corosync listening at the socket of this service.
     NoDaemon(&'a str),
-    /// Its library has refused a multicast with `CS_ERR_TRY_AGAIN`.
+    /// The client library of the process has refused a multicast with `CS_ERR_TRY_AGAIN`.
     MulticastRefused,
-    /// It or its child is dying of a signal that indicates a crash.
+    /// The process or its child is dying of a signal that indicates a crash, such as SIGSEGV.
     Crash {
         /// The id of the dying process.
         process: i32,
         /// The number of the signal.
         signal: i32,
-        /// The name of the dying process; empty in the parent's report.
+        /// The name of the dying process; empty if its parent makes the report.
         name: &'a str,
-        /// The id of its parent; 0 in the parent's report.
+        /// The id of the dying process's parent; 0 if the parent makes the report.
         parent: u32,
     },
-    /// Such a signal was sent by another process, and so is no crash.
+    /// One process has sent another a signal such as SIGSEGV, so the receiver's death is no crash.
     Sent {
-        /// The id of the receiver, or 0 for a group of processes.
+        /// The id of the process that receives the signal, or 0 for a group of processes.
         process: i32,
         /// The number of the signal.
         signal: i32,
     },
-    /// It is failing, and has no launcher that would learn that.
+    /// The process is failing, and was not started by a launcher that would see its exit status.
     Ends(Ending<'a>),
 }
 
-/// The failure of a process that a test or a shell has started. The ids are those on its node.
+/// Describes the failure of a process that a test or a shell has started on a node. The process ids
+/// are valid in the node's PID namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ending<'a> {
-    /// The failing process.
+    /// The id of the failing process.
     pub process: u32,
-    /// Its parent at this moment.
+    /// The id of the process's parent at the time of the failure.
     pub parent: u32,
-    /// The [id of its program](crate::programs::program_id).
+    /// The [id of the program](crate::programs::program_id) to which the process belongs.
     pub program: u32,
-    /// Its place in that program.
+    /// How the process is related to the first process of its program.
     pub kinship: Kinship,
-    /// Whether it was linked with a client library of corosync.
+    /// Whether the process was linked with a client library of corosync.
     pub is_linked: bool,
-    /// The name by which it was started.
+    /// The name by which the process was started.
     pub name: &'a str,
-    /// What has gone wrong.
     pub cause: Cause<'a>,
 }
 
-/// The place of a process in its program.
+/// How a process is related to the process that Quorate has started for a program. The names of the
+/// variants appear in the lines of [`REPORTS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kinship {
-    /// It is the process that Quorate has started.
+    /// The process is the very process that Quorate has started.
     First,
-    /// It has forked and left its session, as a daemon does.
+    /// The process was forked and has left its session, as a daemon does.
     Detached,
-    /// It is any other process.
+    /// The process is neither the first process nor detached.
     Child,
 }
 
 /// The way in which a process fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause<'a> {
-    /// It exits with this status, which is not 0.
+    /// The process exits with this status, which is not 0.
     Exit(i32),
-    /// It dies of this signal.
+    /// The process dies of this signal.
     Crash(i32),
-    /// A sanitizer says this, after which the process may continue.
+    /// A sanitizer has reported this line. The process may continue afterwards.
     Sanitizer(&'a str),
 }
 
@@ -164,31 +172,28 @@ impl fmt::Display for Ending<'_> {
     }
 }
 
-/// A socket of TCP or UDP, and an address.
+/// A program's TCP or UDP socket, together with the address that a report is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Socket {
-    /// The socket's protocol.
     pub protocol: Protocol,
-    /// An IPv4 address is never in its IPv6 form.
+    /// The local or remote address, depending on the report. An IPv4 address is never in its
+    /// IPv6-mapped form.
     pub address: SocketAddr,
-    /// Identifies the socket in `/proc/net`.
+    /// The socket's inode number, which identifies the socket in `/proc/net`.
     pub inode: u32,
 }
 
-/// A protocol with ports.
+/// The transport protocol of a reported socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Protocol {
-    /// TCP.
     Tcp,
-    /// UDP.
     Udp,
 }
 
 impl Protocol {
-    /// Both protocols.
     pub const ALL: [Self; 2] = [Self::Tcp, Self::Udp];
 
-    /// The name of the protocol's table in `/proc/net`.
+    /// Returns `tcp` or `udp`, which is also the name of the protocol's table in `/proc/net`.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -199,7 +204,7 @@ impl Protocol {
 }
 
 impl<'a> Report<'a> {
-    /// Parses a line without its end.
+    /// Parses a line of [`REPORTS`] without its newline. Returns `None` if the line is malformed.
     #[must_use]
     pub fn parse(line: &'a str) -> Option<Self> {
         let mut words = line.split(' ');
@@ -280,22 +285,68 @@ mod tests {
 
     #[test]
     fn each_report_has_released_line() {
-        let socket = |protocol| Socket { protocol, address: ([10, 0, 0, 1], 80).into(), inode: 9 };
-        let ends = |kinship, cause| Fact::Ends(Ending { process: 4, parent: 5, program: 6, kinship, is_linked: true, name: "a", cause });
+        let socket = |protocol| Socket {
+            protocol,
+            address: ([10, 0, 0, 1], 80).into(),
+            inode: 9,
+        };
+        let ends = |kinship, cause| {
+            Fact::Ends(Ending {
+                process: 4,
+                parent: 5,
+                program: 6,
+                kinship,
+                is_linked: true,
+                name: "a",
+                cause,
+            })
+        };
         for (line, fact) in [
-            ("3 listens tcp 10.0.0.1:80 9", Fact::Listens(socket(Protocol::Tcp))),
-            ("3 sends udp 10.0.0.1:80 9", Fact::Sends(socket(Protocol::Udp))),
-            ("3 port-in-use tcp 10.0.0.1:80 9", Fact::PortInUse(socket(Protocol::Tcp))),
+            (
+                "3 listens tcp 10.0.0.1:80 9",
+                Fact::Listens(socket(Protocol::Tcp)),
+            ),
+            (
+                "3 sends udp 10.0.0.1:80 9",
+                Fact::Sends(socket(Protocol::Udp)),
+            ),
+            (
+                "3 port-in-use tcp 10.0.0.1:80 9",
+                Fact::PortInUse(socket(Protocol::Tcp)),
+            ),
             ("3 unreachable alice", Fact::Unreachable("alice")),
             ("3 no-address 10.0.0.1", Fact::NoAddress("10.0.0.1")),
             ("3 forbidden reboot", Fact::Forbidden("reboot")),
             ("3 no-daemon cpg", Fact::NoDaemon("cpg")),
             ("3 multicast-refused", Fact::MulticastRefused),
-            ("3 crash 4 11 a 5", Fact::Crash { process: 4, signal: 11, name: "a", parent: 5 }),
-            ("3 sent 4 6", Fact::Sent { process: 4, signal: 6 }),
-            ("3 ends 4 5 6 First true a exit 1", ends(Kinship::First, Cause::Exit(1))),
-            ("3 ends 4 5 6 Detached true a crash 11", ends(Kinship::Detached, Cause::Crash(11))),
-            ("3 ends 4 5 6 Child true a sanitizer b c", ends(Kinship::Child, Cause::Sanitizer("b c"))),
+            (
+                "3 crash 4 11 a 5",
+                Fact::Crash {
+                    process: 4,
+                    signal: 11,
+                    name: "a",
+                    parent: 5,
+                },
+            ),
+            (
+                "3 sent 4 6",
+                Fact::Sent {
+                    process: 4,
+                    signal: 6,
+                },
+            ),
+            (
+                "3 ends 4 5 6 First true a exit 1",
+                ends(Kinship::First, Cause::Exit(1)),
+            ),
+            (
+                "3 ends 4 5 6 Detached true a crash 11",
+                ends(Kinship::Detached, Cause::Crash(11)),
+            ),
+            (
+                "3 ends 4 5 6 Child true a sanitizer b c",
+                ends(Kinship::Child, Cause::Sanitizer("b c")),
+            ),
         ] {
             let report = Report { node: 3, fact };
             assert_eq!(report.to_string(), line);

@@ -1,8 +1,11 @@
 //! The messages about timers: `alarm`, `setitimer`, POSIX timers and timerfds.
 //!
-//! A timer must expire in virtual time, survive `exec`, and be shared by all processes that have its descriptor. So the simulator keeps the timers in the kernel's place.
+//! A timer must expire in virtual time, survive `exec`, and be shared by all processes that have
+//! its descriptor. So the simulator keeps the timers in the kernel's place.
 //!
-//! For each call of a timer function, the preload library opens a connection to [`SOCKET`](crate::SOCKET), sends one [`TimerRequest`], and reads one [`TimerReply`]. If the simulator does not know the timer, it closes the connection without a reply.
+//! For each call of a timer function, the preload library opens a connection to
+//! [`SOCKET`](crate::SOCKET), sends one [`TimerRequest`], and reads one [`TimerReply`]. If the
+//! simulator does not know the timer, it closes the connection without a reply.
 
 use zerocopy::{FromBytes, IntoBytes, TryFromBytes, transmute};
 
@@ -33,7 +36,9 @@ pub struct Notification {
 
 /// Says when a timer expires. Times are virtual nanoseconds.
 ///
-/// The preload library does not remember the clock of a timer, so it sends a deadline for each kind of clock. This struct is also the layout in a message, where `cancel_on_set` is the upper half of the last 64-bit word on every CPU.
+/// The preload library does not remember the clock of a timer, so it sends a deadline for each kind
+/// of clock. This struct is also the layout in a message, where `cancel_on_set` is the upper half
+/// of the last 64-bit word on every CPU.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, IntoBytes, FromBytes)]
 #[repr(C)]
 pub struct Expiry {
@@ -56,7 +61,8 @@ pub struct Expiry {
 /// What a program does to a timer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum TimerAction {
-    /// Creates the timer. For a timerfd, the connection becomes the program's descriptor, and the simulator sends on it the `u64` that a read of a timerfd returns.
+    /// Creates the timer. For a timerfd, the connection becomes the program's descriptor, and the
+    /// simulator sends on it the `u64` that a read of a timerfd returns.
     Create {
         /// Whether the timer's absolute times are dates, that is, times of `CLOCK_REALTIME`.
         is_date: bool,
@@ -71,7 +77,9 @@ pub enum TimerAction {
     Received,
     /// Deletes the timer.
     Delete,
-    /// Announces an `exec`. When the `exec` closes this connection, the simulator deletes all POSIX timers of the process. Any further message on the connection says that the `exec` has failed.
+    /// Announces an `exec`. When the `exec` closes this connection, the simulator deletes all POSIX
+    /// timers of the process. Any further message on the connection says that the `exec` has
+    /// failed.
     Exec,
 }
 
@@ -79,7 +87,8 @@ pub enum TimerAction {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct TimerRequest(pub TimerId, pub TimerAction);
 
-/// The state of a timer, with which the simulator answers a [`TimerRequest`]. This struct is also the layout of the message.
+/// The state of a timer, with which the simulator answers a [`TimerRequest`]. This struct is also
+/// the layout of the message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, IntoBytes, FromBytes)]
 #[repr(C)]
 pub struct TimerReply {
@@ -118,7 +127,8 @@ enum Opcode {
     Exec = 6,
 }
 
-/// The layout of an encoded [`TimerRequest`]. On every CPU, `kind` is the upper half of the first 64-bit word. Unused fields are sent as 0, and ignored by the receiver.
+/// The layout of an encoded [`TimerRequest`]. On every CPU, `kind` is the upper half of the first
+/// 64-bit word. Unused fields are sent as 0, and ignored by the receiver.
 #[derive(IntoBytes, TryFromBytes)]
 #[repr(C)]
 struct WireRequest {
@@ -177,7 +187,8 @@ impl TimerRequest {
         })
     }
 
-    /// Decodes a message. Returns `None` if it has the wrong size, an unknown kind of timer or an unknown opcode.
+    /// Decodes a message. Returns `None` if it has the wrong size, an unknown kind of timer or an
+    /// unknown opcode.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let wire = WireRequest::try_read_from_bytes(bytes).ok()?;
@@ -225,7 +236,11 @@ mod tests {
 
     const CREATE: TimerAction = TimerAction::Create {
         is_date: true,
-        notification: Notification { signal: 34, thread: 7, value: u64::MAX },
+        notification: Notification {
+            signal: 34,
+            thread: 7,
+            value: u64::MAX,
+        },
     };
 
     /// Returns a message in the released format, which is six native 64-bit words.
@@ -235,7 +250,13 @@ mod tests {
 
     #[test]
     fn each_request_has_released_bytes() {
-        let set = TimerAction::Set(Expiry { deadline: 11, date_deadline: 12, interval: 13, node: 14, cancel_on_set: 1 });
+        let set = TimerAction::Set(Expiry {
+            deadline: 11,
+            date_deadline: 12,
+            interval: 13,
+            node: 14,
+            cancel_on_set: 1,
+        });
         for (timer, first_word) in [
             (TimerId::Alarm, 0),
             (TimerId::Posix(u32::MAX), 0x1_ffff_ffff),
@@ -280,7 +301,14 @@ mod tests {
     #[test]
     fn reply_has_released_bytes() {
         for (queued, cancelled) in [(1, 0), (0, 1)] {
-            let reply = TimerReply { remaining: 11, interval: 12, overrun: 13, signal: 14, queued, cancelled };
+            let reply = TimerReply {
+                remaining: 11,
+                interval: 12,
+                overrun: 13,
+                signal: 14,
+                queued,
+                cancelled,
+            };
             let bytes = message([11, 12, 13, 14, queued, cancelled]);
             assert_eq!(reply.to_bytes(), bytes);
             assert_eq!(TimerReply::from_bytes(&bytes), Some(reply));

@@ -1,56 +1,82 @@
-//! The messages on a thread's connection.
+//! The messages by which a thread tells the simulator that it is about to block, and for how long.
 //!
-//! Before a thread blocks, it announces its wait by a [`WaitRequest`] with a new number. It then blocks without a timeout, until
-//! the [`WaitReply`] with that number arrives or the kernel wakes it. In the latter case it says that it has [left](WaitKind::Left)
-//! the wait, or, in turns, that it was [woken](WaitKind::Woken), and continues to wait for the reply.
+//! Virtual time may advance only when all threads are blocked and the simulator knows their
+//! deadlines. So before a thread blocks, it *announces* its wait by a [`WaitRequest`] with a new
+//! number. It then blocks without a timeout, until the [`WaitReply`] with that number arrives or
+//! the kernel wakes it.
+//!
+//! If the kernel wakes the thread first, the thread says that it has [left](WaitKind::Left) the
+//! wait. With a seeded schedule, threads run one at a time, in *turns*. The thread then says that
+//! it was [woken](WaitKind::Woken), and still waits for the reply, which begins its turn:
+//!
+//! ```text
+//! thread in poll(fd, 100 ms)                   simulator
+//! Polling, number 7, deadline now + 100 ms ──►
+//! (fd becomes readable)
+//! Woken, number 7 ───────────────────────────► marks the thread as ready
+//!                 ◄─────────────────────────── reply: number 7, turn 42
+//! ```
 
 use zerocopy::{FromBytes, IntoBytes, TryFromBytes};
 
-/// Kinds of requests. Those up to [`Self::Stall`] begin a wait.
+/// What a thread's [`WaitRequest`] says. The kinds up to [`Self::Stall`] begin a wait, and say what
+/// can end it. The later kinds are notifications.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, IntoBytes, TryFromBytes)]
 #[repr(u8)]
 pub enum WaitKind {
-    /// Only the deadline, a signal, [`Self::Wake`] or what the simulation [watches](Self::Watches) ends the wait.
+    /// The thread waits until its deadline, a signal, a [`Self::Wake`], or an event on the
+    /// descriptors that the simulator [watches](Self::Watches) for it.
     Parked = 0,
-    /// A descriptor may end it as well.
+    /// The thread polls the program's descriptors itself, so a ready descriptor can end the wait
+    /// without the simulator's knowledge.
     Polling = 1,
-    /// The thread cannot wait for its object and the connection at once. It looks at the connection after each
-    /// [slice](slice_ns), and time stops until it has noticed the reply.
+    /// The thread cannot wait for its object and for the connection at once. It blocks on the
+    /// object for a short real time, a [slice](slice_ns), and checks the connection after each
+    /// slice. Virtual time stops until the thread has noticed the reply.
     Sliced = 2,
-    /// In turns: nothing announces a change of the object, so the thread tries again whenever something else has happened.
-    /// That takes no time and is no turn, so that an attempt in vain has no effect.
+    /// With a seeded schedule, the thread waits for an object whose changes nobody announces, so it
+    /// tries again whenever something else has happened. A retry takes no virtual time and is no
+    /// turn, so a failed attempt has no effect on the run.
     Retrying = 3,
-    /// As [`Self::Parked`], for a thread that would read the clock or poll in a loop instead of waiting.
+    /// The thread is in a busy loop that reads the clock or polls, and the preload library makes it
+    /// sleep. The wait ends as for [`Self::Parked`].
     Busy = 4,
-    /// The thread is new, or was woken from a wait that it had not announced. It asks for a turn.
+    /// The thread asks for a turn to run, because it is new, or was woken from a wait that it had
+    /// not announced.
     Turn = 5,
-    /// It gives up its turn, and asks for another.
+    /// The thread gives up its turn to run, and asks for another turn.
     Yield = 6,
-    /// It has reached the point at which it is to [stall](WaitReply::stall_point).
+    /// The thread has reached the [point](WaitReply::stall_point) at which the simulator wants to
+    /// pause it.
     Stall = 7,
-    /// The wait of this number is over. The reply comes at once if there has been one before.
+    /// The kernel has woken the thread from the wait with this number. If the simulator has already
+    /// replied to that wait, it repeats the reply at once.
     Woken = 8,
-    /// The thread continues without a reply.
+    /// The thread has left its wait, and continues without a reply.
     Left = 9,
-    /// Another thread of the process ends the present wait, whatever its number is.
+    /// Another thread of the process ends the current wait of this connection's thread, whatever
+    /// the number of that wait is.
     Wake = 10,
-    /// The thread has begun a multicast on a handle of corosync's libcpg, on which another one is sending.
+    /// The thread has begun a multicast on a handle of corosync's libcpg while another thread is
+    /// sending on the same handle.
     SendsConcurrently = 11,
-    /// The message comes with an epoll instance. An event of that ends the wait whose number is its data.
+    /// The message carries an epoll instance for the simulator to watch. An event of the instance
+    /// ends the wait whose number is in the event's data.
     Watches = 12,
     /// The thread is about to send a signal, which can wake any thread.
     Signals = 13,
-    /// The kernel has woken the thread from a call that is not interposed, and the program has continued without a turn.
+    /// The kernel has woken the thread from a call that is not interposed, and the program has
+    /// continued without a turn.
     RanOutOfTurn = 14,
 }
 
-/// The name of a function of the C library.
+/// The name of the C library function in which a thread waits, padded with NULs to a fixed size.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, IntoBytes, FromBytes)]
 #[repr(transparent)]
 pub struct FunctionName([u8; 30]);
 
 impl FunctionName {
-    /// Cuts a name that is too long.
+    /// Copies a function's name, and truncates it if it is too long.
     #[must_use]
     pub fn new(name: &str) -> Self {
         let mut call = Self([0; 30]);
@@ -59,7 +85,7 @@ impl FunctionName {
         call
     }
 
-    /// The name; empty if a program has sent no text.
+    /// Returns the function's name, or an empty string if the received bytes are not UTF-8.
     #[must_use]
     pub fn name(&self) -> &str {
         let name = core::str::from_utf8(&self.0).unwrap_or_default();
@@ -67,71 +93,74 @@ impl FunctionName {
     }
 }
 
-/// A thread's message.
+/// A message in which a thread announces a wait to the simulator, or reports an event. This struct
+/// is also the layout of the message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, IntoBytes, TryFromBytes)]
 #[repr(C)]
 pub struct WaitRequest {
-    /// What it says.
     pub kind: WaitKind,
-    /// Whether this is the previous wait again: the thread has found nothing, and changed nothing.
+    /// Whether this wait continues the previous wait: the thread has woken, but found no result and
+    /// changed nothing.
     pub is_repeated: bool,
-    /// The function that waits.
+    /// The function in which the thread waits.
     pub call: FunctionName,
-    /// The node whose date the deadline refers to, or 0. A step of that date ends the wait, and the thread begins another.
+    /// The node whose date (`CLOCK_REALTIME`) the deadline refers to, or 0. A jump of that date
+    /// ends the wait, and the thread announces a new wait.
     pub date_of: u32,
     /// The id of the thread, in its own PID namespace; 0 for the first thread of a process.
     pub thread: u32,
-    /// The number of the wait, which grows.
+    /// The number of the wait, which increases with each wait of the thread.
     pub number: u64,
-    /// When the wait ends, in virtual nanoseconds.
+    /// The virtual time in nanoseconds at which the wait times out, or [`NEVER`](crate::NEVER).
     pub deadline: u64,
 }
 
 impl WaitRequest {
-    /// The size of a message.
+    /// The size of an encoded request in bytes.
     pub const LEN: usize = size_of::<Self>();
 
-    /// The message.
     #[must_use]
     pub fn to_bytes(&self) -> [u8; Self::LEN] {
         zerocopy::transmute!(*self)
     }
 
-    /// Reads a message; `None` if it is malformed.
+    /// Decodes a message. Returns `None` if it has the wrong size, an unknown kind or an invalid
+    /// flag.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         Self::try_read_from_bytes(bytes).ok()
     }
 }
 
-// The size tells the kinds of messages apart.
-const _: () = assert!(WaitRequest::LEN > crate::timers::LEN && crate::timers::LEN > crate::disks::LEN);
+// The simulator tells requests about waits, timers and disks apart by their sizes.
+const _: () =
+    assert!(WaitRequest::LEN > crate::timers::LEN && crate::timers::LEN > crate::disks::LEN);
 
-/// The end of a wait.
+/// The message with which the simulator ends a thread's wait, and lets the thread run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, IntoBytes, FromBytes)]
 #[repr(C)]
 pub struct WaitReply {
-    /// The number of the wait.
+    /// The number of the wait that ends.
     pub number: u64,
-    /// The [turn](crate::ClockPage::turn) that begins.
+    /// The [turn](crate::ClockPage::turn) that begins, in which the thread may run.
     pub turn: u64,
-    /// The thread stalls at this one of the next points at which it can, counted from 1; 0 for none.
+    /// Where the thread must stop and send [`WaitKind::Stall`]: at the n-th of its next calls at
+    /// which a pause is possible, counted from 1. The value 0 means no pause.
     pub stall_point: u32,
-    /// The microseconds of CPU time that this turn costs.
+    /// The microseconds that this turn adds to the thread's simulated CPU time.
     pub cpu_time: u32,
 }
 
 impl WaitReply {
-    /// The size of a message.
+    /// The size of an encoded reply in bytes.
     pub const LEN: usize = size_of::<Self>();
 
-    /// The message.
     #[must_use]
     pub fn to_bytes(&self) -> [u8; Self::LEN] {
         zerocopy::transmute!(*self)
     }
 
-    /// Reads a message; `None` if it is too short.
+    /// Decodes a message, and ignores any bytes after it. Returns `None` if it is too short.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let (reply, _) = Self::read_from_prefix(bytes).ok()?;
@@ -139,17 +168,26 @@ impl WaitReply {
     }
 }
 
-/// The first slice of a [sliced](WaitKind::Sliced) wait, in real nanoseconds. For a shorter one the kernel would program the
-/// processor's timer, which takes longer than a reply of corosync.
+/// The length of the first slice of a [sliced](WaitKind::Sliced) wait, in real nanoseconds. For a
+/// shorter timeout the kernel would reprogram the processor's timer, which takes longer than a
+/// reply of corosync.
 const SLICE_NS: u64 = 4_000_000;
 
-/// The longest slice.
+/// The most real nanoseconds for which a thread in a [sliced](WaitKind::Sliced) wait blocks before
+/// it checks for the simulator's reply.
 pub const LONGEST_SLICE_NS: u64 = 16 * SLICE_NS;
 
-/// The length of the next slice of a wait that began at the real time `start`, by `CLOCK_MONOTONIC`.
+/// Returns for how many real nanoseconds a thread in a [sliced](WaitKind::Sliced) wait may block
+/// next. The wait began at `start`. Both arguments are real times of `CLOCK_MONOTONIC`.
 ///
-/// Time advances only if no thread runs while the simulation examines all of them, which many threads that poll would
-/// prevent. So slices double whenever a wait has lasted four times as long, and those of all threads end together.
+/// Virtual time advances only if no thread runs while the simulator checks all of them, which many
+/// threads that wake at different times would prevent. So all slices end at multiples of their
+/// period, and the period doubles whenever a wait has lasted four times as long:
+///
+/// ```text
+/// waited so far    under 64 ms    64 ms    256 ms    1,024 ms    4,096 ms or more
+/// period           4 ms           8 ms     16 ms     32 ms       64 ms
+/// ```
 #[must_use]
 pub fn slice_ns(start: u64, now: u64) -> u64 {
     let waited = now.saturating_sub(start) / (4 * SLICE_NS);
@@ -157,10 +195,13 @@ pub fn slice_ns(start: u64, now: u64) -> u64 {
     period - now % period
 }
 
-/// The values of `Hint` in `quorate-ipc`, which the preload library does not link. `tests/layers.rs`
+/// The values that Quorate's client libraries pass to `poll` as the address of an empty array, to
+/// tell the preload library something.
+///
+/// They copy `Hint` in `quorate-ipc`, which the preload library does not link. `tests/layers.rs`
 /// compares the two.
 pub mod hint {
-    /// The `poll` is a sleep of a client library.
+    /// This call of `poll` is a sleep inside a client library.
     pub const SLEEP: usize = 0x51ee0;
     /// Flow control has refused a multicast.
     pub const REFUSED_MULTICAST: usize = 0x51ee8;
@@ -188,7 +229,23 @@ mod tests {
     #[test]
     fn each_request_has_released_bytes() {
         use WaitKind::*;
-        let kinds = [Parked, Polling, Sliced, Retrying, Busy, Turn, Yield, Stall, Woken, Left, Wake, SendsConcurrently, Watches, Signals, RanOutOfTurn];
+        let kinds = [
+            Parked,
+            Polling,
+            Sliced,
+            Retrying,
+            Busy,
+            Turn,
+            Yield,
+            Stall,
+            Woken,
+            Left,
+            Wake,
+            SendsConcurrently,
+            Watches,
+            Signals,
+            RanOutOfTurn,
+        ];
         for (kind, opcode) in kinds.into_iter().zip(0..) {
             let request = WaitRequest {
                 kind,
@@ -215,7 +272,12 @@ mod tests {
 
     #[test]
     fn reply_has_released_bytes_and_may_be_followed_by_more() {
-        let reply = WaitReply { number: 1, turn: 2, stall_point: 3, cpu_time: 4 };
+        let reply = WaitReply {
+            number: 1,
+            turn: 2,
+            stall_point: 3,
+            cpu_time: 4,
+        };
         let mut bytes = [0xff; 25];
         bytes[..8].copy_from_slice(&1_u64.to_ne_bytes());
         bytes[8..16].copy_from_slice(&2_u64.to_ne_bytes());

@@ -1,5 +1,6 @@
-//! [Watches](quorate_preload_protocol::waits::WaitKind::Watches) file descriptors on behalf of waiting threads.
-//! Each thread passes the simulation an epoll instance that contains its descriptors.
+//! [Watches](quorate_preload_protocol::waits::WaitKind::Watches) file descriptors on behalf of
+//! waiting threads. Each thread passes the simulation an epoll instance that contains its
+//! descriptors.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -12,10 +12,10 @@ use std::path::Path;
 use std::time::SystemTime;
 
 use crate::disk::Disks;
-use quorate_preload_protocol::waits::{WaitKind, WaitRequest};
-use quorate_preload_protocol::{BROKER, SOCKET};
 use quorate_preload_protocol::disks::DiskRequest;
 use quorate_preload_protocol::timers::{self, TimerRequest};
+use quorate_preload_protocol::waits::{WaitKind, WaitRequest};
+use quorate_preload_protocol::{BROKER, SOCKET};
 use quorate_random::Rng;
 use rustix::event::epoll::{self, CreateFlags};
 use rustix::io::Errno;
@@ -244,7 +244,12 @@ impl VirtualClock {
 
     /// Handles a thread's message about a wait. The first such message makes the connection that
     /// thread's own.
-    fn receive_wait(&mut self, id: WaitId, request: &WaitRequest, message: Message) -> io::Result<()> {
+    fn receive_wait(
+        &mut self,
+        id: WaitId,
+        request: &WaitRequest,
+        message: Message,
+    ) -> io::Result<()> {
         match self.new.remove(&id) {
             Some(NewConnection { fd, process }) => {
                 let process = message.sender.unwrap_or(process);

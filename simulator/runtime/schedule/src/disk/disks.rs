@@ -6,7 +6,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use quorate_preload_protocol::disks::{DiskAction, DiskRequest, UNAFFECTED, FileUse};
+use quorate_preload_protocol::disks::{DiskAction, DiskRequest, FileUse, UNAFFECTED};
 use quorate_preload_protocol::programs::{FILES, NODE_PREFIX, NOT_PRELOADED, Obstacle};
 use quorate_random::Rng;
 
@@ -93,7 +93,9 @@ impl Disks {
                 let inodes = mapped_inodes(process, range).unwrap_or_default();
                 return Some(self.fail(node, None, &inodes, FileUse::Sync));
             }
-            DiskAction::Syncs { .. } | DiskAction::SyncsMapping { .. } | DiskAction::SyncsAll { .. } => {
+            DiskAction::Syncs { .. }
+            | DiskAction::SyncsMapping { .. }
+            | DiskAction::SyncsAll { .. } => {
                 self.syncs.push(node);
                 self.deferred.push((process, request));
             }

@@ -96,7 +96,9 @@ impl History {
         let mut len = old.len;
         for (_, change) in &self.changes {
             match (hidden, *change) {
-                (HiddenSyncs::OfUnreportedWrites, Change::Extended { start, end }) if start == len => {
+                (HiddenSyncs::OfUnreportedWrites, Change::Extended { start, end })
+                    if start == len =>
+                {
                     len = end
                 }
                 _ => return Ok(true),

@@ -233,7 +233,17 @@ mod tests {
     fn growth_by_ftruncate_is_never_torn() {
         let expected = [(0, 0), (512, 488), (1000, 0)];
         assert_eq!(
-            results(0, 1000, &[Resized { from: 0, to: 1000 }, Overwrote { start: 0, end: 1000 }]),
+            results(
+                0,
+                1000,
+                &[
+                    Resized { from: 0, to: 1000 },
+                    Overwrote {
+                        start: 0,
+                        end: 1000
+                    }
+                ]
+            ),
             expected
         );
     }
@@ -245,7 +255,17 @@ mod tests {
             results(
                 0,
                 1100,
-                &[Extended { start: 0, end: 100 }, Extended { start: 100, end: 700 }, Extended { start: 700, end: 1100 }]
+                &[
+                    Extended { start: 0, end: 100 },
+                    Extended {
+                        start: 100,
+                        end: 700
+                    },
+                    Extended {
+                        start: 700,
+                        end: 1100
+                    }
+                ]
             ),
             expected
         );
@@ -255,7 +275,17 @@ mod tests {
     fn overwritten_file_is_torn_only_at_sectors() {
         let expected = [(0, 1000), (512, 488), (1000, 0)];
         assert_eq!(
-            results(1000, 1000, &[Overwrote { start: 0, end: 100 }, Overwrote { start: 100, end: 1000 }]),
+            results(
+                1000,
+                1000,
+                &[
+                    Overwrote { start: 0, end: 100 },
+                    Overwrote {
+                        start: 100,
+                        end: 1000
+                    }
+                ]
+            ),
             expected
         );
     }
@@ -267,7 +297,14 @@ mod tests {
             results(
                 1000,
                 1000,
-                &[Overwrote { start: 0, end: 7 }, Resized { from: 1000, to: 0 }, Extended { start: 0, end: 1000 }]
+                &[
+                    Overwrote { start: 0, end: 7 },
+                    Resized { from: 1000, to: 0 },
+                    Extended {
+                        start: 0,
+                        end: 1000
+                    }
+                ]
             ),
             expected
         );

@@ -11,7 +11,9 @@ use std::io;
 use std::os::fd::{AsFd as _, BorrowedFd, OwnedFd};
 use std::sync::Arc;
 
-use quorate_preload_protocol::timers::{TimerAction, Notification, TimerReply, TimerRequest, TimerId};
+use quorate_preload_protocol::timers::{
+    Notification, TimerAction, TimerId, TimerReply, TimerRequest,
+};
 use quorate_random::Rng;
 use rustix::event::epoll::{self, CreateFlags};
 use rustix::net::{RecvFlags, SendFlags, recv, send};

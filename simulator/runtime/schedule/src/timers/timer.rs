@@ -8,7 +8,7 @@ use std::os::fd::{AsFd as _, OwnedFd};
 use std::sync::Arc;
 
 use quorate_preload_protocol::NEVER;
-use quorate_preload_protocol::timers::{Notification, TimerReply, TimerId};
+use quorate_preload_protocol::timers::{Notification, TimerId, TimerReply};
 use rustix::net::{SendFlags, send};
 use rustix::process::Signal;
 

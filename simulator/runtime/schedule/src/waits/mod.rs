@@ -115,8 +115,8 @@ pub(crate) struct Waits {
     ready: BTreeSet<WaitId>,
     /// The woken threads that run without a virtual delay, such as the threads of a check command.
     urgent: VecDeque<WaitId>,
-    /// The threads that must [retry](WaitKind::Retrying) a call to learn that their wait is over, each
-    /// with whether anything has happened since its last attempt.
+    /// The threads that must [retry](WaitKind::Retrying) a call to learn that their wait is over,
+    /// each with whether anything has happened since its last attempt.
     retrying: BTreeMap<WaitId, bool>,
     /// The one thread that the seeded schedule currently allows to run.
     holder: Option<ThreadId>,
@@ -131,8 +131,8 @@ pub(crate) struct Waits {
     /// The processes in which two threads have sent on one libcpg handle at once. The value is the
     /// process's node and name, or `None` once reported.
     concurrent: BTreeMap<u32, Option<String>>,
-    /// The node and name of a process that [resumed without permission](WaitKind::RanOutOfTurn) from
-    /// the scheduler, until the user is warned.
+    /// The node and name of a process that [resumed without permission](WaitKind::RanOutOfTurn)
+    /// from the scheduler, until the user is warned.
     pub(crate) out_of_turn: Option<String>,
     /// The log of what programs have done, for comparing two runs; `None` while logging is off.
     pub(crate) activities: Option<Vec<Activity>>,
@@ -384,7 +384,8 @@ impl Waits {
         }
     }
 
-    /// Marks all threads that wait by [retrying](WaitKind::Retrying) a call as due for another attempt.
+    /// Marks all threads that wait by [retrying](WaitKind::Retrying) a call as due for another
+    /// attempt.
     fn something_happened(&mut self) {
         self.retrying.values_mut().for_each(|is_due| *is_due = true);
     }
