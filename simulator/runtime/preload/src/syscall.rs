@@ -1,15 +1,18 @@
-//! `syscall`: leads the calls that programs make by number to this library's functions.
+//! Interposes `syscall`, through which programs make system calls by number.
+//!
+//! Such calls would bypass the other interposed functions. So `syscall` routes each number that
+//! matters to this library's function for it, and passes all other numbers to the kernel.
 
 use libc::{c_int, c_long, timer_t};
 
 use crate::descriptors::close;
 use crate::files::disk::{Disk, StoredFile};
-use crate::files::{truncate, open, syncs, writes};
+use crate::files::{open, syncs, truncate, writes};
 use crate::limits::{cluster_file, host_guard};
 use crate::locking::{futex, locks};
 use crate::processes::exec::with_child_env;
 use crate::processes::not_preloaded::check_program;
-use crate::processes::{broker, exec, signals, hostname, threads};
+use crate::processes::{broker, exec, hostname, signals, threads};
 use crate::randomness::random;
 use crate::support::errno::{fail, result_of};
 use crate::support::kernel::kernel;
@@ -18,19 +21,22 @@ use crate::time::{clock_gettime, cpu_time};
 use crate::timers::{alarm, posix_timers, timerfd};
 use crate::waits::{epoll, poll, rare_waits, select, sigtimedwait, sleep};
 
-/// Calls a function with arguments of a system call, and returns its result as one.
+/// Calls an interposed function with the raw arguments of a system call, and casts its result to
+/// the `c_long` that `syscall` returns.
 macro_rules! call {
     ($module:ident::$function:ident($($argument:expr),*)) => {
         $module::$function($($argument as _),*) as c_long
     };
 }
 
-/// Declared with all arguments that a system call can have. Callers pass fewer; where a variadic function
-/// expects the first seven integers does not depend on their number.
+/// Replaces the C library's variadic `syscall`.
+///
+/// The declaration has all six arguments that a system call can have. Callers may pass fewer,
+/// because the ABI puts the first seven integers in the same places whatever their number is.
 ///
 /// # Safety
 ///
-/// As for the C library's function.
+/// The arguments must be valid for the system call `number`.
 #[unsafe(no_mangle)]
 pub(crate) unsafe extern "C-unwind" fn syscall(
     number: c_long,
@@ -41,10 +47,12 @@ pub(crate) unsafe extern "C-unwind" fn syscall(
     e: usize,
     f: usize,
 ) -> c_long {
-    // SAFETY: the caller's own arguments, or others of the same types.
+    // SAFETY: the closure gets the program's arguments for this system call, in which a helper may
+    // have replaced a value by another valid value.
     let kernel = |arguments| unsafe { kernel(number, arguments) };
     let arguments = [a, b, c, d, e, f];
-    // SAFETY: the caller's own arguments.
+    // SAFETY: the program's arguments are valid for the system call `number`, as each helper
+    // requires.
     let result = unsafe {
         futex::call(number, arguments)
             .or_else(|| host_guard::refuse_system_call(number, arguments).map(c_long::from))
@@ -57,18 +65,20 @@ pub(crate) unsafe extern "C-unwind" fn syscall(
     result.unwrap_or_else(|| kernel(arguments))
 }
 
-/// The calls that start, change or describe a process.
+/// Handles the system calls that start, change, signal or describe a process. Returns `None` if the
+/// kernel is to get the call unchanged.
 ///
 /// # Safety
 ///
-/// As for the system call.
+/// The arguments must be valid for the system call `number`.
 unsafe fn process_call(
     number: c_long,
     arguments: [usize; 6],
     kernel: impl Fn([usize; 6]) -> c_long,
 ) -> Option<c_long> {
     let [a, b, c, d, e, f] = arguments;
-    // SAFETY: the arguments of a call that is known have its types.
+    // SAFETY: in each arm, `number` fixes the types of the arguments, which the caller guarantees
+    // to be valid for that system call.
     Some(unsafe {
         match number {
             libc::SYS_execve => call!(exec::execve(a, b, c)),
@@ -78,7 +88,8 @@ unsafe fn process_call(
                     |envp| posix_timers::during_exec(|| kernel([a, b, c, envp as usize, e, f]));
                 with_child_env(d as *const _, start).unwrap_or_else(|| fail(libc::ENOMEM).into())
             }
-            // A fork: one of the two is the flags, and the other a null stack.
+            // This is a fork. Which of the two arguments has the flags depends on the CPU, and the
+            // other is a null stack.
             libc::SYS_clone if (a | b) & libc::CLONE_VM as usize == 0 => {
                 threads::fork_with(|| kernel(arguments))
             }
@@ -109,11 +120,12 @@ unsafe fn process_call(
     })
 }
 
-/// The calls of POSIX timers, whose ids are not the C library's.
+/// Handles the system calls for POSIX timers, which take the kernel's timer id and not the C
+/// library's `timer_t`. Returns `None` if the kernel is to get the call unchanged.
 ///
 /// # Safety
 ///
-/// As for the system call.
+/// The arguments must be valid for the system call `number`.
 unsafe fn posix_timer_call(
     number: c_long,
     arguments: [usize; 6],
@@ -121,7 +133,8 @@ unsafe fn posix_timer_call(
 ) -> Option<c_long> {
     let [a, b, c, d, e, f] = arguments;
     let id = |id: u32| id as usize as timer_t;
-    // SAFETY: the arguments of a call that is known have its types.
+    // SAFETY: in each arm, `number` fixes the types of the arguments, which the caller guarantees
+    // to be valid for that system call.
     unsafe {
         match number {
             libc::SYS_timer_create => {
@@ -148,7 +161,8 @@ unsafe fn posix_timer_call(
     }
 }
 
-/// The calls that close or replace descriptors.
+/// Handles the system calls that close or replace descriptors. Returns `None` if the kernel is to
+/// get the call unchanged.
 fn descriptor_call(
     number: c_long,
     [a, b, c, ..]: [usize; 6],
@@ -167,18 +181,20 @@ fn descriptor_call(
     result.map(c_long::from)
 }
 
-/// The calls that write or sync files.
+/// Handles the system calls that write or sync files, while the simulator tracks the node's disk.
+/// Returns `None` if the kernel is to get the call unchanged.
 ///
 /// # Safety
 ///
-/// As for the system call.
+/// The arguments must be valid for the system call `number`.
 unsafe fn disk_call(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
     let [a, b, c, d, _, f] = arguments;
     let may_write = |flags: usize| {
         flags as c_int & libc::O_ACCMODE != libc::O_RDONLY && Disk::current().is_some()
     };
     let is_stored = || StoredFile::of(a as c_int).is_some();
-    // SAFETY: the arguments of a call that is known have its types.
+    // SAFETY: in each arm, `number` fixes the types of the arguments, which the caller guarantees
+    // to be valid for that system call.
     Some(unsafe {
         match number {
             libc::SYS_write if is_stored() => call!(writes::write(a, b, c)),
@@ -210,7 +226,8 @@ unsafe fn disk_call(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
                 syncs::sync();
                 0
             }
-            // Its syncs cannot be seen, and programs are prepared for a kernel without it.
+            // The library cannot see syncs through io_uring, and programs are prepared for a kernel
+            // without io_uring.
             libc::SYS_io_uring_setup if Disk::current()?.loses_writes() => {
                 fail(libc::ENOSYS).into()
             }
@@ -219,20 +236,23 @@ unsafe fn disk_call(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
     })
 }
 
-/// The calls that read a clock, wait, or use another timer.
+/// Handles the system calls that read a clock, wait, or use an alarm or a timerfd. Returns `None`
+/// if the kernel is to get the call unchanged.
 ///
 /// # Safety
 ///
-/// As for the system call.
+/// The arguments must be valid for the system call `number`.
 unsafe fn time_call(number: c_long, [a, b, c, d, e, f]: [usize; 6]) -> Option<c_long> {
-    // In real time the kernel gets the call: the C library may be too old to have the function.
+    // In real time the kernel gets the call, because the C library may be too old to have the
+    // function.
     macro_rules! virtual_call {
         ($($call:tt)*) => {{
             Clock::current()?;
             call!($($call)*)
         }};
     }
-    // SAFETY: the arguments of a call that is known have its types.
+    // SAFETY: in each arm, `number` fixes the types of the arguments, which the caller guarantees
+    // to be valid for that system call.
     Some(unsafe {
         match number {
             libc::SYS_clock_gettime => virtual_call!(clock_gettime::clock_gettime(a, b)),
@@ -247,6 +267,7 @@ unsafe fn time_call(number: c_long, [a, b, c, d, e, f]: [usize; 6]) -> Option<c_
             }
             libc::SYS_ppoll => virtual_call!(poll::ppoll(a, b, c, d)),
             libc::SYS_pselect6 => {
+                // The last argument points to a pair: the address of the mask, and its size.
                 let mask = (f as *const usize).as_ref().map_or(0, |mask| *mask);
                 virtual_call!(select::pselect(a, b, c, d, e, mask))
             }

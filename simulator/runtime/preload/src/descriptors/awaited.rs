@@ -1,7 +1,9 @@
-//! The program's descriptors for which a thread waits.
+//! Keeps a file open while a thread waits for it, even if another thread closes its descriptor.
 //!
-//! A call that blocks in the kernel keeps its file open, even if another thread closes the descriptor. This library waits in
-//! the kernel's place, so the thread that closes the descriptor first makes a copy for each waiter.
+//! A call that blocks in the kernel holds a reference to its file, so closing the descriptor does
+//! not affect the call. This library waits in the kernel's place, and has only the descriptor's
+//! number. So each thread lists the descriptors for which it waits, and a thread that closes a
+//! listed descriptor first makes a duplicate for each waiter.
 
 use std::ffi::c_void;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst};
@@ -11,18 +13,22 @@ use libc::c_int;
 use crate::descriptors::private::copy_high;
 use crate::scheduling::connection::ThreadSlot;
 use crate::scheduling::poller::{Descriptors, MAX_FDS};
-use crate::support::fd::close;
 use crate::support::cleanup::with_cleanup;
+use crate::support::fd::close;
 
-/// The descriptors of one thread. They form a stack, because a signal handler may wait during another wait.
+/// The program's descriptors for which one thread is waiting. They form a stack, because a signal
+/// handler may wait during another wait.
 pub(crate) struct AwaitedFds {
     count: AtomicUsize,
-    /// The program's number in the lower half. The upper half has the copy, or 0.
+    /// Each entry has the program's descriptor in its lower half, and a duplicate or 0 in its upper
+    /// half.
     entries: [AtomicU64; MAX_FDS + 8],
 }
 
+/// Selects the program's descriptor in an entry of [`AwaitedFds`].
 const FD_MASK: u64 = u32::MAX as u64;
 
+/// Returns the duplicate descriptor in an entry of [`AwaitedFds`], if the entry has one.
 fn copy_in(entry: u64) -> Option<c_int> {
     (entry > FD_MASK).then_some((entry >> 32) as c_int)
 }
@@ -48,7 +54,7 @@ impl AwaitedFds {
         }
     }
 
-    /// Keeps only the first entries.
+    /// Removes all entries but the first `count`, and closes the duplicates of the removed entries.
     pub(crate) fn truncate(&self, count: usize) {
         let removed = self.used().iter().skip(count);
         removed
@@ -57,13 +63,15 @@ impl AwaitedFds {
         self.count.fetch_min(count, SeqCst);
     }
 
+    /// Returns the duplicates that other threads have made for this thread.
     pub(crate) fn copies(&self) -> impl Iterator<Item = c_int> {
         self.used()
             .iter()
             .filter_map(|entry| copy_in(entry.load(SeqCst)))
     }
 
-    /// Copies each file whose present descriptor `is_closing`. Returns whether there was one.
+    /// Duplicates each awaited descriptor for which `is_closing` is true, so that the wait can
+    /// continue on the duplicate. Returns whether any descriptor was duplicated.
     pub(crate) fn duplicate(&self, is_closing: impl Fn(c_int) -> bool) -> bool {
         let mut has_copied = false;
         for entry in self.used() {
@@ -71,6 +79,7 @@ impl AwaitedFds {
             let fd = copy_in(old).unwrap_or(old as c_int);
             if let Some(copy) = is_closing(fd).then(|| copy_high(fd)).flatten() {
                 let new = (copy as u64) << 32 | old & FD_MASK;
+                // The waiter may have finished meanwhile, and then needs no duplicate.
                 match entry.compare_exchange(old, new, SeqCst, SeqCst) {
                     Ok(_) => has_copied = true,
                     Err(_) => close(copy),
@@ -81,15 +90,20 @@ impl AwaitedFds {
     }
 }
 
-/// Returns to the program's numbers, as the kernel does when it restarts a call after a signal handler.
+/// Closes the calling thread's duplicates, so that its wait uses the program's descriptor numbers
+/// again. The kernel also looks the numbers up again when it restarts a call after a signal
+/// handler.
 pub(crate) fn restart() {
-    let entries = ThreadSlot::own().into_iter().flat_map(|slot| slot.awaited.used());
+    let entries = ThreadSlot::own()
+        .into_iter()
+        .flat_map(|slot| slot.awaited.used());
     entries
         .filter_map(|entry| copy_in(entry.fetch_and(FD_MASK, SeqCst)))
         .for_each(close);
 }
 
-/// Calls `act`, during which other threads cannot close the files of these descriptors.
+/// Calls `act`, and meanwhile keeps the files of the descriptors in `all` open, even if another
+/// thread closes those descriptors.
 pub(crate) fn holding_all<R>(all: Descriptors<'_>, act: impl FnOnce() -> R) -> R {
     extern "C-unwind" fn release(count: *mut c_void) {
         ThreadSlot::own().inspect(|slot| slot.awaited.truncate(count.addr()));
@@ -104,9 +118,11 @@ pub(crate) fn holding_all<R>(all: Descriptors<'_>, act: impl FnOnce() -> R) -> R
     })
 }
 
-/// The same for one descriptor. `act` gets a function that returns the present descriptor of its file.
+/// Calls `act`, and meanwhile keeps the file of `fd` open, even if another thread closes `fd`.
+/// `act` gets a function that returns a currently valid descriptor of the file.
 pub(crate) fn holding<R>(fd: c_int, act: impl FnOnce(&dyn Fn() -> c_int) -> R) -> R {
-    let entry = ThreadSlot::own().and_then(|slot| slot.awaited.entries.get(slot.awaited.used().len()));
+    let entry =
+        ThreadSlot::own().and_then(|slot| slot.awaited.entries.get(slot.awaited.used().len()));
     let present = || {
         entry
             .and_then(|entry| copy_in(entry.load(SeqCst)))

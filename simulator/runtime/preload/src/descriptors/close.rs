@@ -1,4 +1,8 @@
-//! `close`, `dup2` and their relatives. They spare the [private](super::private) descriptors and the [awaited](super::awaited) files.
+//! Interposes `close`, `dup2` and related functions.
+//!
+//! A program may close or overwrite any descriptor number. These functions hide the library's
+//! [private](super::private) descriptors from it, and keep open the files for which other threads
+//! are [waiting](super::awaited).
 
 use libc::{c_int, c_uint};
 
@@ -10,14 +14,17 @@ use crate::support::interpose::interpose;
 use crate::support::kernel::direct;
 use crate::waits::unannounced;
 
-/// Precedes a call that closes the program's descriptors from `first` to `last`. Keeps `errno`.
+/// Keeps open the files for which other threads wait, before the program closes its descriptors
+/// from `first` to `last`. Leaves `errno` unchanged.
 pub(crate) fn before_closing(first: c_int, last: c_int) {
     for slot in slots() {
-        // A signal handler that closes a descriptor ends the call of its own thread.
+        // Only other threads get a duplicate: a signal handler that closes a descriptor ends the
+        // call of its own thread.
         let is_closing =
             |fd| (first..=last).contains(&fd) && slot.is_of_sibling() && !is_private(fd);
         keeping_errno(|| {
-            // Without turns, the waiter polls the old number by itself.
+            // Without a seeded schedule, the waiter polls the old number itself, so wake it to poll
+            // the duplicate.
             if slot.awaited.duplicate(is_closing) && !turns::are_enabled() {
                 slot.wake();
             }
@@ -25,23 +32,26 @@ pub(crate) fn before_closing(first: c_int, last: c_int) {
     }
 }
 
-/// The result of a call on a descriptor that the program has not opened; `None` for the program's own.
+/// Fails with `EBADF` if `fd` is one of the library's private descriptors. Returns `None` for any
+/// other descriptor.
 pub(crate) fn refusal(fd: c_int) -> Option<c_int> {
     is_private(fd).then(|| fail(libc::EBADF))
 }
 
-/// Makes a call of `fcntl` that waits for a lock; `None` for any other command.
+/// Calls `original` as a blocking call if `command` makes `fcntl` wait for a file lock. Returns
+/// `None` for any other command.
 fn await_lock(command: c_int, original: impl FnOnce() -> c_int) -> Option<c_int> {
     matches!(command, libc::F_SETLKW | libc::F_OFD_SETLKW).then(|| unannounced::call(original))
 }
 
-/// Precedes `close`, and returns its result if the original must not be called.
+/// Prepares for `close(fd)`. Returns the result of the call if the original must not be called.
 pub(crate) fn closing(fd: c_int) -> Option<c_int> {
     before_closing(fd, fd);
     refusal(fd)
 }
 
-/// The same for `dup2`.
+/// Prepares for `dup2(source, target)`, and moves a private descriptor away from `target`. Returns
+/// the result of the call if the original must not be called.
 pub(crate) fn replacing(source: c_int, target: c_int) -> Option<c_int> {
     refusal(source).or_else(|| {
         before_closing(target, target);
@@ -50,11 +60,14 @@ pub(crate) fn replacing(source: c_int, target: c_int) -> Option<c_int> {
     })
 }
 
-/// Closes the program's descriptors up to the last private one in a range, and returns the number after that.
+/// Closes the program's descriptors from `first` up to the last private descriptor in
+/// `first..=last`, and skips the private descriptors. Returns the first number that is left for the
+/// caller to close.
 fn close_around_private(mut first: c_int, last: c_int) -> c_int {
     before_closing(first, last);
     while let Some(private) = private::next(first).filter(|fd| *fd <= last) {
-        // SAFETY: no pointers, and the program has asked for it.
+        // SAFETY: these calls take no pointers, and close only descriptors that the program has
+        // asked to close.
         keeping_errno(|| unsafe {
             if first < private && direct!(SYS_close_range(first, private - 1)) < 0 {
                 (first..private).for_each(|fd| _ = direct!(SYS_close(fd)));
@@ -65,7 +78,8 @@ fn close_around_private(mut first: c_int, last: c_int) -> c_int {
     first
 }
 
-/// `close_range`, whose `original` gets another first descriptor.
+/// Implements `close_range` without closing the library's private descriptors. `original` gets the
+/// first descriptor of the remaining range. Returns `None` if the call has flags or an empty range.
 pub(crate) fn closing_range(
     first: c_uint,
     last: c_uint,
@@ -89,14 +103,14 @@ interpose! {
 
     fn close_range(first: c_uint, last: c_uint, flags: c_int) -> c_int {
         let original = close_range::original()?;
-        // SAFETY: no pointers.
+        // SAFETY: `close_range` takes no pointers.
         closing_range(first, last, flags, |rest| unsafe { original(rest, last, flags) })
     }
 
-    /// The original returns nothing, and its callers ignore this result.
+    /// The original `closefrom` returns nothing, so callers ignore this result.
     ///
     fn closefrom(first: c_int) -> c_int {
-        // SAFETY: no pointers.
+        // SAFETY: `closefrom` takes no pointers.
         Some(unsafe { closefrom::original()?(close_around_private(first.max(0), c_int::MAX)) })
     }
 
@@ -122,13 +136,13 @@ interpose! {
 
     fn fcntl(fd: c_int, command: c_int; ... argument: usize) -> c_int {
         let original = fcntl::original()?;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for `fcntl`, and are passed on unchanged.
         refusal(fd).or_else(|| await_lock(command, || unsafe { original(fd, command, argument) }))
     }
 
     fn fcntl64(fd: c_int, command: c_int; ... argument: usize) -> c_int {
         let original = fcntl64::original()?;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for `fcntl`, and are passed on unchanged.
         refusal(fd).or_else(|| await_lock(command, || unsafe { original(fd, command, argument) }))
     }
 }

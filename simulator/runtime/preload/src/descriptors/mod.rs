@@ -1,4 +1,5 @@
-//! The functions that close or replace descriptors, and the descriptors that must outlast them.
+//! The functions that close or replace descriptors, and the protection of the descriptors that this
+//! library still needs.
 
 pub(crate) mod awaited;
 pub(crate) mod close;

@@ -1,7 +1,8 @@
-//! The descriptors that this library keeps open without the program's knowledge.
+//! The *private* descriptors, which this library keeps open without the program's knowledge.
 //!
-//! To `close`, `fcntl`, `fstat` and `dup2`, their numbers look unused. A program can still close one without the C library, so a socket
-//! is recognised by its inode before each use.
+//! They get high numbers, so that the program's own descriptors have the usual numbers. To `close`,
+//! `fcntl`, `fstat` and `dup2`, the private numbers look unused. A program can still close a
+//! private descriptor without the C library, so the library checks the inode before each use.
 
 use std::sync::atomic::{AtomicI32, AtomicU64, Ordering::SeqCst};
 
@@ -10,17 +11,18 @@ use libc::c_int;
 use crate::limits::cluster_file::{ADDRESSES, PORTS, REPORTS};
 use crate::processes::broker;
 use crate::scheduling::connection::slots;
-use crate::support::fd::{close, inode};
 use crate::support::errno::keeping_errno;
+use crate::support::fd::{close, inode};
 use crate::support::kernel::direct;
 
-/// The first number that is used. It leaves a program most of the usual 1,024, and keeps the kernel's table at that size.
+/// The number from which private descriptors are allocated. It leaves a program most of the usual
+/// 1,024 descriptors, and keeps the kernel's descriptor table at that size.
 const FIRST: c_int = 960;
 
-/// The lowest number that has been used.
+/// A lower bound of the numbers that private descriptors have had so far.
 static LOWEST: AtomicI32 = AtomicI32::new(FIRST);
 
-/// The descriptors that belong to no thread.
+/// The private descriptors that belong to the whole process, and not to one thread.
 static OF_PROCESS: [&PrivateFd; 4] = [
     &broker::CONNECTION,
     &REPORTS.kept,
@@ -28,11 +30,12 @@ static OF_PROCESS: [&PrivateFd; 4] = [
     &PORTS.kept,
 ];
 
-/// A private socket or file.
+/// A socket or file that this library keeps open and hides from the program.
 pub(crate) struct PrivateFd {
-    /// The inode in the upper half, and the descriptor in the lower one.
+    /// The inode number in the upper half and the descriptor in the lower half, or 0 if nothing is
+    /// open.
     socket: AtomicU64,
-    /// The process that has opened it.
+    /// The id of the process that has opened the descriptor.
     owner: AtomicI32,
 }
 
@@ -44,7 +47,7 @@ impl PrivateFd {
         }
     }
 
-    /// The descriptor, without a check that it is still open.
+    /// Returns the descriptor without checking that it is still open, or -1 if there is none.
     pub(crate) fn number(&self) -> c_int {
         match self.socket.load(SeqCst) {
             0 => -1,
@@ -52,22 +55,24 @@ impl PrivateFd {
         }
     }
 
-    /// The socket, unless the program has closed it.
+    /// Returns the descriptor, unless the program has closed or replaced it.
     pub(crate) fn get(&self) -> Option<c_int> {
         let both = self.socket.load(SeqCst);
         (both != 0 && inode(both as c_int) == (both >> 32) as u32).then_some(both as c_int)
     }
 
+    /// Returns whether `fd` is this descriptor, and still refers to the library's file.
     pub(crate) fn has(&self, fd: c_int) -> bool {
         self.number() == fd && self.get().is_some()
     }
 
-    /// False in the child of a `vfork`, which shares this variable with its parent, but not the descriptor.
+    /// Returns whether the calling process has opened the descriptor. That is false in the child of
+    /// a `vfork`, which shares this variable with its parent, but has its own descriptor table.
     pub(crate) fn is_of_this_process(&self) -> bool {
         self.owner.load(SeqCst) == std::process::id() as c_int
     }
 
-    /// Takes a socket, and returns its new descriptor.
+    /// Takes ownership of a descriptor, moves it to a high number, and returns that number.
     pub(crate) fn set(&self, socket: c_int) -> c_int {
         let socket = move_high(socket);
         self.owner.store(std::process::id() as c_int, SeqCst);
@@ -80,7 +85,8 @@ impl PrivateFd {
         self.socket.store(both, SeqCst);
     }
 
-    /// Uses another number from now on. The old one stays open.
+    /// Switches to a duplicate of the descriptor. The old number stays open, for the program to
+    /// replace.
     pub(crate) fn renumber(&self) {
         if let Some(copy) = self.get().and_then(copy_high) {
             self.store(copy);
@@ -93,7 +99,8 @@ impl PrivateFd {
     }
 }
 
-/// Whether a number is that of a private descriptor. Keeps `errno`.
+/// Returns whether `fd` is one of the descriptors that this library hides from the program. Leaves
+/// `errno` unchanged.
 pub(crate) fn is_private(fd: c_int) -> bool {
     fd >= LOWEST.load(SeqCst)
         && keeping_errno(|| {
@@ -101,7 +108,7 @@ pub(crate) fn is_private(fd: c_int) -> bool {
         })
 }
 
-/// The lowest private descriptor from `first` on.
+/// Returns the lowest private descriptor that is at least `first`.
 pub(crate) fn next(mut first: c_int) -> Option<c_int> {
     loop {
         let of_threads = slots().iter().flat_map(|slot| slot.numbers());
@@ -114,7 +121,8 @@ pub(crate) fn next(mut first: c_int) -> Option<c_int> {
     }
 }
 
-/// Stops using a number, because the program is about to put a file of its own there.
+/// Moves a private descriptor away from the number `fd`, because the program is about to put its
+/// own file there.
 pub(crate) fn vacate(fd: c_int) {
     if !is_private(fd) {
         return;
@@ -127,19 +135,20 @@ pub(crate) fn vacate(fd: c_int) {
     slots().iter().for_each(|slot| slot.vacate(fd));
 }
 
-/// Gives a descriptor a number that the program does not need, if there is one.
+/// Moves a descriptor to a high number that the program is unlikely to need, and returns the new
+/// number. Returns `fd` if no such number is free.
 pub(crate) fn move_high(fd: c_int) -> c_int {
     copy_high(fd).inspect(|_| close(fd)).unwrap_or(fd)
 }
 
-/// Duplicates a descriptor to such a number.
+/// Duplicates a descriptor to a high number that the program is unlikely to need.
 pub(crate) fn copy_high(fd: c_int) -> Option<c_int> {
     let copy_from = |first: c_int| {
-        // SAFETY: no pointers.
+        // SAFETY: `F_DUPFD_CLOEXEC` takes no pointers.
         let copy = unsafe { direct!(SYS_fcntl(fd, libc::F_DUPFD_CLOEXEC, first)) };
         (copy >= 0).then_some(copy)
     };
-    // Another thread may restore the limit too early.
+    // Try three times, because another thread that does the same may restore the limit too early.
     let beyond_limit = || (0..3).find_map(|_| with_hard_limit(|| copy_from(FIRST)));
     let below_first = || (1..6).find_map(|halvings| copy_from(FIRST >> halvings));
     let copy = copy_from(FIRST)
@@ -149,16 +158,17 @@ pub(crate) fn copy_high(fd: c_int) -> Option<c_int> {
     Some(copy)
 }
 
-/// Calls `act` while the soft limit of open files is the hard one. A descriptor above the limit keeps working.
+/// Calls `act` while the soft limit of open files is raised to the hard limit. A descriptor above
+/// the limit keeps working after the limit is restored.
 fn with_hard_limit<R>(act: impl FnOnce() -> R) -> R {
     let mut limit = [0_u64; 2];
-    // SAFETY: a local variable with the kernel's layout.
+    // SAFETY: `limit` is writable, and has the layout of the kernel's `rlimit64`.
     unsafe { direct!(SYS_prlimit64(0, libc::RLIMIT_NOFILE, 0, &raw mut limit)) };
     let [soft, hard] = limit;
     if soft == hard {
         return act();
     }
-    // SAFETY: as above.
+    // SAFETY: `limit` has the layout of the kernel's `rlimit64`, and the kernel only reads it.
     let set = |limit: [u64; 2]| unsafe {
         direct!(SYS_prlimit64(0, libc::RLIMIT_NOFILE, &raw const limit))
     };

@@ -1,8 +1,12 @@
-//! Condition variables.
+//! Interposes the functions for condition variables.
 //!
-//! A wait with a timeout, and in turns every wait, is [parked](crate::locking::parking). One on a [shared](super::shared_condvar)
-//! variable also watches for signals of other processes. Only the C library knows which clock a condition variable uses, so the deadline
-//! [tells](crate::time::clock::Clock::epoch_of).
+//! A thread that waits with a timeout, and with a seeded schedule every waiting thread, is
+//! [parked](crate::locking::parking) in this library and does not wait in the C library. If the
+//! variable is [shared between processes](super::shared_condvar), the thread also watches for the
+//! signals of other processes.
+//!
+//! Only the C library knows which clock a condition variable uses, so this library [guesses the
+//! clock](crate::time::clock::Clock::epoch_of) from the deadline.
 
 use std::cell::Cell;
 use std::ffi::c_void;
@@ -12,7 +16,7 @@ use quorate_preload_protocol::waits::WaitKind;
 
 use crate::locking::locks::{lock_mutex, unlock_mutex};
 use crate::locking::shared_condvar::SharedCondition;
-use crate::locking::{timed_waits, parking};
+use crate::locking::{parking, timed_waits};
 use crate::scheduling::turns;
 use crate::scheduling::wait::{Wait, slices};
 use crate::support::cleanup::with_cleanup;
@@ -20,33 +24,39 @@ use crate::support::errno::result_of_c11;
 use crate::support::interpose::interpose;
 use crate::time::clock::{Clock, Epoch, nanoseconds_at};
 
-/// A mutex that a wait has released, and the error of releasing it or of taking it again.
+/// The mutex that a wait on a condition variable releases, and must lock again at its end.
 struct Released {
     mutex: *mut pthread_mutex_t,
+    /// `None` until the mutex is unlocked. Then the error number of the unlock, and finally of the
+    /// new lock.
     error: Cell<Option<c_int>>,
 }
 
-/// The mutex is also held again when the cleanup handlers of a cancelled thread run.
+/// Locks the mutex again at the end of a wait. This is a cleanup handler, because POSIX requires
+/// that the mutex is also held when the cleanup handlers of a cancelled thread run.
 extern "C-unwind" fn lock_again(released: *mut c_void) {
-    // SAFETY: the variable of `park`, whose frame still exists when this is called.
+    // SAFETY: the argument points to the `Released` in the frame of `park`, which still exists
+    // while its cleanup handler runs.
     let released = unsafe { &*released.cast::<Released>() };
     if released.error.get() == Some(0) {
-        // SAFETY: the program's own mutex.
+        // SAFETY: the program keeps the mutex valid until its wait has returned.
         released.error.set(unsafe { lock_mutex(released.mutex) });
     }
 }
 
-/// Waits for a condition, and returns an error code.
+/// Releases the mutex, waits for the condition variable in this library, and locks the mutex again.
+/// Returns 0 or an error number.
 ///
 /// # Safety
 ///
-/// As for `pthread_cond_wait`.
+/// The arguments must be valid for `pthread_cond_wait`.
 unsafe fn park(
     wait: Wait<'_>,
     condition: *mut pthread_cond_t,
     mutex: *mut pthread_mutex_t,
 ) -> c_int {
-    // SAFETY: by the contract. After a signal of this process, which may unmap it, the variable is not read again.
+    // SAFETY: the caller passes a valid variable. After a signal from this process, which may then
+    // unmap the variable, the variable is not read again.
     let shared = unsafe { SharedCondition::of(condition) }.map(|it| (it, it.first_count()));
     let kind = match shared {
         None => WaitKind::Parked,
@@ -60,8 +70,10 @@ unsafe fn park(
     };
     let is_signalled = || shared.is_some_and(|(it, count)| it.count() != count);
     let attempt = |is_woken: bool| {
+        // Unlock in the first attempt. The thread is already queued then, so it cannot miss a
+        // signal.
         if released.error.get().is_none() {
-            // SAFETY: by the contract.
+            // SAFETY: the caller passes a valid mutex.
             released.error.set(unsafe { unlock_mutex(mutex) });
         }
         (is_woken || released.error.get() != Some(0) || is_signalled()).then_some(())
@@ -78,14 +90,14 @@ unsafe fn park(
     error.or(result.err()).unwrap_or(0)
 }
 
-/// Wakes at least `count` of the threads that wait in this library, if there are so many. Returns whether it is sure to have
-/// woken one.
+/// Wakes at least `count` of the threads that wait for a condition variable in this library, if
+/// there are so many. Returns true if it has certainly woken a thread.
 ///
 /// # Safety
 ///
-/// The variable is valid.
+/// `condition` must point to a valid condition variable.
 unsafe fn wake(condition: *mut pthread_cond_t, count: usize) -> bool {
-    // SAFETY: by the contract.
+    // SAFETY: the caller passes a valid variable, which stays mapped during this call.
     match Clock::current().and_then(|_| unsafe { SharedCondition::of(condition) }) {
         Some(shared) => {
             shared.notify();
@@ -101,14 +113,16 @@ interpose! {
     fn pthread_cond_wait(condition: *mut pthread_cond_t, mutex: *mut pthread_mutex_t) -> c_int {
         turns::may_stall("pthread_cond_wait")?;
         let wait = timed_waits::untimed("pthread_cond_wait")?;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program passes a valid condition variable and mutex, and any deadline is null
+        // or valid.
         Some(unsafe { park(wait, condition, mutex) })
     }
 
     fn pthread_cond_timedwait(
         condition: *mut pthread_cond_t, mutex: *mut pthread_mutex_t, until: *const timespec
     ) -> c_int {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program passes a valid condition variable and mutex, and any deadline is null
+        // or valid.
         unsafe {
             let epoch = Clock::current()?.epoch_of(nanoseconds_at(until)?);
             Some(park(timed_waits::timed("pthread_cond_timedwait", epoch, until)?, condition, mutex))
@@ -118,13 +132,14 @@ interpose! {
     fn pthread_cond_clockwait(
         condition: *mut pthread_cond_t, mutex: *mut pthread_mutex_t, clock: clockid_t, until: *const timespec
     ) -> c_int {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program passes a valid condition variable and mutex, and any deadline is null
+        // or valid.
         unsafe { Some(park(timed_waits::timed("pthread_cond_timedwait", Epoch::of(clock)?, until)?, condition, mutex)) }
     }
 
     fn pthread_cond_signal(condition: *mut pthread_cond_t) -> c_int {
         turns::may_stall("pthread_cond_signal");
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program passes a valid condition variable.
         unsafe { wake(condition, 1) }.then(|| {
             turns::may_stall("pthread_cond_signal");
             0
@@ -133,28 +148,30 @@ interpose! {
 
     fn pthread_cond_broadcast(condition: *mut pthread_cond_t) -> c_int {
         turns::may_stall("pthread_cond_broadcast");
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program passes a valid condition variable.
         unsafe { wake(condition, usize::MAX) };
         None
     }
 
     fn cnd_wait(condition: *mut pthread_cond_t, mutex: *mut pthread_mutex_t) -> c_int {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program passes a valid condition variable and mutex, and any deadline is null
+        // or valid.
         Some(result_of_c11(unsafe { pthread_cond_wait(condition, mutex) }))
     }
 
     fn cnd_timedwait(condition: *mut pthread_cond_t, mutex: *mut pthread_mutex_t, until: *const timespec) -> c_int {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program passes a valid condition variable and mutex, and any deadline is null
+        // or valid.
         Some(result_of_c11(unsafe { pthread_cond_timedwait(condition, mutex, until) }))
     }
 
     fn cnd_signal(condition: *mut pthread_cond_t) -> c_int {
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program passes a valid condition variable.
         Some(result_of_c11(unsafe { pthread_cond_signal(condition) }))
     }
 
     fn cnd_broadcast(condition: *mut pthread_cond_t) -> c_int {
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program passes a valid condition variable.
         Some(result_of_c11(unsafe { pthread_cond_broadcast(condition) }))
     }
 }

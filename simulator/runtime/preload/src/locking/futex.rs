@@ -1,4 +1,8 @@
-//! The futex operations, which Rust, C++ and GLib call by [`syscall`](crate::syscall).
+//! Handles the futex operations that Rust, C++ and GLib make through [`syscall`](crate::syscall).
+//!
+//! A plain wait is [parked](crate::locking::parking) in this library where possible, so a wake
+//! operation must wake the parked threads as well as the kernel's waiters. Other waits with a
+//! timeout go to the kernel in [repeated attempts](crate::locking::timed_waits).
 
 use std::cell::Cell;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -7,8 +11,8 @@ use libc::{c_int, c_long, clockid_t, timespec};
 use quorate_preload_protocol::NEVER;
 use quorate_preload_protocol::waits::WaitKind;
 
-use crate::locking::timed_waits::{self, Object, time_until};
 use crate::locking::parking;
+use crate::locking::timed_waits::{self, Object, time_until};
 use crate::scheduling::turns;
 use crate::scheduling::wait::Wait;
 use crate::support::cleanup::without_deferred_cancellation;
@@ -18,10 +22,12 @@ use crate::time::clock::{Clock, Epoch, nanoseconds_at};
 
 const FUTEX_LOCK_PI2: c_int = 13;
 
-/// `futex_wait` of Linux 6.7, on all CPUs.
+/// The number of the system call `futex_wait`, which Linux 6.7 has added. It is the same on all
+/// CPUs.
 const SYS_FUTEX_WAIT: c_long = 455;
 
-/// The position of a call's timeout, its epoch, and whether it is relative.
+/// Describes the timeout of a futex wait: returns the index of that argument, the epoch of its
+/// clock, and whether the timeout is relative. Returns `None` for any other system call.
 fn timeout_of(number: c_long, arguments: [usize; 6]) -> Option<(usize, Epoch, bool)> {
     let with_clock = |at: usize| Some((at, Epoch::of(arguments[at + 1] as clockid_t)?, false));
     let operation = match number {
@@ -44,19 +50,24 @@ fn timeout_of(number: c_long, arguments: [usize; 6]) -> Option<(usize, Epoch, bo
     }
 }
 
-/// A system call for a futex. `None` for others, and if the kernel can have it.
+/// Handles a system call that waits for or wakes a futex. Returns `None` for other system calls,
+/// and if the kernel can get the call unchanged.
 ///
 /// # Safety
 ///
-/// As for the system call.
+/// The arguments must be valid for the system call `number`.
 pub(crate) unsafe fn call(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
-    // SAFETY: by the contract.
+    // SAFETY: both functions require only that the arguments are valid for the system call, as this
+    // function does.
     unsafe { wake(number, arguments).or_else(|| wait(number, arguments)) }
 }
 
+/// Handles a futex operation that wakes threads, and returns its result, which includes the parked
+/// threads. Returns `None` for any other system call.
+///
 /// # Safety
 ///
-/// As for the system call.
+/// The arguments must be valid for the system call `number`.
 unsafe fn wake(number: c_long, mut arguments: [usize; 6]) -> Option<c_long> {
     let [address, operation, count, _, second, bits] = arguments;
     let operation =
@@ -75,13 +86,15 @@ unsafe fn wake(number: c_long, mut arguments: [usize; 6]) -> Option<c_long> {
         arguments[2] = count - parked;
     }
     let others = if parked < count {
-        // SAFETY: the caller's own arguments, but for the count.
+        // SAFETY: the caller's arguments are valid for the system call, and only the count has
+        // changed.
         unsafe { kernel(number, arguments) }
     } else {
         0
     };
     if !is_plain {
-        // A waiter has to expect that it is woken without a reason.
+        // The library cannot requeue or match bit sets, so it wakes all parked threads. A futex
+        // waiter has to expect spurious wake-ups.
         parked = parking::wake(address, usize::MAX) + parking::wake(second, usize::MAX);
     }
     turns::may_stall("futex");
@@ -92,14 +105,17 @@ unsafe fn wake(number: c_long, mut arguments: [usize; 6]) -> Option<c_long> {
     })
 }
 
+/// Handles a futex operation that waits, with its timeout in virtual time. Returns `None` for any
+/// other system call, and if the kernel can get the call unchanged.
+///
 /// # Safety
 ///
-/// As for the system call.
+/// The arguments must be valid for the system call `number`.
 unsafe fn wait(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
     let (position, epoch, is_relative) = timeout_of(number, arguments)?;
     let clock = Clock::regained()?;
     let time = arguments[position] as *const timespec;
-    // SAFETY: these operations have a time here.
+    // SAFETY: `timeout_of` has found the argument that is null or a valid `timespec`.
     let wait = match unsafe { nanoseconds_at(time) } {
         Some(time) if is_relative => Wait::new(clock, WaitKind::Parked, "futex", clock.after(time)),
         Some(time) => Wait::absolute(clock, "futex", epoch, time),
@@ -116,12 +132,13 @@ unsafe fn wait(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
         };
         let mut arguments = arguments;
         arguments[position] = (&raw const until).expose_provenance();
-        // SAFETY: the caller's own arguments, but for the time.
+        // SAFETY: the program's arguments are valid for `futex`, and only the timeout is replaced,
+        // by a local value.
         result.set(unsafe { kernel(number, arguments) });
         if result.get() < 0 { errno() } else { 0 }
     };
     let error = without_deferred_cancellation(|| {
-        // SAFETY: by the contract.
+        // SAFETY: the caller's arguments are valid for `futex`.
         let parked = (number == libc::SYS_futex)
             .then(|| unsafe { park(wait, arguments) })
             .flatten();
@@ -136,11 +153,12 @@ unsafe fn wait(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
     })
 }
 
-/// Waits without the kernel, and returns an error code. `None` if only the kernel would see the end of the wait.
+/// Waits for a futex in this library, without the kernel, and returns 0 or an error number. Returns
+/// `None` if only the kernel would see the end of the wait.
 ///
 /// # Safety
 ///
-/// As for the system call.
+/// The arguments must be valid for `futex`.
 unsafe fn park(
     wait: Wait<'_>,
     [address, operation, value, _, _, bits]: [usize; 6],
@@ -152,11 +170,13 @@ unsafe fn park(
     };
     let kind = match operation as c_int & libc::FUTEX_PRIVATE_FLAG {
         _ if !is_plain || address == 0 || address % 4 != 0 => return None,
+        // Another process may wake a shared futex, which this library notices only by retrying.
         0 => turns::clock().map(|_| WaitKind::Retrying)?,
         _ => WaitKind::Parked,
     };
-    // SAFETY: the program's own word, which is aligned.
+    // SAFETY: the address is the program's futex word, and was checked to be aligned and not null.
     let word = unsafe { AtomicU32::from_ptr(address as *mut u32) };
+    // As in the kernel, a word that differs at the start gives `EAGAIN`.
     let mut is_first = true;
     let attempt = |is_woken: bool| {
         let has_changed = || word.load(Ordering::SeqCst) != value as u32;

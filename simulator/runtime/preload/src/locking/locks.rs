@@ -1,12 +1,14 @@
-//! Mutexes, read-write locks and spin locks.
+//! Interposes the functions for mutexes, read-write locks and spin locks.
 //!
-//! The C library still keeps their state. This library only waits in its place: with a timeout, and in turns.
+//! The C library still keeps the state of each lock. This library only waits in the C library's
+//! place: if the call has a timeout, and always with a seeded schedule. It then tries the lock
+//! through the original timed function, so that no attempt blocks for long.
 
 use libc::{c_int, clockid_t, pthread_mutex_t, pthread_rwlock_t, pthread_spinlock_t, timespec};
 use quorate_preload_protocol::waits::WaitKind;
 
-use crate::locking::timed_waits::{self, Object};
 use crate::locking::parking;
+use crate::locking::timed_waits::{self, Object};
 use crate::locking::writer_preference::Access;
 use crate::scheduling::turns;
 use crate::scheduling::wait::Wait;
@@ -16,37 +18,46 @@ use crate::support::interpose::interpose;
 use crate::time::busy_wait;
 use crate::time::clock::{Clock, Epoch};
 
+/// The index of `__lock` among the `int` fields of a `pthread_mutex_t`. The field is 0 while the
+/// mutex is free.
 const MUTEX_LOCK: usize = 0;
+/// The index of `__kind` among the `int` fields of a `pthread_mutex_t`.
 const MUTEX_KIND: usize = 4;
+/// The index of `__shared` among the `int` fields of a `pthread_rwlock_t`.
 const RWLOCK_SHARED: usize = 7;
 
-/// Flags in the field `__kind` of a mutex: robust or shared between processes, and with a protocol for priorities.
+/// The flags in the field `__kind` of a mutex that mark it as robust or as shared between
+/// processes.
 const SHARED: c_int = 16 | 128;
+/// The flags in the field `__kind` of a mutex that select priority inheritance or a priority
+/// ceiling.
 const PRIORITY: c_int = 32 | 64;
 
-/// An `int` of one of the C library's objects, whose static initializers make its position a part of the ABI.
+/// Reads the `int` with this index from a lock or other synchronization object of the C library.
+/// The objects' static initializers make the positions of their fields a part of the ABI.
 ///
 /// # Safety
 ///
-/// The object is valid.
+/// `object` must be valid, and contain more than `index` values of type `int`.
 pub(crate) unsafe fn field<T>(object: *mut T, index: usize) -> c_int {
-    // SAFETY: by the contract.
+    // SAFETY: the caller passes a valid object that contains this field.
     unsafe { object.cast::<c_int>().add(index).read_volatile() }
 }
 
-/// A lock of the C library.
+/// A mutex or read-write lock of the C library.
 trait Lock {
-    /// Whether only this process unlocks it; `None` if the kernel has to keep its waiters.
+    /// Returns whether only this process can unlock the lock. Returns `None` if the kernel has to
+    /// keep the lock's waiters, as for priority inheritance.
     ///
     /// # Safety
     ///
-    /// The lock is valid.
+    /// `lock` must point to a valid lock.
     unsafe fn is_private(lock: *mut Self) -> Option<bool>;
 }
 
 impl Lock for pthread_mutex_t {
     unsafe fn is_private(lock: *mut Self) -> Option<bool> {
-        // SAFETY: by the contract.
+        // SAFETY: the caller passes a valid lock, which contains this field.
         let kind = unsafe { field(lock, MUTEX_KIND) };
         (kind & PRIORITY == 0).then_some(kind & SHARED == 0)
     }
@@ -54,16 +65,17 @@ impl Lock for pthread_mutex_t {
 
 impl Lock for pthread_rwlock_t {
     unsafe fn is_private(lock: *mut Self) -> Option<bool> {
-        // SAFETY: by the contract.
+        // SAFETY: the caller passes a valid lock, which contains this field.
         Some(unsafe { field(lock, RWLOCK_SHARED) } == 0)
     }
 }
 
-/// Takes a lock by its function with a timeout.
+/// Waits in virtual time for a lock, and returns 0 or an error number. `attempt` calls the original
+/// timed function with a real deadline.
 ///
 /// # Safety
 ///
-/// The lock is valid.
+/// `lock` must point to a valid lock of the type that `access` implies.
 unsafe fn take<L: Lock>(
     wait: Wait<'_>,
     lock: *mut L,
@@ -71,37 +83,40 @@ unsafe fn take<L: Lock>(
     epoch: Epoch,
     attempt: impl Fn(&timespec) -> c_int,
 ) -> c_int {
-    // SAFETY: by the contract.
+    // SAFETY: the caller passes a valid lock of the type that `access` implies.
     let object = match unsafe { L::is_private(lock) } {
-        // Without turns, the original wait for a condition unlocks a mutex unseen.
+        // Without a seeded schedule, the original `pthread_cond_wait` unlocks a mutex without this
+        // library's knowledge.
         Some(true) if turns::are_enabled() => Object::Private(lock.addr()),
         Some(_) => Object::Shared(lock.addr()),
         None => Object::Other,
     };
     let attempt = |until: &timespec| {
-        // SAFETY: by the contract.
+        // SAFETY: the caller passes a valid lock of the type that `access` implies.
         if turns::are_enabled() && unsafe { access.is_overtaking(lock) } {
             return libc::ETIMEDOUT;
         }
         attempt(until)
     };
     let wait = || timed_waits::wait(wait.uninterruptible(), object, epoch, attempt);
-    // SAFETY: by the contract.
+    // SAFETY: the caller passes a valid lock of the type that `access` implies.
     without_deferred_cancellation(|| unsafe { access.queued(lock, wait) })
 }
 
-/// Locks a mutex without a stall.
+/// Locks a mutex, without giving the simulator a point at which to pause the thread. Returns 0 or
+/// an error number, or `None` if the C library lacks a function.
 ///
 /// # Safety
 ///
-/// The mutex is valid.
+/// `mutex` must point to a valid mutex.
 pub(crate) unsafe fn lock_mutex(mutex: *mut pthread_mutex_t) -> Option<c_int> {
     let timed = pthread_mutex_timedlock::original()?;
     let untimed = pthread_mutex_lock::original()?;
-    // SAFETY: by the contract.
+    // SAFETY: the caller passes a valid mutex.
     Some(unsafe {
         match timed_waits::untimed("pthread_mutex_lock") {
-            // A free one needs no timeout, and only then does ThreadSanitizer examine the order of locks.
+            // A free mutex needs no timeout, and ThreadSanitizer checks the order of locks only in
+            // the function without a timeout.
             Some(wait) if field(mutex, MUTEX_LOCK) != 0 => {
                 take(wait, mutex, Access::Mutex, Epoch::Unix, |until| {
                     timed(mutex, until)
@@ -112,19 +127,21 @@ pub(crate) unsafe fn lock_mutex(mutex: *mut pthread_mutex_t) -> Option<c_int> {
     })
 }
 
-/// Unlocks a mutex without a stall.
+/// Unlocks a mutex and wakes the threads that are parked on it, without giving the simulator a
+/// point at which to pause the thread.
 ///
 /// # Safety
 ///
-/// The mutex is valid.
+/// `mutex` must point to a valid mutex.
 pub(crate) unsafe fn unlock_mutex(mutex: *mut pthread_mutex_t) -> Option<c_int> {
-    // SAFETY: by the contract.
+    // SAFETY: the caller passes a valid mutex.
     let error = unsafe { pthread_mutex_unlock::original()?(mutex) };
     parking::wake(mutex.addr(), usize::MAX);
     Some(error)
 }
 
-/// The result of a function that does not wait. A loop around it waits nevertheless.
+/// Calls `attempt`, a non-blocking function such as `pthread_mutex_trylock`, and counts a failure
+/// as possible busy waiting. Returns `None` without a seeded schedule.
 pub(crate) fn try_once(call: &'static str, attempt: impl FnOnce() -> c_int) -> Option<c_int> {
     let clock = turns::may_stall(call)?;
     let result = attempt();
@@ -134,22 +151,25 @@ pub(crate) fn try_once(call: &'static str, attempt: impl FnOnce() -> c_int) -> O
     Some(result)
 }
 
+/// Interposes the non-blocking, timed and optionally the plain locking function for each way of
+/// taking a lock.
 macro_rules! interpose_locks {
     ($($type:ty, $access:ident: $try:ident $timed:ident $clock:ident $($untimed:ident)?;)*) => {$(
         interpose! {
-            // An allocator that locks is called while the original is looked up, before there is a second thread.
+            // An allocator that locks may be called while the original is being looked up. There is
+            // no second thread yet, so the lock can simply succeed.
             missing 0;
 
             fn $try(lock: *mut $type) -> c_int {
                 let original = $try::original()?;
-                // SAFETY: the caller's own argument.
+                // SAFETY: the program passes a valid lock of this function's type.
                 try_once(stringify!($try), || unsafe { if Access::$access.is_overtaking(lock) { libc::EBUSY } else { original(lock) } })
             }
 
             $(fn $untimed(lock: *mut $type) -> c_int {
                 turns::may_stall(stringify!($untimed))?;
                 let (wait, timed) = (timed_waits::untimed(stringify!($untimed))?, $timed::original()?);
-                // SAFETY: the caller's own argument.
+                // SAFETY: the program passes a valid lock of this function's type.
                 Some(unsafe { take(wait, lock, Access::$access, Epoch::Unix, |until| timed(lock, until)) })
             })?
         }
@@ -159,7 +179,8 @@ macro_rules! interpose_locks {
             fn $timed(lock: *mut $type, until: *const timespec) -> c_int {
                 let original = $timed::original()?;
                 turns::may_stall(stringify!($timed));
-                // SAFETY: the caller's own arguments, but for the time.
+                // SAFETY: the program passes a valid lock and a valid deadline. The original gets a
+                // local value as its deadline.
                 unsafe {
                     let wait = timed_waits::timed(stringify!($timed), Epoch::Unix, until)?;
                     Some(take(wait, lock, Access::$access, Epoch::Unix, |until| original(lock, until)))
@@ -169,7 +190,8 @@ macro_rules! interpose_locks {
             fn $clock(lock: *mut $type, clock: clockid_t, until: *const timespec) -> c_int {
                 let (original, epoch) = ($clock::original()?, Epoch::of(clock)?);
                 turns::may_stall(stringify!($clock));
-                // SAFETY: the caller's own arguments, but for the time.
+                // SAFETY: the program passes a valid lock and a valid deadline. The original gets a
+                // local value as its deadline.
                 unsafe {
                     let wait = timed_waits::timed(stringify!($clock), epoch, until)?;
                     Some(take(wait, lock, Access::$access, epoch, |until| original(lock, clock, until)))
@@ -190,13 +212,13 @@ interpose! {
 
     fn pthread_mutex_lock(mutex: *mut pthread_mutex_t) -> c_int {
         turns::may_stall("pthread_mutex_lock")?;
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program passes a valid mutex.
         unsafe { lock_mutex(mutex) }
     }
 
     fn pthread_mutex_unlock(mutex: *mut pthread_mutex_t) -> c_int {
         turns::regain()?;
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program passes a valid mutex.
         let error = unsafe { unlock_mutex(mutex) };
         turns::may_stall("pthread_mutex_unlock");
         error
@@ -204,7 +226,7 @@ interpose! {
 
     fn pthread_rwlock_unlock(lock: *mut pthread_rwlock_t) -> c_int {
         turns::regain()?;
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program passes a valid lock of this function's type.
         let error = unsafe { pthread_rwlock_unlock::original()?(lock) };
         parking::wake(lock.addr(), usize::MAX);
         turns::may_stall("pthread_rwlock_unlock");
@@ -214,7 +236,7 @@ interpose! {
     fn pthread_spin_lock(lock: *mut pthread_spinlock_t) -> c_int {
         loop {
             turns::regain()?;
-            // SAFETY: the caller's own argument.
+            // SAFETY: the program passes a valid lock of this function's type.
             match unsafe { libc::pthread_spin_trylock(lock) } {
                 libc::EBUSY => turns::ask(WaitKind::Yield, "pthread_spin_lock"),
                 error => return Some(error),
@@ -231,20 +253,21 @@ interpose! {
         Some(0)
     }
 
-    // Those of threads.h are the same objects, for which the C library calls its own functions directly.
+    // A mutex of threads.h is a pthread mutex, but the C library calls its own pthread functions
+    // for it directly.
 
     fn mtx_lock(mutex: *mut pthread_mutex_t) -> c_int {
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program passes a valid mutex.
         turns::clock().map(|_| result_of_c11(unsafe { pthread_mutex_lock(mutex) }))
     }
 
     fn mtx_unlock(mutex: *mut pthread_mutex_t) -> c_int {
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program passes a valid mutex.
         turns::clock().map(|_| result_of_c11(unsafe { pthread_mutex_unlock(mutex) }))
     }
 
     fn mtx_timedlock(mutex: *mut pthread_mutex_t, until: *const timespec) -> c_int {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program passes a valid mutex and a valid deadline.
         Some(result_of_c11(unsafe { pthread_mutex_timedlock(mutex, until) }))
     }
 }

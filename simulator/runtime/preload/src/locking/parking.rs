@@ -1,7 +1,10 @@
-//! Waits for an address in memory, as futexes do in the kernel.
+//! Keeps the queues of threads that wait for an address in memory, as the kernel does for futexes.
 //!
-//! A thread cannot wait for a futex and for its connection at once. So the waits for locks, conditions, semaphores and
-//! futexes are kept here, and the functions that end such waits are interposed.
+//! A thread cannot wait for a futex and for the simulator's socket at once. So a thread that waits
+//! for a lock, condition variable, semaphore or futex is *parked*: it writes the object's address
+//! and a ticket into its slot, and waits only for the simulator. The functions that release such
+//! objects are interposed, and call [`wake`]. That clears the address in the slot with the lowest
+//! ticket, and asks the simulator to end that thread's wait.
 
 use std::ffi::c_void;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst, fence};
@@ -13,12 +16,14 @@ use crate::scheduling::wait::Wait;
 use crate::support::cleanup::with_cleanup;
 use crate::support::errno::{errno, set_errno};
 
-/// The number of parked threads.
+/// The number of threads that are parked, so that [`wake`] can return quickly if there are none.
 static PARKED: AtomicUsize = AtomicUsize::new(0);
 
+/// The next ticket. Tickets order the parked threads by their arrival.
 static TICKETS: AtomicU64 = AtomicU64::new(0);
 
-/// As [`Wait::until`], for a wait that [`wake`] ends. `attempt` learns whether that has happened since the last one.
+/// Parks the calling thread on `address`, and waits like [`Wait::until`]. The argument of `attempt`
+/// says whether [`wake`] has chosen this thread since the previous attempt.
 pub(crate) fn until<R>(
     wait: Wait<'_>,
     address: usize,
@@ -37,6 +42,7 @@ pub(crate) fn until<R>(
     enqueue();
     with_cleanup(leave, address as *mut c_void, || {
         wait.until(
+            // A woken thread queues again before its attempt, in case the attempt fails.
             || attempt(is_woken().then(enqueue).is_some()),
             |socket, timeout| {
                 if is_woken() {
@@ -49,23 +55,27 @@ pub(crate) fn until<R>(
     })
 }
 
-/// A wake-up that no attempt has seen goes to the next thread.
+/// Removes the calling thread from the queue of `address` at the end of its wait. If the thread has
+/// got a wake-up that no attempt has seen, the wake-up goes to the next thread.
 extern "C-unwind" fn leave(address: *mut c_void) {
-    let is_woken = ThreadSlot::own().is_some_and(|slot| slot.address.swap(0, SeqCst) != address as usize);
+    let is_woken =
+        ThreadSlot::own().is_some_and(|slot| slot.address.swap(0, SeqCst) != address as usize);
     PARKED.fetch_sub(1, SeqCst);
     if is_woken {
         wake(address as usize, 1);
     }
 }
 
-/// Wakes at most `count` threads, those that have waited longest, and returns their number. Keeps `errno`.
+/// Wakes at most `count` of the threads that are parked on `address`, the longest waiting first,
+/// and returns their number. Leaves `errno` unchanged.
 pub(crate) fn wake(address: usize, count: usize) -> usize {
-    // Either the waiter sees what the caller has changed, or this sees the waiter.
+    // Either the waiter sees what the caller has changed, or this function sees the waiter.
     fence(SeqCst);
     if PARKED.load(SeqCst) == 0 || address == 0 {
         return 0;
     }
     let reason = errno();
+    // Ignore threads that queue from now on, so that no thread is woken twice.
     let end = TICKETS.load(SeqCst);
     let mut woken = 0;
     while woken < count {

@@ -1,8 +1,10 @@
-//! Condition variables that processes share.
+//! Signals condition variables that are shared between processes.
 //!
-//! Another process cannot wake a [parked](super::parking) thread, and the variable has no room for a word of ours. But its first
-//! field counts the waits that have begun. So a signal first makes a wait that times out at once, and our waiters watch that count.
-//! A signal thus wakes all of them, which POSIX permits.
+//! Another process cannot wake a thread that is [parked](super::parking) in this library, and a
+//! condition variable has no room for a word of ours. But the variable's first field counts the
+//! waits that have begun in the C library. So the interposed signal first makes a wait that times
+//! out at once, which changes the count, and this library's waiters watch the count. A signal thus
+//! wakes all of these waiters, which POSIX permits.
 
 use std::mem::MaybeUninit;
 use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
@@ -16,11 +18,13 @@ use crate::support::errno::{errno, keeping_errno};
 use crate::support::kernel::direct;
 use crate::time::clock::timespec_of;
 
-/// A valid condition variable that is shared.
+/// A pointer to a valid condition variable that has the attribute `PTHREAD_PROCESS_SHARED`.
 #[derive(Clone, Copy)]
 pub(super) struct SharedCondition(*mut pthread_cond_t);
 
-/// The field whose lowest bit says that a variable is shared. Its position depends on the release of the C library.
+/// Returns the index of the `int` in a `pthread_cond_t` whose lowest bit marks the variable as
+/// shared. The index depends on the release of the C library, so it is found by initializing an
+/// example.
 fn flags_field() -> Option<usize> {
     static KNOWN: AtomicUsize = AtomicUsize::new(0);
 
@@ -29,7 +33,8 @@ fn flags_field() -> Option<usize> {
     }
     let mut attributes = MaybeUninit::uninit();
     let mut example = libc::PTHREAD_COND_INITIALIZER;
-    // SAFETY: local variables, each initialized before its use.
+    // SAFETY: all pointers are to local variables, each initialized before its use, and the indexes
+    // stay within `example`.
     let found = unsafe {
         libc::pthread_condattr_init(attributes.as_mut_ptr());
         libc::pthread_condattr_setpshared(attributes.as_mut_ptr(), libc::PTHREAD_PROCESS_SHARED);
@@ -41,29 +46,33 @@ fn flags_field() -> Option<usize> {
 }
 
 impl SharedCondition {
-    /// `None` if the variable is private.
+    /// Wraps a condition variable if it is shared between processes, and otherwise returns `None`.
     ///
     /// # Safety
     ///
-    /// The variable stays mapped while the result is used.
+    /// `condition` must be valid, and stay mapped while the result is used.
     pub(super) unsafe fn of(condition: *mut pthread_cond_t) -> Option<Self> {
-        // SAFETY: by the contract.
+        // SAFETY: the caller passes a valid variable, and `flags_field` returns an index within it.
         (unsafe { field(condition, flags_field()?) } & 1 != 0).then_some(Self(condition))
     }
 
-    /// The lower half of the count.
+    /// Returns the address of the lower half of the variable's 64-bit count of waits.
     fn word(self) -> *mut u32 {
         self.0
             .cast::<u32>()
             .wrapping_add(cfg!(target_endian = "big").into())
     }
 
+    /// Returns the lower half of the variable's count of waits, which each signal through this
+    /// library changes.
     pub(super) fn count(self) -> u32 {
-        // SAFETY: an aligned part of the variable, which the C library changes atomically.
+        // SAFETY: the word is an aligned part of the mapped variable, and the C library changes it
+        // atomically.
         unsafe { AtomicU32::from_ptr(self.word()) }.load(Ordering::SeqCst)
     }
 
-    /// The count at the beginning of a wait. It is not 0, so a waiter also notices a signal after which the variable was cleared.
+    /// Returns the count that a new waiter compares with. The count is first made nonzero, so that
+    /// the waiter also notices a signal after which the program has cleared the variable.
     pub(super) fn first_count(self) -> u32 {
         if self.count() == 0 {
             self.notify();
@@ -71,10 +80,11 @@ impl SharedCondition {
         self.count()
     }
 
-    /// Waits until the count is another one, for at most this many real nanoseconds. Returns false after the timeout.
+    /// Blocks until the variable's count differs from `count`, for at most `timeout` real
+    /// nanoseconds. Returns false after the timeout.
     pub(super) fn wait(self, count: u32, timeout: u64) -> bool {
         let timeout = timespec_of(timeout);
-        // SAFETY: the kernel only reads both.
+        // SAFETY: the kernel only reads the word and the local `timeout`.
         let wait = || unsafe {
             direct!(SYS_futex(
                 self.word(),
@@ -86,15 +96,17 @@ impl SharedCondition {
         cancellable(wait) == 0 || errno() != libc::ETIMEDOUT
     }
 
-    /// Changes the count, and wakes those who wait for that.
+    /// Changes the variable's count, and wakes the threads in all processes that watch the count.
     pub(super) fn notify(self) {
         let mut mutex = libc::PTHREAD_MUTEX_INITIALIZER;
-        // SAFETY: both objects are valid, and the C library does not bind a variable to one mutex.
+        // SAFETY: the variable and the local mutex are valid, and the C library does not bind a
+        // variable to one mutex.
         let notify = || unsafe {
             pthread_mutex_lock::original()?(&mut mutex);
             let has_taken_signal =
                 pthread_cond_timedwait::original()?(self.0, &mut mutex, &timespec_of(0)) == 0;
             pthread_mutex_unlock::original()?(&mut mutex);
+            // The dummy wait has consumed a signal that was meant for a real waiter, so pass it on.
             if has_taken_signal {
                 pthread_cond_signal::original()?(self.0);
             }

@@ -1,4 +1,10 @@
-//! Waits by a function of the C library that takes an absolute time, and cannot wait for a descriptor as well.
+//! Waits in virtual time through a C library function that takes an absolute deadline, such as
+//! `sem_timedwait`.
+//!
+//! Such a function cannot wait for the simulator's socket as well. So each attempt calls it with a
+//! deadline in the past, and the [`Object`] decides how the thread waits between attempts. The
+//! thread is parked if this library sees every release of the object. Otherwise it retries after
+//! the turns of other threads, or, without a seeded schedule, blocks in short slices of real time.
 
 use std::cell::Cell;
 
@@ -11,51 +17,58 @@ use crate::scheduling::turns;
 use crate::scheduling::wait::{Wait, slices};
 use crate::time::clock::{Clock, Epoch, kernel_now, nanoseconds, nanoseconds_at, timespec_of};
 
-/// A time after which the C library's locks give up without a system call.
+/// A deadline so far in the past that the C library's locks give up without a system call.
 const LONG_AGO: timespec = timespec {
     tv_sec: -1,
     tv_nsec: 0,
 };
 
-/// What a thread waits for.
+/// The kind of object for which a thread waits, which decides how the thread learns of a change.
 #[derive(Clone, Copy)]
 pub(crate) enum Object {
-    /// A lock or semaphore at this address, each change of which [wakes](parking::wake) its waiters.
+    /// A lock or semaphore at this address, each release of which [wakes](parking::wake) its
+    /// waiters.
     Private(usize),
-    /// One that can change in other ways, as by another process.
+    /// A lock or semaphore at this address that can change without this library's knowledge, for
+    /// example by another process.
     Shared(usize),
-    /// An object of the kernel.
+    /// An object whose waiters the kernel keeps, such as a message queue.
     Other,
 }
 
-/// The wait of a function for a program's absolute time. `None` in real time, and for arguments that the original refuses.
+/// Creates the wait for a function whose absolute deadline is `until`. Returns `None` in real time,
+/// and if the deadline is null or invalid.
 ///
 /// # Safety
 ///
-/// `until` is null or valid.
+/// `until` must be null or point to a valid `timespec`.
 pub(crate) unsafe fn timed(
     call: &'static str,
     epoch: Epoch,
     until: *const timespec,
 ) -> Option<Wait<'static>> {
     let clock = Clock::regained()?;
-    // SAFETY: by the contract.
+    // SAFETY: the caller passes null or a valid `timespec`.
     let time = unsafe { nanoseconds_at(until) }?;
     Some(Wait::absolute(clock, call, epoch, time))
 }
 
-/// The wait of a function without a timeout. `None` if the original can have it.
+/// Creates the wait for a function without a timeout. Returns `None` without a seeded schedule,
+/// where the original can do the waiting.
 pub(crate) fn untimed(call: &'static str) -> Option<Wait<'static>> {
     Some(Wait::new(turns::regain()?, WaitKind::Parked, call, NEVER))
 }
 
-/// The real time until an absolute one, for functions that take a relative time.
+/// Converts a deadline on the kernel's real clock to a relative timeout.
 pub(crate) fn time_until(epoch: Epoch, until: &timespec) -> timespec {
     let until = nanoseconds(until).unwrap_or(0);
     timespec_of(until.saturating_sub(kernel_now(epoch.kernel_clock())))
 }
 
-/// Waits for an object, and returns an error code. So does `attempt`, `ETIMEDOUT` at the given time of the kernel's clock.
+/// Waits for an object until the virtual deadline of `wait`, and returns 0 or an error number.
+///
+/// `attempt` calls the original function with a real deadline on the kernel's clock for `epoch`. It
+/// returns 0 or an error number, which is `ETIMEDOUT` at that deadline.
 pub(crate) fn wait(
     wait: Wait<'_>,
     object: Object,

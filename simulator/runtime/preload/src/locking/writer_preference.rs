@@ -1,6 +1,8 @@
-//! Read-write locks that prefer writers.
+//! Preserves the behaviour of read-write locks that prefer writers.
 //!
-//! In turns, a writer waits in this library, so the C library does not know of it. New readers are held back here instead.
+//! Such a lock holds back new readers while a writer is waiting. With a seeded schedule, the writer
+//! waits in this library, so the C library does not know of it. This module therefore holds back
+//! the new readers.
 
 use std::ffi::c_void;
 use std::sync::atomic::Ordering::SeqCst;
@@ -12,14 +14,16 @@ use crate::locking::parking;
 use crate::scheduling::connection::{ThreadSlot, slots};
 use crate::support::cleanup::with_cleanup;
 
-/// The fields `__cur_writer` and `__flags` of a `pthread_rwlock_t`.
+/// The index of `__cur_writer` among the `int` fields of a `pthread_rwlock_t`.
 const WRITER: usize = 6;
+/// The index of `__flags` among the `int` fields of a `pthread_rwlock_t`.
 const FLAGS: usize = 12;
 
-/// `PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP`, the only kind with which readers wait for a writer.
+/// `PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP`, the only kind of lock whose readers wait for a
+/// waiting writer.
 const PREFERS_WRITERS: c_int = 2;
 
-/// How a thread takes a lock.
+/// What a thread wants to lock: a mutex, or a read-write lock for reading or for writing.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Access {
     Mutex,
@@ -28,30 +32,33 @@ pub(super) enum Access {
 }
 
 impl Access {
-    /// Whether a waiting writer goes first, although the C library would grant the lock.
+    /// Returns whether this access is a read that would overtake a waiting writer, and so must wait
+    /// although the C library would grant the lock.
     ///
     /// # Safety
     ///
-    /// The lock is valid, and of the type for this access.
+    /// `lock` must point to a valid lock of the type for this access.
     pub(super) unsafe fn is_overtaking<L>(self, lock: *mut L) -> bool {
         self == Self::Read
-            // SAFETY: by the contract.
+            // SAFETY: the access is a read, so the caller has passed a valid `pthread_rwlock_t`.
             && unsafe { field(lock, FLAGS) == PREFERS_WRITERS && field(lock, WRITER) == 0 }
             && slots().iter().any(|slot| slot.wanted_lock.load(SeqCst) == lock.addr())
     }
 
-    /// Calls `wait`, during which readers know of a writer.
+    /// Calls `wait`. If this access is a write to a lock that prefers writers, new readers are held
+    /// back meanwhile.
     ///
     /// # Safety
     ///
-    /// As for [`Self::is_overtaking`].
+    /// `lock` must point to a valid lock of the type for this access.
     pub(super) unsafe fn queued<L>(self, lock: *mut L, wait: impl FnOnce() -> c_int) -> c_int {
         extern "C-unwind" fn leave(lock: *mut c_void) {
             ThreadSlot::own().inspect(|slot| slot.wanted_lock.store(0, SeqCst));
-            // The writer may have given up.
+            // The writer may have given up, in which case no unlock would wake the readers.
             parking::wake(lock.addr(), usize::MAX);
         }
-        // SAFETY: by the contract.
+        // SAFETY: the field is read only for a write, for which the caller has passed a valid
+        // `pthread_rwlock_t`.
         if self != Self::Write || unsafe { field(lock, FLAGS) } != PREFERS_WRITERS {
             return wait();
         }

@@ -1,4 +1,8 @@
-//! Each thread's connection to the simulation, from its first wait to its end.
+//! Each thread's connection to the simulator, which lasts from the thread's first wait to its exit.
+//!
+//! Other threads need to reach a thread's state: to wake it from a lock, or to move a descriptor
+//! that the program is about to close. The library cannot allocate, so each thread takes a
+//! [`ThreadSlot`] in a static table, which holds its socket and what it is waiting for.
 
 use std::cell::Cell;
 use std::ffi::c_void;
@@ -15,28 +19,30 @@ use crate::processes::{broker, environment};
 use crate::scheduling::poller::Poller;
 use crate::scheduling::turns;
 use crate::sockets::node_socket;
-use crate::support::fd::close;
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::errno;
+use crate::support::fd::close;
 use crate::support::kernel::{direct, yield_processor};
 use crate::time::clock::{Clock, kernel_now};
 
-/// What other threads of the process know of a thread.
+/// The state of one thread that the other threads of the process can read and change.
 pub(crate) struct ThreadSlot {
     is_taken: AtomicBool,
     socket: PrivateFd,
-    /// The number by which the thread is polling its socket, or 0.
+    /// The descriptor number under which the thread is polling its socket right now, or 0.
     polled: AtomicI32,
     pub(crate) poller: Poller,
     pub(crate) awaited: AwaitedFds,
-    /// The object for which it is [parked](crate::locking::parking), or 0, and the order of arrival.
+    /// The address of the lock or other object on which the thread is
+    /// [parked](crate::locking::parking), or 0.
     pub(crate) address: AtomicUsize,
+    /// The thread's place in the order in which threads were parked.
     pub(crate) ticket: AtomicU64,
-    /// The read-write lock that it waits to write, or 0.
+    /// The address of the read-write lock that the thread is waiting to lock for writing, or 0.
     pub(crate) wanted_lock: AtomicUsize,
 }
 
-/// Further threads wait in real time.
+/// A slot for each thread of the process. A thread that finds no free slot waits in real time.
 static SLOTS: [ThreadSlot; 8192] = [const {
     ThreadSlot {
         is_taken: AtomicBool::new(false),
@@ -50,26 +56,31 @@ static SLOTS: [ThreadSlot; 8192] = [const {
     }
 }; 8192];
 
-/// The number of slots that have ever been taken.
+/// The number of entries at the start of [`SLOTS`] that have ever been taken.
 static USED: AtomicUsize = AtomicUsize::new(0);
 
-/// One more than the key whose destructor frees a thread's slot; 0 before it is needed.
+/// The pthread key whose destructor frees a thread's slot, plus 1. The value is 0 until the key is
+/// created.
 static KEY: AtomicU32 = AtomicU32::new(0);
 
 thread_local! {
+    /// The calling thread's slot, once the thread has taken one.
     static OWN: Cell<Option<&'static ThreadSlot>> = const { Cell::new(None) };
-    /// The process that has connected, and the thread's id for requests. The child of a `vfork` shares them.
+    /// The process in which this thread has connected. The child of a `vfork` shares this variable
+    /// with its parent.
     static PROCESS_ID: Cell<c_int> = const { Cell::new(0) };
+    /// The value of `thread` in this thread's requests.
     static THREAD_ID: Cell<u32> = const { Cell::new(0) };
 }
 
-/// The slots that may be taken.
+/// Returns all slots that a thread may be using. Some of them may be free.
 pub(crate) fn slots() -> &'static [ThreadSlot] {
     SLOTS.get(..USED.load(SeqCst)).unwrap_or(&SLOTS)
 }
 
 impl ThreadSlot {
-    /// The calling thread's.
+    /// Returns the calling thread's slot, and takes a free slot if the thread has none yet. Returns
+    /// `None` if no slot is available.
     pub(crate) fn own() -> Option<&'static Self> {
         OWN.get().or_else(|| {
             let at = SLOTS
@@ -78,52 +89,57 @@ impl ThreadSlot {
             USED.fetch_max(at + 1, SeqCst);
             let slot = SLOTS.get(at)?;
             OWN.set(Some(slot));
-            // SAFETY: the key exists, and its destructor does not use the value.
+            // SAFETY: `key` returns a key that exists, and the key's destructor does not use the
+            // value.
             unsafe { libc::pthread_setspecific(key()?, std::ptr::from_ref(slot).cast()) };
             Some(slot)
         })
     }
 
-    /// Ends the wait of this slot's thread.
+    /// Asks the simulator to end the current wait of this slot's thread.
     pub(crate) fn wake(&'static self) {
         if self.socket.get().is_some() {
             Connection(self).tell(WaitKind::Wake, 0);
         }
     }
 
-    /// Whether it belongs to another thread with the same descriptors.
+    /// Returns whether this slot belongs to another thread of the calling process, and so to a
+    /// thread with the same descriptor table.
     pub(crate) fn is_of_sibling(&self) -> bool {
         OWN.get().is_none_or(|own| !std::ptr::eq(own, self)) && self.socket.is_of_this_process()
     }
 
-    /// The numbers that its private descriptors had when they were opened.
+    /// Returns the numbers of the descriptors that the library has opened for this slot, without
+    /// checking that they are still open.
     pub(crate) fn numbers(&self) -> impl Iterator<Item = c_int> {
         self.awaited
             .copies()
             .chain([self.socket.number(), self.poller.number()])
     }
 
-    /// Whether a descriptor is a private one of this slot.
+    /// Returns whether `fd` is a descriptor that the library has open for this slot.
     pub(crate) fn has(&'static self, fd: c_int) -> bool {
         self.socket.has(fd)
             || (self.poller.number() == fd && self.poller.get(Connection(self)).is_some())
             || self.awaited.copies().any(|copy| copy == fd)
     }
 
-    /// Stops using a descriptor, if it is one of this slot's.
+    /// Stops using the number `fd`, if it is one of this slot's descriptors, so that the program
+    /// can put its own file there.
     pub(crate) fn vacate(&'static self, fd: c_int) {
-        /// The real time for which the simulation may be stopped.
+        /// The longest real time to wait for the polling thread, in case the simulator is stopped.
         const TIMEOUT_NS: u64 = 5_000_000_000;
 
         if !self.has(fd) || !self.socket.is_of_this_process() {
             return;
         }
         self.awaited.duplicate(|copy| copy == fd);
-        // For the present wait, the simulation's copy is enough.
+        // For the wait in progress, the simulator's copy of the epoll instance is enough.
         self.poller.close(Connection(self));
         if self.socket.has(fd) {
             self.socket.renumber();
-            // A thread that polls the old number would never wake up. The reply for a past wait makes it poll again.
+            // A thread that polls the old number would never wake up. Provoke a reply for a past
+            // wait, which makes the thread poll again under the new number.
             Connection(self).tell(WaitKind::Woken, 0);
             let limit = kernel_now(libc::CLOCK_MONOTONIC) + TIMEOUT_NS;
             while self.polled.load(SeqCst) == fd
@@ -135,6 +151,7 @@ impl ThreadSlot {
         }
     }
 
+    /// Closes the slot's descriptors, and makes the slot available to another thread.
     fn free(&'static self) {
         if self.socket.get().is_some() {
             self.poller.close(Connection(self));
@@ -148,6 +165,8 @@ impl ThreadSlot {
     }
 }
 
+/// Returns the pthread key whose destructor frees the slot of an exiting thread, and creates the
+/// key on first use.
 fn key() -> Option<libc::pthread_key_t> {
     unsafe extern "C" fn at_exit(_: *mut c_void) {
         if let Some(slot) = OWN.take() {
@@ -155,37 +174,39 @@ fn key() -> Option<libc::pthread_key_t> {
         }
     }
     let mut key = 0;
-    // SAFETY: a local variable; the destructor lives as long as the process.
+    // SAFETY: `key` is a writable local variable, and the destructor lives as long as the process.
     if KEY.load(SeqCst) == 0 && unsafe { libc::pthread_key_create(&mut key, Some(at_exit)) } == 0 {
         KEY.store(key + 1, SeqCst);
     }
     KEY.load(SeqCst).checked_sub(1)
 }
 
-/// Closes the connections that the child of a `fork` has inherited.
+/// Closes the connections that the child of a `fork` has inherited, and frees all slots.
 pub(crate) fn forget_all() {
     slots().iter().for_each(ThreadSlot::free);
     OWN.set(None);
 }
 
-/// Whether the calling thread is the child of a `vfork`, and so shares its variables with a thread that has connected.
+/// Returns whether the calling thread has not connected in this process. That is the case in the
+/// child of a `vfork`, which shares the thread-local variables of its parent.
 pub(crate) fn is_vfork_child() -> bool {
-    // SAFETY: no arguments.
+    // SAFETY: `getpid` takes no pointers.
     PROCESS_ID.get() != unsafe { libc::getpid() }
 }
 
-/// A socket that is readable when there is a reply.
+/// A thread's socket to the simulator. The socket is readable when a reply has arrived.
 #[derive(Clone, Copy)]
 pub(crate) struct Connection(&'static ThreadSlot);
 
 impl Connection {
-    /// The calling thread's; `None` if it cannot reach the simulation.
+    /// Returns the calling thread's connection, and opens it if necessary. Returns `None` if the
+    /// thread cannot reach the simulator.
     pub(crate) fn own(clock: Clock) -> Option<Self> {
         let slot = ThreadSlot::own().filter(|_| !clock.has_ended())?;
         if slot.socket.get().is_some() && !is_vfork_child() {
             return Some(Self(slot));
         }
-        // SAFETY: no arguments.
+        // SAFETY: `getpid` and `gettid` take no pointers.
         let (process, thread) = unsafe { (libc::getpid(), libc::gettid()) };
         PROCESS_ID.set(process);
         THREAD_ID.set(if thread == process { 0 } else { thread as u32 });
@@ -197,7 +218,8 @@ impl Connection {
         self.0.socket.number()
     }
 
-    /// Calls a function that blocks until the given descriptor is readable.
+    /// Calls `block` with the socket's descriptor, for `block` to poll. Meanwhile other threads can
+    /// see which number is being polled.
     pub(crate) fn poll<R>(self, block: impl FnOnce(c_int) -> R) -> R {
         self.0.polled.store(self.fd(), SeqCst);
         let result = block(self.fd());
@@ -205,28 +227,30 @@ impl Connection {
         result
     }
 
-    /// Sends a request. If the simulation has ended, [`Self::receive`] notices that.
+    /// Sends a request, and ignores errors. If the simulation has ended, [`Self::receive`] notices
+    /// that.
     pub(crate) fn send(self, request: WaitRequest) {
         self.send_bytes(&request.to_bytes());
     }
 
     pub(crate) fn send_bytes(self, bytes: &[u8]) {
         let (start, size) = (bytes.as_ptr(), bytes.len());
-        // SAFETY: the buffer has this size.
+        // SAFETY: `start` and `size` describe the slice `bytes`, which the kernel only reads.
         let send = || unsafe { direct!(SYS_sendto(self.fd(), start, size, libc::MSG_NOSIGNAL)) };
         while send() < 0 && errno() == libc::EINTR {}
     }
 
-    /// Sends a request that begins no wait.
+    /// Sends a notification, which is a request that begins no wait.
     pub(crate) fn tell(self, kind: WaitKind, number: u64) {
         self.send(request(kind, number));
     }
 
-    /// The next reply if there is one. An error means that none will come.
+    /// Returns the next reply without blocking, or `Ok(None)` if none has arrived yet. An error
+    /// means that no reply will come.
     pub(crate) fn receive(self, clock: Clock) -> Result<Option<WaitReply>, ()> {
         let mut bytes = [0; WaitReply::LEN];
         let (start, size) = (bytes.as_mut_ptr(), bytes.len());
-        // SAFETY: the buffer is a local variable of this size.
+        // SAFETY: `start` and `size` describe the writable local array `bytes`.
         match unsafe { direct!(SYS_recvfrom(self.fd(), start, size, libc::MSG_DONTWAIT)) } {
             1.. => Ok(WaitReply::from_bytes(&bytes)),
             -1 if errno() == libc::EAGAIN => Ok(None),
@@ -239,7 +263,7 @@ impl Connection {
     }
 }
 
-/// A request of the calling thread.
+/// Returns a request from the calling thread that has no deadline and no function name.
 pub(crate) fn request(kind: WaitKind, number: u64) -> WaitRequest {
     WaitRequest {
         kind,
@@ -252,12 +276,13 @@ pub(crate) fn request(kind: WaitKind, number: u64) -> WaitRequest {
     }
 }
 
-/// A new socket that is connected to the simulation, unless that has ended.
+/// Opens a new socket to the simulator, directly or through the [`broker`]. Returns `None` if that
+/// fails, or if the simulation has ended.
 pub(crate) fn open(clock: Clock) -> Option<c_int> {
     let dir = environment::run_dir().filter(|_| !clock.has_ended())?;
     let connect = || {
         let kind = libc::SOCK_SEQPACKET | libc::SOCK_CLOEXEC;
-        // SAFETY: no pointers.
+        // SAFETY: `socket` takes no pointers.
         let socket = unsafe { direct!(SYS_socket(libc::AF_UNIX, kind)) };
         if socket < 0 {
             return None;

@@ -1,4 +1,5 @@
-//! How a thread blocks in virtual time and gets its turn. The interposed functions share this.
+//! The core that all blocking functions share: how a thread waits in virtual time, and how it gets
+//! its turn to run with a seeded schedule.
 
 pub(crate) mod connection;
 pub(crate) mod poller;

@@ -1,7 +1,10 @@
-//! In turns, the simulation watches the descriptors for which a thread waits.
+//! Lets the simulator watch the descriptors for which a thread waits, through an epoll instance.
 //!
-//! Each thread has an epoll instance, of which the simulation has a copy. The kernel marks it before the call returns that
-//! has made a descriptor ready. So one call after a turn tells the simulation whom that has woken, however many threads wait.
+//! With a seeded schedule, the simulator must know after each turn which threads that turn has
+//! woken. Checking every waiting thread would be slow. So each thread puts its descriptors into an
+//! epoll instance, of which the simulator has a copy. The kernel marks the instance as ready before
+//! the call that made a descriptor ready returns. One call after a turn thus tells the simulator
+//! who was woken, however many threads are waiting.
 
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering::Relaxed};
 
@@ -10,21 +13,24 @@ use quorate_preload_protocol::waits::WaitKind;
 
 use crate::descriptors::private::move_high;
 use crate::scheduling::connection::{Connection, request};
-use crate::support::fd::{close, send_with_descriptor};
 use crate::support::errno::{errno, fail};
+use crate::support::fd::{close, send_with_descriptor};
 use crate::support::interpose::interpose;
 use crate::support::kernel::direct;
 
-/// Passes each descriptor of a wait, with the events of `poll`, to a function. Returns false if that does not describe the wait.
+/// A function that lists the descriptors of a wait: it calls its argument with each descriptor and
+/// the `poll` events that the wait wants. It returns false if such a list cannot describe the wait.
 pub(crate) type Descriptors<'a> = &'a dyn Fn(&mut dyn FnMut(c_int, c_short)) -> bool;
 
-/// A thread with more descriptors polls them itself.
+/// The most descriptors that the simulator watches for one wait. A thread with more descriptors
+/// polls them itself.
 pub(crate) const MAX_FDS: usize = 128;
 
-/// Whether the process has ever created one.
+/// Whether the process has ever created a signalfd.
 static HAS_SIGNALFD: AtomicBool = AtomicBool::new(false);
 
-/// A thread's epoll instance, or 0. The program may close it, so it is recognised by the connection that it contains.
+/// The descriptor of a thread's epoll instance, or 0. The program may close the descriptor and
+/// reuse its number, so the instance is recognised by containing the thread's connection.
 pub(crate) struct Poller(AtomicI32);
 
 impl Poller {
@@ -32,18 +38,20 @@ impl Poller {
         Self(AtomicI32::new(0))
     }
 
-    /// The descriptor, without a check that it is still open.
+    /// Returns the descriptor, without checking that it is still open.
     pub(crate) fn number(&self) -> c_int {
         self.0.load(Relaxed)
     }
 
+    /// Returns the descriptor if it still refers to the thread's epoll instance.
     pub(crate) fn get(&self, connection: Connection) -> Option<c_int> {
         let poller = self.0.load(Relaxed);
         (poller != 0 && control(poller, EPOLL_CTL_MOD, connection.fd(), 0, 0)).then_some(poller)
     }
 
+    /// Creates the epoll instance, and sends a copy of its descriptor to the simulator.
     fn open(&self, connection: Connection) -> Option<c_int> {
-        // SAFETY: no pointers.
+        // SAFETY: `epoll_create1` takes no pointers.
         let poller = unsafe { direct!(SYS_epoll_create1(libc::EPOLL_CLOEXEC)) };
         let poller = (poller >= 0).then(|| move_high(poller))?;
         let message = request(WaitKind::Watches, 0).to_bytes();
@@ -61,8 +69,12 @@ impl Poller {
         self.0.store(0, Relaxed);
     }
 
-    /// Has the simulation end the wait of this number when a descriptor is ready. Returns whether it will.
+    /// Makes the simulator end the wait `number` when one of the descriptors in `all` becomes
+    /// ready. Returns false if that is not possible, so that the thread has to poll the descriptors
+    /// itself.
     pub(crate) fn arm(&self, connection: Connection, number: u64, all: Descriptors<'_>) -> bool {
+        // epoll takes each descriptor only once, so merge the events of duplicates. The extra entry
+        // absorbs an overflow.
         let mut merged = [(0, 0); MAX_FDS + 1];
         let mut count = 0;
         let is_described = all(&mut |fd, events| {
@@ -77,7 +89,8 @@ impl Poller {
         let Some(poller) = self.get(connection).or_else(|| self.open(connection)) else {
             return false;
         };
-        // What stays from earlier waits reports once more, with their numbers.
+        // Descriptors from earlier waits stay registered. Each fires at most once more, with the
+        // number of its old wait.
         merged[..count].iter().all(|&(fd, events)| {
             let control = |operation| control(poller, operation, fd, events, number);
             control(EPOLL_CTL_MOD) || (errno() == libc::ENOENT && control(EPOLL_CTL_ADD))
@@ -85,19 +98,23 @@ impl Poller {
     }
 }
 
+/// Calls `epoll_ctl` for a one-shot event whose data is the number of a wait. Returns whether the
+/// call succeeded.
 fn control(poller: c_int, operation: c_int, fd: c_int, events: c_short, number: u64) -> bool {
     let mut event = epoll_event {
         events: u32::from(events as u16) | libc::EPOLLONESHOT as u32,
         u64: number,
     };
-    // SAFETY: a local variable.
+    // SAFETY: the only pointer is to the local variable `event`.
     unsafe { direct!(SYS_epoll_ctl(poller, operation, fd, &raw mut event)) == 0 }
 }
 
-/// A signalfd shows the signals of the process that polls it, so a thread that waits for one polls by itself. Such a thread
-/// has blocked signals.
+/// Returns whether the calling thread could be waiting for a signalfd: the process has created one,
+/// and the thread has blocked signals. A signalfd shows the signals of the process that polls it,
+/// so the simulator cannot watch it for the thread.
 fn may_await_signalfd() -> bool {
-    // SAFETY: sigset_t is plain data, and the call only writes one, whose first word has the kernel's signals.
+    // SAFETY: all zeros is a valid `sigset_t`, and `pthread_sigmask` only writes that local set.
+    // The set's first word contains all of the kernel's signals.
     HAS_SIGNALFD.load(Relaxed)
         && unsafe {
             let mut blocked: sigset_t = std::mem::zeroed();
@@ -106,7 +123,8 @@ fn may_await_signalfd() -> bool {
         }
 }
 
-/// Takes note of a call of `signalfd`. Returns `None`, so that the original is called.
+/// Records that the process is creating a signalfd. Returns `None`, so that the original function
+/// is called.
 pub(crate) fn expect_signalfd<R>() -> Option<R> {
     HAS_SIGNALFD.store(true, Relaxed);
     None

@@ -1,9 +1,17 @@
-//! With a seeded schedule, a thread runs only during its turn.
+//! With a seeded schedule, lets a thread run only during its *turn*, so that a seed repeats the
+//! order of all threads.
 //!
-//! A turn begins with the reply to a [wait](crate::scheduling::wait), and ends when the thread blocks. If it blocks in a call that this
-//! library does not announce, the simulation finds that in `/proc`, and begins the next turn. The kernel may then wake the
-//! thread while another one runs. So an interposed function [resumes](resume) after such a call. If the call was not
-//! interposed, the program runs out of turn until its next interposed function, which [reports that](regain).
+//! A turn begins with the simulator's reply to a [wait](crate::scheduling::wait), and ends when the
+//! thread blocks. The difficulty is a thread that blocks in the kernel without announcing its wait.
+//! The simulator sees that in `/proc`, and begins the next turn. The kernel may then wake the first
+//! thread while another thread runs.
+//!
+//! So after such a call, an interposed function calls [`resume`], which waits for a new turn. If
+//! the blocking call was not interposed, the program runs out of turn until its next interposed
+//! function. That function calls [`regain`], which also reports the violation.
+//!
+//! A *stall point* is a call at which the simulator may pause a thread, so that other threads run
+//! between two of its statements: see [`may_stall`].
 
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -19,19 +27,23 @@ use crate::time::clock::Clock;
 use crate::time::cpu_time;
 use crate::tools::debugger;
 
-/// The number of points after which a thread gives up its turn. It may be polling a variable under a mutex.
+/// The number of stall points, such as lock operations, after which a thread gives up its turn. The
+/// thread may be polling a variable under a mutex, which only another thread can change.
 const LONGEST_TURN: u32 = 100_000;
 
-/// Constructors of other libraries run before this is set, and so without turns.
+/// Whether the threads of this process run one at a time, in turns. Constructors of other libraries
+/// run before this flag is set, and so without turns.
 static ARE_ENABLED: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
-    /// The turn in which the thread was last released.
+    /// The turn in which the simulator last released this thread.
     static TURN: Cell<u64> = const { Cell::new(NO_TURNS) };
-    /// See [`WaitReply::stall_point`].
+    /// Counts down the stall points until the thread must pause, or is 0. See
+    /// [`WaitReply::stall_point`].
     static POINTS: Cell<u32> = const { Cell::new(0) };
-    /// The points that it has passed in this turn.
+    /// The number of stall points that the thread has passed in its current turn.
     static PASSED: Cell<u32> = const { Cell::new(0) };
+    /// Whether the thread is inside [`unscheduled`].
     static IS_UNSCHEDULED: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -39,6 +51,8 @@ thread_local! {
 #[unsafe(link_section = ".init_array")]
 static START: extern "C" fn() = start;
 
+/// Runs when the library is loaded. Waits for a debugger if one is wanted, and with a seeded
+/// schedule for the new program's first turn.
 extern "C" fn start() {
     debugger::await_attach();
     if Clock::current().is_some_and(|clock| clock.turn() != NO_TURNS) {
@@ -47,7 +61,7 @@ extern "C" fn start() {
     }
 }
 
-/// The clock, if the calling thread runs in turns.
+/// Returns the virtual clock if the calling thread runs in turns, and otherwise `None`.
 pub(crate) fn clock() -> Option<Clock> {
     if !ARE_ENABLED.load(Relaxed) || IS_UNSCHEDULED.get() {
         return None;
@@ -55,11 +69,13 @@ pub(crate) fn clock() -> Option<Clock> {
     Clock::current().filter(|clock| !clock.has_ended())
 }
 
+/// Returns whether the calling thread runs in turns, that is, under a seeded schedule.
 pub(crate) fn are_enabled() -> bool {
     clock().is_some()
 }
 
-/// Calls `act`, in which this library calls its own interposed functions, as if there were no turns.
+/// Calls `act` with turns disabled for this thread, so that the library can call its own interposed
+/// functions without waiting for the simulator.
 pub(crate) fn unscheduled<R>(act: impl FnOnce() -> R) -> R {
     let before = IS_UNSCHEDULED.replace(true);
     let result = act();
@@ -67,7 +83,7 @@ pub(crate) fn unscheduled<R>(act: impl FnOnce() -> R) -> R {
     result
 }
 
-/// Takes note of a reply.
+/// Records the turn that the simulator's reply begins, with its stall point and its CPU time.
 pub(crate) fn begin(reply: &WaitReply) {
     TURN.set(reply.turn);
     POINTS.set(reply.stall_point);
@@ -75,7 +91,8 @@ pub(crate) fn begin(reply: &WaitReply) {
     cpu_time::begin_turn(reply.cpu_time);
 }
 
-/// Blocks until the thread's next turn. This is no cancellation point, and keeps `errno`.
+/// Asks the simulator for a new turn, and blocks until that turn begins. `call` names the function
+/// for reports. This is no cancellation point, and leaves `errno` unchanged.
 pub(crate) fn ask(kind: WaitKind, call: &'static str) {
     let Some(clock) = clock() else {
         return;
@@ -91,6 +108,7 @@ pub(crate) fn ask(kind: WaitKind, call: &'static str) {
     set_errno(reason);
 }
 
+/// Returns whether the simulator has begun another turn since it last released this thread.
 fn has_lost_turn(clock: Clock) -> bool {
     ![TURN.get(), ANY_TURN].contains(&clock.turn())
 }
@@ -99,27 +117,32 @@ fn has_lost_turn(clock: Clock) -> bool {
 #[unsafe(link_section = ".fini_array")]
 static END: extern "C" fn() = end;
 
+/// Runs at exit, and makes sure that the process ends during its own turn.
 extern "C" fn end() {
     regain();
 }
 
+/// Tells the simulator if the program's own code has run outside this thread's turn.
 fn report_lost_turn() {
     let Some(clock) = clock() else {
         return;
     };
-    // A thread without a turn was released on purpose, or is the parent of a `vfork`.
+    // A thread with `NO_TURNS` was released on purpose, or is the parent of a `vfork`.
     if TURN.get() != NO_TURNS && has_lost_turn(clock) && !wait::is_active() {
         keeping_errno(|| Connection::own(clock).inspect(|own| own.tell(WaitKind::RanOutOfTurn, 0)));
     }
 }
 
-/// As [`resume`], after the program's own code has run.
+/// Blocks until it is the calling thread's turn, like [`resume`], and also tells the simulator if
+/// the thread has run out of turn. Interposed functions call this on entry, after the program's own
+/// code has run.
 pub(crate) fn regain() -> Option<Clock> {
     report_lost_turn();
     resume()
 }
 
-/// Returns when it is the thread's turn; `None` if there are no turns. Keeps `errno`.
+/// Blocks until it is the calling thread's turn, and returns the clock. Returns `None` at once
+/// without a seeded schedule. Leaves `errno` unchanged.
 pub(crate) fn resume() -> Option<Clock> {
     let clock = clock()?;
     if has_lost_turn(clock) {
@@ -128,7 +151,8 @@ pub(crate) fn resume() -> Option<Clock> {
     Some(clock)
 }
 
-/// As [`regain`], at a point at which the thread may be held for a while.
+/// Marks a stall point: a place at which the simulator may pause the thread and run others. First
+/// waits for the thread's turn, like [`regain`]. Returns `None` without a seeded schedule.
 pub(crate) fn may_stall(call: &'static str) -> Option<Clock> {
     let clock = regain()?;
     if POINTS.replace(POINTS.get().saturating_sub(1)) == 1 {
@@ -139,8 +163,9 @@ pub(crate) fn may_stall(call: &'static str) -> Option<Clock> {
     Some(clock)
 }
 
-/// Calls a function that executes a program. The parent of a `vfork` continues before that has succeeded, and so loses its
-/// turn.
+/// Calls `exec`, which executes a program. In the child of a `vfork`, this first clears the turn
+/// that the child shares with its parent. The parent continues before the new program has started,
+/// and so has to ask for a new turn.
 pub(crate) fn during_exec<R>(exec: impl FnOnce() -> R) -> R {
     let turn = TURN.get();
     if are_enabled() && connection::is_vfork_child() {

@@ -1,7 +1,18 @@
-//! Blocks a thread until a deadline in virtual time, and in turns until it is released.
+//! Blocks a thread until a deadline in virtual time, or until the object of its wait is ready.
 //!
-//! Every wait is a loop: an attempt that does not block, then a wait that [is announced](quorate_preload_protocol::waits) and takes
-//! nothing. So a result is taken only by a thread whose turn it is.
+//! The kernel's timeouts count real time, so a thread must block without a timeout and let the
+//! simulator wake it. With a seeded schedule, the thread must also not consume a result, such as a
+//! message or a lock, outside its turn. So every wait is a loop of two steps. The *attempt* tries
+//! the program's call without blocking. If that has no result, the thread [announces the
+//! wait](quorate_preload_protocol::waits) and *blocks* in a way that consumes nothing.
+//!
+//! ```text
+//! poll(fd, 100 ms) at virtual time 0:
+//!   attempt   ppoll(fd) with timeout 0: nothing is ready
+//!   announce  the deadline 100 ms, on the thread's connection
+//!   block     ppoll(fd, connection) without a timeout, until the reply comes at 100 ms
+//!   attempt   still nothing is ready, and the deadline is reached: return 0
+//! ```
 
 use std::cell::Cell;
 use std::ffi::c_void;
@@ -20,53 +31,60 @@ use crate::support::errno::{errno, fail, set_errno};
 use crate::time::clock::{Clock, Epoch, kernel_now, timespec_of};
 use crate::waits::poll::ppoll;
 
-/// The real time after which a thread that cannot reach the simulation repeats its attempt.
+/// The real time after which a thread that cannot reach the simulator repeats its attempt.
 const UNCONNECTED_NS: u64 = 1_000_000;
 
-/// What a signal handler does to a wait.
+/// What happens to a wait after a signal handler has run.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum OnSignal {
     Continues,
-    /// It ends unless the handler has `SA_RESTART`.
+    /// The wait continues if the handler has `SA_RESTART`, and otherwise fails with `EINTR`.
     Restarts,
     Ends,
 }
 
-/// A wait of the program.
+/// Describes a blocking call of the program: its deadline, and what else may end it.
 #[derive(Clone, Copy)]
 pub(crate) struct Wait<'a> {
     pub(crate) clock: Clock,
     pub(crate) kind: WaitKind,
-    /// The function, for reports.
+    /// The name of the function that waits, for reports.
     pub(crate) call: &'static str,
+    /// The virtual time in nanoseconds at which the wait times out, or `NEVER`.
     pub(crate) deadline: u64,
-    /// The time of `CLOCK_REALTIME` that the deadline stands for, if it does.
+    /// The program's deadline as a time of `CLOCK_REALTIME`, if the program gave it as such. A jump
+    /// of the date then moves `deadline`.
     pub(crate) date: Option<u64>,
     pub(crate) on_signal: OnSignal,
     /// The signal mask during the wait.
     pub(crate) mask: Option<&'a sigset_t>,
-    /// What it polls, if the simulation can watch that.
+    /// The descriptors that the wait polls, if the simulator can watch them for the thread.
     pub(crate) descriptors: Option<Descriptors<'a>>,
+    /// Whether the thread has already blocked for this call, and has woken without a result or a
+    /// signal.
     pub(crate) is_repeated: bool,
 }
 
 thread_local! {
-    /// The number of the last wait, and whether the simulation still keeps it.
+    /// The number of the last wait that this thread has announced.
     static NUMBER: Cell<u64> = const { Cell::new(0) };
+    /// Whether the simulator has yet to reply to this thread's last wait.
     static IS_PENDING: Cell<bool> = const { Cell::new(false) };
-    /// The number of the innermost wait on the stack, or 0. A signal handler may wait during another wait.
+    /// The number of the innermost wait on this thread's stack, or 0. Waits nest if a signal
+    /// handler waits during another wait.
     static ACTIVE: Cell<u64> = const { Cell::new(0) };
 }
 
-/// An announced wait.
+/// What the cleanup handler [`finish`] needs in order to end an announced wait.
 struct Announced<'a> {
     wait: Wait<'a>,
     connection: Connection,
+    /// The number of the wait that a signal handler has interrupted to begin this wait, or 0.
     outer: u64,
 }
 
 impl<'a> Wait<'a> {
-    /// A wait that a signal handler ends.
+    /// Creates a wait until a virtual deadline. Any signal handler ends the wait with `EINTR`.
     pub(crate) fn new(clock: Clock, kind: WaitKind, call: &'static str, deadline: u64) -> Self {
         Self {
             clock,
@@ -81,7 +99,7 @@ impl<'a> Wait<'a> {
         }
     }
 
-    /// As [`Self::new`], for a thread that is parked until a clock shows this time.
+    /// Creates a wait that lasts until the program's clock with this epoch shows `time`.
     pub(crate) fn absolute(clock: Clock, call: &'static str, epoch: Epoch, time: u64) -> Self {
         Self {
             date: (epoch == Epoch::Unix).then_some(time),
@@ -89,13 +107,14 @@ impl<'a> Wait<'a> {
         }
     }
 
-    /// The deadline after the steps of the date so far.
+    /// Returns the virtual deadline, adjusted for any jumps of the node's date so far.
     fn current_deadline(self) -> u64 {
         let of_date = |date| self.clock.time_of(Epoch::Unix, date);
         self.date.map_or(self.deadline, of_date)
     }
 
-    /// As [`Self::new`] for a call that the kernel restarts if it has no timeout.
+    /// Lets the wait continue after a handler with `SA_RESTART`, unless the wait has a timeout.
+    /// That is the kernel's rule for calls such as `read`.
     pub(crate) fn restarting(self) -> Self {
         let on_signal = if self.deadline == NEVER {
             OnSignal::Restarts
@@ -105,21 +124,25 @@ impl<'a> Wait<'a> {
         Self { on_signal, ..self }
     }
 
-    /// A wait that signal handlers do not end.
+    /// Lets the wait continue after every signal handler.
     pub(crate) fn uninterruptible(self) -> Self {
         let on_signal = OnSignal::Continues;
         Self { on_signal, ..self }
     }
 
+    /// Lets the simulator watch these descriptors in the thread's place, with a seeded schedule.
     pub(crate) fn watching(mut self, descriptors: Descriptors<'a>) -> Self {
         self.descriptors = Some(descriptors);
         self
     }
 
-    /// Repeats `attempt` until it has a result, or else returns `ETIMEDOUT` or the error of `block`, such as `EINTR`.
+    /// Alternates between `attempt` and `block` until `attempt` returns a result. Fails with
+    /// `ETIMEDOUT` at the deadline, or with the error of `block`, such as `EINTR`.
     ///
-    /// `block` waits until the attempt may succeed, the given descriptor is readable, or the given real time has passed. It
-    /// returns more than 0 in the first case, and -1 with `errno` for an error.
+    /// `attempt` must not block. `block` gets the socket to the simulator, or -1, and an optional
+    /// real timeout. It must wait until the attempt may succeed, the socket is readable, or the
+    /// timeout has passed. It returns more than 0 in the first case, and -1 with `errno` for an
+    /// error.
     pub(crate) fn until<R>(
         mut self,
         mut attempt: impl FnMut() -> Option<R>,
@@ -128,7 +151,8 @@ impl<'a> Wait<'a> {
         let reason = errno();
         let mut error = 0;
         let result = loop {
-            // A call with a mask of its own reports either a signal or a result.
+            // After a signal, try once more, unless the call has its own signal mask: such a call
+            // reports either a signal or a result.
             if error == 0 || self.mask.is_none() {
                 set_errno(reason);
                 if let Some(result) = attempt() {
@@ -147,6 +171,7 @@ impl<'a> Wait<'a> {
                 }
                 _ => self.once(&mut block),
             };
+            // A signal handler may have run without making `block` fail, so compare the counts.
             let after = signals::handler_counts();
             if error == libc::EINTR || after != before {
                 let ends = match self.on_signal {
@@ -161,13 +186,15 @@ impl<'a> Wait<'a> {
             }
             self.is_repeated = after == before;
         };
-        // A retry is no turn.
+        // The wake-up for a retry is no turn, so the thread may still need a turn.
         turns::resume();
         result
     }
 
-    /// Announces the wait and blocks, once. Returns the error of `block`, or 0.
+    /// Announces the wait to the simulator, and blocks once by calling `block`, which
+    /// [`Self::until`] describes. Returns the error number of `block`, or 0.
     pub(crate) fn once(self, mut block: impl FnMut(c_int, Option<timespec>) -> c_int) -> c_int {
+        // Without a connection no reply will come, so block with a real timeout.
         let Some(connection) = Connection::own(self.clock) else {
             let limit = if self.kind == WaitKind::Polling {
                 NEVER
@@ -194,7 +221,11 @@ impl<'a> Wait<'a> {
                 ThreadSlot::own().is_some_and(|slot| slot.poller.arm(connection, number, all))
             };
             let is_watched = turns::are_enabled() && self.descriptors.is_some_and(arm);
-            let kind = if is_watched { WaitKind::Parked } else { self.kind };
+            let kind = if is_watched {
+                WaitKind::Parked
+            } else {
+                self.kind
+            };
             connection.send(WaitRequest {
                 is_repeated: self.is_repeated,
                 call: FunctionName::new(self.call),
@@ -202,6 +233,7 @@ impl<'a> Wait<'a> {
                 date_of: self.date.map_or(0, |_| environment::node()),
                 ..request(kind, number)
             });
+            // The date may have jumped before the simulator got the request.
             if self.deadline != self.current_deadline() {
                 return 0;
             }
@@ -220,19 +252,21 @@ impl<'a> Wait<'a> {
                 }
             }
         });
-        // The reply may have arrived while the process was stopped.
+        // The reply may have arrived while the process was stopped, and its turn may be over.
         if self.kind != WaitKind::Retrying {
             turns::resume();
         }
         error
     }
 
-    /// A `block` for which only the reply counts.
+    /// Blocks until the simulator replies on `socket`, and ignores the program's descriptors
+    /// meanwhile. This is a `block` for [`Self::until`].
     pub(crate) fn park(self, socket: c_int, timeout: Option<timespec>) -> c_int {
         kernel_poll(&mut [readable(socket)], timeout, self.mask).min(0)
     }
 
-    /// A `block` for a descriptor.
+    /// Blocks until the program's descriptor `own` is ready, which returns 1, or until the
+    /// simulator replies on `socket`. This is a `block` for [`Self::until`].
     pub(crate) fn poll(self, own: pollfd, socket: c_int, timeout: Option<timespec>) -> c_int {
         let fds = &mut [own, readable(socket)];
         match kernel_poll(fds, timeout, self.mask) {
@@ -241,8 +275,9 @@ impl<'a> Wait<'a> {
         }
     }
 
-    /// As [`Self::until`], for an attempt that may succeed when a descriptor is ready. If another thread closes that, the
-    /// attempt gets another descriptor of the same file.
+    /// Repeats `attempt` whenever the descriptor `own` is ready, like [`Self::until`]. `attempt`
+    /// gets the descriptor to use, which is a duplicate if another thread has closed the program's
+    /// descriptor meanwhile.
     pub(crate) fn until_ready<R>(
         self,
         own: pollfd,
@@ -258,9 +293,10 @@ impl<'a> Wait<'a> {
         })
     }
 
-    /// Blocks until the deadline or a signal: returns 0 or `EINTR`.
+    /// Sleeps until the deadline and returns 0, or returns `EINTR` if a signal handler ends the
+    /// wait.
     pub(crate) fn sleep(self) -> c_int {
-        // Nothing else ends it, so that it need not poll if there is no connection.
+        // Only time ends a sleep, so without a connection one long real timeout is enough.
         let park = |socket, _| {
             let timeout = (socket < 0).then(|| self.clock.until(self.deadline));
             self.park(socket, timeout)
@@ -272,7 +308,8 @@ impl<'a> Wait<'a> {
     }
 }
 
-/// Reads replies, and returns whether that of the last wait is still to come.
+/// Reads the replies that have arrived, and returns whether the reply to the thread's last wait is
+/// still to come.
 fn is_pending(connection: Connection, clock: Clock) -> bool {
     while IS_PENDING.get() {
         match connection.receive(clock) {
@@ -288,7 +325,8 @@ fn is_pending(connection: Connection, clock: Clock) -> bool {
     IS_PENDING.get()
 }
 
-/// Ends the last wait if the simulation still keeps it. In turns, this returns when the thread is released.
+/// Tells the simulator that the thread's last wait is over, unless the simulator has already
+/// replied. With a seeded schedule, this blocks until the thread's next turn.
 fn leave(connection: Connection, clock: Clock, mask: Option<&sigset_t>) {
     if !IS_PENDING.get() {
         return;
@@ -306,9 +344,11 @@ fn leave(connection: Connection, clock: Clock, mask: Option<&sigset_t>) {
     });
 }
 
-/// Runs however a wait is left.
+/// Ends an announced wait. This is a cleanup handler, so it also runs after cancellation or
+/// `longjmp`.
 extern "C-unwind" fn finish(announced: *mut c_void) {
-    // SAFETY: the variable of `once`, whose frame still exists when this is called.
+    // SAFETY: the argument points to the `Announced` in the frame of `once`, which still exists
+    // while its cleanup handler runs.
     let announced = unsafe { &*announced.cast::<Announced<'_>>() };
     let reason = errno();
     let Wait { clock, mask, .. } = announced.wait;
@@ -318,20 +358,22 @@ extern "C-unwind" fn finish(announced: *mut c_void) {
     set_errno(reason);
 }
 
-/// Has a reply sent to the wait that a signal handler has interrupted. That may be just about to block, and its own reply is
-/// gone.
+/// Asks the simulator to repeat the reply for the wait that a signal handler has interrupted, if
+/// there is such a wait. The handler has consumed the first reply, and the interrupted wait may be
+/// just about to block for it.
 fn wake_outer_wait(connection: Connection) {
     if ACTIVE.get() != 0 {
         connection.tell(WaitKind::Woken, ACTIVE.get());
     }
 }
 
-/// Whether the thread is inside a wait.
+/// Returns whether the calling thread is inside an announced wait.
 pub(crate) fn is_active() -> bool {
     ACTIVE.get() != 0
 }
 
-/// Ends the wait that a signal has interrupted, before its handler runs.
+/// Ends the wait that a signal has interrupted, if any. Call this before the program's handler
+/// runs.
 pub(crate) fn interrupt(clock: Clock) {
     if let Some(connection) = IS_PENDING.get().then(|| Connection::own(clock)).flatten() {
         leave(connection, clock, None);
@@ -339,8 +381,9 @@ pub(crate) fn interrupt(clock: Clock) {
     }
 }
 
-/// A `block` for a function that cannot wait for a descriptor as well. `attempt` gets a real timeout in nanoseconds, and
-/// returns whether it has a result.
+/// Returns a `block` for [`Wait::until`] that waits in short slices of real time, for a function
+/// that cannot also wait for the simulator's socket. `attempt` gets the length of a slice in
+/// nanoseconds, and returns whether it has a result.
 pub(crate) fn slices(
     mut attempt: impl FnMut(u64) -> bool,
 ) -> impl FnMut(c_int, Option<timespec>) -> c_int {
@@ -351,7 +394,7 @@ pub(crate) fn slices(
     }
 }
 
-/// A descriptor to poll for input.
+/// Returns a `pollfd` that waits for input on `fd`.
 pub(crate) fn readable(fd: c_int) -> pollfd {
     pollfd {
         fd,
@@ -360,21 +403,21 @@ pub(crate) fn readable(fd: c_int) -> pollfd {
     }
 }
 
-/// The original `ppoll`.
+/// Calls the original `ppoll`, whose timeout is in real time.
 pub(crate) fn kernel_poll(
     fds: &mut [pollfd],
     timeout: Option<timespec>,
     mask: Option<&sigset_t>,
 ) -> c_int {
-    // SAFETY: pointer and length describe `fds`.
+    // SAFETY: the pointer and the length describe the mutable slice `fds`.
     unsafe { kernel_poll_raw(fds.as_mut_ptr(), fds.len(), timeout, mask) }
 }
 
-/// The original `ppoll`, for a program's arguments.
+/// Calls the original `ppoll` on an array that the program has passed.
 ///
 /// # Safety
 ///
-/// As for `ppoll`: the kernel writes to `count` entries of `fds`.
+/// `fds` must be valid for `ppoll`, which reads and writes `count` entries.
 pub(crate) unsafe fn kernel_poll_raw(
     fds: *mut pollfd,
     count: usize,
@@ -385,16 +428,18 @@ pub(crate) unsafe fn kernel_poll_raw(
         return fail(libc::ENOSYS);
     };
     let timeout = pointer(timeout.as_ref());
-    // SAFETY: by this function's contract.
+    // SAFETY: the caller passes `count` entries, and the other two pointers are null or come from
+    // references.
     unsafe { ppoll(fds, count as libc::nfds_t, timeout, pointer(mask)) }
 }
 
-/// An optional argument for C.
+/// Converts an optional reference to a pointer that may be null.
 pub(crate) fn pointer<T>(argument: Option<&T>) -> *const T {
     argument.map_or(std::ptr::null(), std::ptr::from_ref)
 }
 
-/// The result of a function like `poll`, which returns 0 after its timeout.
+/// Converts the result of a wait to the result of a function like `poll`: the number of ready
+/// descriptors, 0 after a timeout, or -1 with `errno`.
 pub(crate) fn poll_result(result: Result<c_int, c_int>) -> c_int {
     match result {
         Ok(count) => count,

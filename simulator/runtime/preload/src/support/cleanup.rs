@@ -1,12 +1,13 @@
-//! Cleanup handlers, which also run if `pthread_cancel` or `longjmp` leaves a function.
+//! Cleanup handlers that also run if `pthread_cancel` or `longjmp` leaves a function, and control
+//! over thread cancellation.
 //!
-//! **Context.** A wait has a descriptor to close. `pthread_cancel` unwinds its frame, `longjmp` from a signal handler
-//! skips it. Rust permits neither for a frame with a destructor.
+//! A wait has things to undo, such as a descriptor to close. But `pthread_cancel` may unwind the
+//! wait's frame, and a `longjmp` from a signal handler may skip it. Rust permits neither for a
+//! frame with a destructor.
 //!
-//! **Decision.** `_pthread_cleanup_push`, which the C library provides for programs compiled without
-//! exceptions. Cancellation and `longjmp` call the handlers of the frames that they leave.
-//!
-//! **Consequence.** Frames in this library have no destructors.
+//! So frames in this library have no destructors, and use `_pthread_cleanup_push` instead, which
+//! the C library provides for programs that are compiled without exceptions. Both cancellation and
+//! `longjmp` call the handlers of the frames that they leave.
 
 use std::ffi::c_void;
 use std::mem::MaybeUninit;
@@ -35,44 +36,48 @@ const PTHREAD_CANCEL_DISABLE: c_int = 1;
 const PTHREAD_CANCEL_DEFERRED: c_int = 0;
 const PTHREAD_CANCEL_ASYNCHRONOUS: c_int = 1;
 
-/// Calls `act`, then `routine`, which is also called if `act` does not return.
+/// Calls `act`, and then `routine(argument)`. The routine also runs if thread cancellation or
+/// `longjmp` leaves `act`.
 pub(crate) fn with_cleanup<R>(
     routine: Routine,
     argument: *mut c_void,
     act: impl FnOnce() -> R,
 ) -> R {
     let mut buffer = MaybeUninit::uninit();
-    // SAFETY: the buffer is writable, and stays where it is until it is popped below or this frame is left.
+    // SAFETY: the buffer is writable, and stays where it is until it is popped below or this frame
+    // is left.
     unsafe { _pthread_cleanup_push(buffer.as_mut_ptr(), routine, argument) };
     let result = act();
-    // SAFETY: `act` has popped what it pushed, so this is the last one pushed.
+    // SAFETY: `act` has popped every handler that it pushed, so `buffer` is the innermost handler.
     without_cancellation(|| unsafe { _pthread_cleanup_pop(buffer.as_mut_ptr(), 1) });
     result
 }
 
-/// Calls `act`, in which functions are not cancellation points.
+/// Calls `act` with thread cancellation disabled, so that no call in `act` is a cancellation point.
 pub(crate) fn without_cancellation<R>(act: impl FnOnce() -> R) -> R {
     let mut before = 0;
-    // SAFETY: the old state is written to a local variable.
+    // SAFETY: the only pointer is to the local variable `before`.
     unsafe { pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &mut before) };
     let result = act();
-    // SAFETY: as above; the value is one that the function returned.
+    // SAFETY: the only pointer is to `before`, whose value the first call has returned.
     unsafe { pthread_setcancelstate(before, &mut before) };
     result
 }
 
-/// Calls `act` with this type of cancellation. It gets the thread's own type.
+/// Calls `act` while the thread's cancellation type is `kind`, and passes the previous type to
+/// `act`.
 fn with_cancel_type<R>(kind: c_int, act: impl FnOnce(c_int) -> R) -> R {
     let mut before = 0;
-    // SAFETY: the old type is written to a local variable.
+    // SAFETY: the only pointer is to the local variable `before`.
     unsafe { pthread_setcanceltype(kind, &mut before) };
     let result = act(before);
-    // SAFETY: as above; the value is one that the function returned.
+    // SAFETY: the only pointer is to `before`, whose value the first call has returned.
     unsafe { pthread_setcanceltype(before, &mut before) };
     result
 }
 
-/// Calls a wait that is no cancellation point. It can still be cancelled if the thread has chosen asynchronous cancellation.
+/// Calls `wait` on behalf of a function that is no cancellation point. A thread that has chosen
+/// asynchronous cancellation can still be cancelled in `wait`.
 pub(crate) fn without_deferred_cancellation<R>(wait: impl FnOnce() -> R) -> R {
     with_cancel_type(PTHREAD_CANCEL_DEFERRED, |own| match own {
         PTHREAD_CANCEL_DEFERRED => without_cancellation(wait),
@@ -80,7 +85,8 @@ pub(crate) fn without_deferred_cancellation<R>(wait: impl FnOnce() -> R) -> R {
     })
 }
 
-/// Makes a direct system call a cancellation point.
+/// Makes a direct system call a cancellation point, by enabling asynchronous cancellation during
+/// `call`.
 pub(crate) fn cancellable<R>(call: impl FnOnce() -> R) -> R {
     with_cancel_type(PTHREAD_CANCEL_ASYNCHRONOUS, |_| call())
 }

@@ -1,14 +1,15 @@
-//! The calling thread's `errno`.
+//! Reads, sets and preserves the calling thread's `errno`, and converts between the C library's
+//! conventions for errors.
 
 use libc::c_int;
 
 pub(crate) fn errno() -> c_int {
-    // SAFETY: the location belongs to this thread.
+    // SAFETY: `__errno_location` returns a valid pointer to the calling thread's own `errno`.
     unsafe { *libc::__errno_location() }
 }
 
 pub(crate) fn set_errno(reason: c_int) {
-    // SAFETY: the location belongs to this thread.
+    // SAFETY: `__errno_location` returns a valid pointer to the calling thread's own `errno`.
     unsafe { *libc::__errno_location() = reason };
 }
 
@@ -18,17 +19,19 @@ pub(crate) fn fail(reason: c_int) -> c_int {
     -1
 }
 
-/// The error of a function that returns -1 and sets `errno`, as functions of pthreads return it.
+/// Converts a result of -1 with `errno` to an error number, and a success to 0, as the pthread
+/// functions return them.
 pub(crate) fn error_of(result: c_int) -> c_int {
     if result < 0 { errno() } else { 0 }
 }
 
-/// The reverse of [`error_of`].
+/// Converts an error number to a result of -1 with `errno` set, and leaves 0 as it is.
 pub(crate) fn result_of(error: c_int) -> c_int {
     if error == 0 { 0 } else { fail(error) }
 }
 
-/// The result of a function of `threads.h` for the error of a function of pthreads.
+/// Converts the error number of a pthread function to the result of its C11 equivalent in
+/// `threads.h`.
 pub(crate) fn result_of_c11(error: c_int) -> c_int {
     const THRD_ERROR: c_int = 2;
     const THRD_TIMEDOUT: c_int = 4;
@@ -39,7 +42,7 @@ pub(crate) fn result_of_c11(error: c_int) -> c_int {
     }
 }
 
-/// Calls `act`, and restores `errno`.
+/// Calls `act`, and then restores the value that `errno` had before.
 pub(crate) fn keeping_errno<R>(act: impl FnOnce() -> R) -> R {
     let reason = errno();
     let result = act();

@@ -1,7 +1,8 @@
-//! Interposes functions of the C library, and finds the originals.
+//! The macros that interpose functions of the C library, and the lookup of the original functions.
 //!
-//! `dlsym` may allocate and lock, which a signal handler must not do. Therefore all originals are looked up when this
-//! library is initialized. Only earlier calls, from constructors of other libraries, look up their own.
+//! An interposed function finds its original with `dlsym`, which may allocate and lock. A signal
+//! handler must do neither. So all originals are looked up when this library is initialized. Only a
+//! call that comes earlier, from the constructor of another library, looks up its own original.
 
 use std::cell::Cell;
 use std::ffi::CStr;
@@ -11,33 +12,36 @@ use libc::c_void;
 
 use crate::processes::environment::object_of;
 
-/// Functions with an obsolete version that has other data structures, by their prefix, and their current version.
-/// Before glibc 2.36, `dlsym` with `RTLD_NEXT` returns the obsolete one (bug 14932). Newer architectures have neither.
+/// The name prefixes of the functions that have an obsolete symbol version with other data
+/// structures, each with the current version. Before glibc 2.36, `dlsym` with `RTLD_NEXT` returns
+/// the obsolete version (bug 14932). Newer architectures have neither version.
 const VERSIONS: [(&[u8], &CStr); 3] = [
     (b"posix_spawn", c"GLIBC_2.15"),
     (b"pthread_cond_", c"GLIBC_2.3.2"),
     (b"timer_", c"GLIBC_2.3.3"),
 ];
 
-/// The address of a function in the libraries after this one, or null.
+/// Returns the address of a function in the libraries that were loaded after this library, or null.
 fn find(name: &CStr) -> *mut c_void {
-    // SAFETY: the name is terminated.
+    // SAFETY: `name` is a NUL-terminated string.
     let next = |name: &CStr| unsafe { libc::dlsym(libc::RTLD_NEXT, name.as_ptr()) };
     let address = next(name);
     if address.is_null() {
-        // A successful look-up discards the error, which the program's `dlerror` would return.
+        // A successful lookup discards the error, which the program's `dlerror` would otherwise
+        // return.
         next(c"syscall");
     }
     for (prefix, version) in VERSIONS {
         if name.to_bytes().starts_with(prefix) {
-            // SAFETY: both strings are terminated.
+            // SAFETY: `name` and `version` are NUL-terminated strings.
             let current = unsafe { libc::dlvsym(libc::RTLD_NEXT, name.as_ptr(), version.as_ptr()) };
             if current.is_null() {
                 next(c"syscall");
             } else if current != address
                 && object_of(current).dli_fbase == object_of(address).dli_fbase
             {
-                // A sanitizer's interceptor has no version, and must not be passed over.
+                // Prefer the versioned symbol only within one library: a sanitizer's interceptor
+                // has no version, and must not be skipped.
                 return current;
             }
         }
@@ -46,10 +50,13 @@ fn find(name: &CStr) -> *mut c_void {
 }
 
 thread_local! {
+    /// Whether this thread is inside [`find`], which must not be entered again.
     static IS_FINDING: Cell<bool> = const { Cell::new(false) };
 }
 
-/// As [`find`], once for each `cache`. Null for the calls of an allocator that `dlsym` has called.
+/// Returns the address of an original function from `cache`, and looks it up if the cache is empty.
+/// Returns null for a recursive lookup, which happens if `dlsym` calls an allocator that calls an
+/// interposed function.
 #[inline]
 pub(crate) fn find_cached(name: &CStr, cache: &AtomicPtr<c_void>) -> *mut c_void {
     let mut address = cache.load(Ordering::Relaxed);
@@ -61,15 +68,16 @@ pub(crate) fn find_cached(name: &CStr, cache: &AtomicPtr<c_void>) -> *mut c_void
     address
 }
 
-/// As [`find_cached`], for a function of one of these libraries. A program may have opened it with `RTLD_LOCAL`; it then
-/// stays loaded.
+/// Returns the address of a function like [`find_cached`], but first looks in those of `libraries`
+/// that are loaded. That also finds a library that the program has opened with `RTLD_LOCAL`, which
+/// then stays loaded.
 pub(crate) fn find_in_library(
     libraries: &[&CStr],
     name: &CStr,
     cache: &AtomicPtr<c_void>,
 ) -> *mut c_void {
     for library in libraries {
-        // SAFETY: both names are terminated, and no code is loaded.
+        // SAFETY: both names are NUL-terminated strings, and `RTLD_NOLOAD` loads no code.
         unsafe {
             if cache.load(Ordering::Relaxed).is_null() {
                 let handle = libc::dlopen(library.as_ptr(), libc::RTLD_LAZY | libc::RTLD_NOLOAD);
@@ -82,7 +90,8 @@ pub(crate) fn find_in_library(
     find_cached(name, cache)
 }
 
-/// Defines `NAME::original()`: the C library's function, or `None` if the library is too old to have it.
+/// Defines `NAME::original()`, which returns the C library's function `NAME`, or `None` if the C
+/// library is too old to have that function.
 macro_rules! declare_original {
     ($name:ident $arguments:tt -> $result:ty) => {
         #[allow(non_camel_case_types, reason = "named as the function")]
@@ -107,7 +116,8 @@ macro_rules! declare_original {
                 }
 
                 let address = $crate::support::interpose::find_cached(NAME, &ADDRESS);
-                // SAFETY: the address is null, or that of the function of this name, which has this type.
+                // SAFETY: the address is null, which becomes `None`, or is the address of the
+                // function of this name, which has the declared type.
                 unsafe { std::mem::transmute::<*mut c_void, Option<_>>(address) }
             }
         }
@@ -115,9 +125,12 @@ macro_rules! declare_original {
 }
 pub(crate) use declare_original;
 
-/// Defines functions that take the place of the C library's. If the body returns `None`, the original is called
-/// with the same arguments; `missing` is the result if the C library is too old to have it. An argument after
-/// `; ...` is a variadic one of the original.
+/// Defines functions that take the place of the C library's functions of the same names.
+///
+/// Each body returns an `Option`. If it returns `None`, the original function is called with the
+/// same arguments, so `?` means "leave this call to the C library". `missing` is the result if the
+/// C library is too old to have the original. An argument after `; ...` is variadic in the
+/// original.
 macro_rules! interpose {
     (missing $missing:expr; $(
         $(#[$attribute:meta])*
@@ -130,7 +143,7 @@ macro_rules! interpose {
         $(#[$attribute])*
         /// # Safety
         ///
-        /// As for the C library's function.
+        /// The arguments must be valid for the C library's function of this name.
         #[unsafe(no_mangle)]
         pub(crate) unsafe extern "C-unwind" fn $name($($argument: $type),* $(, $extra: $extra_type)?) -> $result {
             let body = || -> Option<$result> { $body };
@@ -140,7 +153,8 @@ macro_rules! interpose {
             let Some(original) = $name::original() else {
                 return $missing as $result;
             };
-            // SAFETY: the caller's own arguments.
+            // SAFETY: the caller's arguments are valid for the original, and are passed on
+            // unchanged.
             unsafe { original($($argument),* $(, $extra)?) }
         }
     )*};

@@ -1,4 +1,5 @@
-//! System calls.
+//! Direct system calls, which bypass this library's interposed functions and a sanitizer's
+//! interceptors.
 
 use libc::c_long;
 
@@ -7,20 +8,22 @@ use crate::support::interpose::declare_original;
 
 declare_original!(syscall(c_long, usize, usize, usize, usize, usize, usize) -> c_long);
 
-/// A system call that nothing intercepts, and that is no cancellation point.
+/// Makes a system call that nothing intercepts, and that is no cancellation point. Returns -1 and
+/// sets `errno` on failure.
 ///
 /// # Safety
 ///
-/// As for the system call.
+/// The arguments must be valid for the system call `number`.
 pub(crate) unsafe fn kernel(number: c_long, [a, b, c, d, e, f]: [usize; 6]) -> c_long {
     match syscall::original() {
-        // SAFETY: by the contract.
+        // SAFETY: the caller guarantees that the arguments are valid for this system call.
         Some(original) => unsafe { original(number, a, b, c, d, e, f) },
         None => fail(libc::ENOSYS).into(),
     }
 }
 
-/// As [`kernel`], with the arguments that the call has, for a result that is an `int`.
+/// Makes a system call through [`kernel`], as in `direct!(SYS_close(fd))`. Arguments that are left
+/// out are 0, and the result is cast to `c_int`.
 macro_rules! direct {
     ($number:ident($($argument:expr),*)) => {{
         let mut given = [$($argument as usize),*].into_iter();
@@ -30,8 +33,9 @@ macro_rules! direct {
 }
 pub(crate) use direct;
 
-/// Lets the kernel run another thread, without giving up the turn.
+/// Lets the kernel run another thread. Unlike the interposed `sched_yield`, this does not involve
+/// the simulator.
 pub(crate) fn yield_processor() {
-    // SAFETY: no arguments.
+    // SAFETY: `sched_yield` takes no pointers.
     unsafe { kernel(libc::SYS_sched_yield, [0; 6]) };
 }

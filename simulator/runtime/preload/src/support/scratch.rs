@@ -1,11 +1,12 @@
-//! Temporary buffers without the allocator, freed also by cancellation.
+//! Temporary buffers that need no allocator, and are freed even if the thread is cancelled.
 
 use std::ffi::c_void;
 
 use crate::support::cleanup::with_cleanup;
 
-/// Words on the stack: enough for as many `pollfd` structures, or for a usual environment. A mapping would stay behind in
-/// the parent of a `vfork`.
+/// The largest buffer on the stack, in 64-bit words. It is enough for as many `pollfd` structures,
+/// or for a typical environment. A larger buffer is mapped, and stays behind in the parent if the
+/// child of a `vfork` executes a program.
 const WORDS: usize = 256;
 
 #[repr(C)]
@@ -14,14 +15,15 @@ struct Mapping {
     len: usize,
 }
 
-/// Calls `act` with this many zeroed words, or returns `None` if there is no memory.
+/// Calls `act` with a buffer of `count` zeroed 64-bit words. Returns `None` if there is no memory.
 pub(crate) fn with_words<R>(count: usize, act: impl FnOnce(*mut u64) -> R) -> Option<R> {
     if count <= WORDS {
         let mut words = [0_u64; WORDS];
         return Some(act(words.as_mut_ptr()));
     }
     let len = count.checked_mul(size_of::<u64>())?;
-    // SAFETY: a new anonymous mapping.
+    // SAFETY: a new anonymous mapping at an address of the kernel's choice affects no existing
+    // memory.
     let address = unsafe {
         libc::mmap(
             std::ptr::null_mut(),
@@ -41,8 +43,9 @@ pub(crate) fn with_words<R>(count: usize, act: impl FnOnce(*mut u64) -> R) -> Op
 }
 
 extern "C-unwind" fn unmap(argument: *mut c_void) {
-    // SAFETY: the argument of `with_words`, whose frame still exists when this is called.
+    // SAFETY: `argument` points to the `Mapping` in the frame of `with_words`, which still exists
+    // while its cleanup handler runs.
     let mapping = unsafe { &*argument.cast::<Mapping>() };
-    // SAFETY: it was mapped there and is unmapped once.
+    // SAFETY: `with_words` has mapped this range, and this handler runs once, after its last use.
     unsafe { libc::munmap(mapping.address, mapping.len) };
 }

@@ -3,12 +3,12 @@
 use std::ffi::CStr;
 use std::fmt;
 
-/// Enough for a line with a host name.
+/// The size of a [`Text`] in bytes, which is enough for a line with a host name.
 const CAPACITY: usize = 320;
 
-/// A text on the stack. What does not fit is left out.
+/// A formatted, NUL-terminated string on the stack. Text that does not fit is cut off.
 pub(crate) struct Text {
-    /// The last byte stays NUL.
+    /// The text. The last byte is always NUL.
     bytes: [u8; CAPACITY],
     len: usize,
 }
@@ -19,7 +19,7 @@ impl Text {
             bytes: [0; CAPACITY],
             len: 0,
         };
-        // Writing to it does not fail.
+        // Writing to a `Text` never fails.
         let _ = fmt::write(&mut text, content);
         text
     }

@@ -1,13 +1,15 @@
-//! Detects busy waiting, as in `while (time(0) < end);`.
+//! Detects busy waiting, as in `while (time(0) < end);`, and lets virtual time pass for it.
 //!
-//! **Context.** Time advances only while programs are blocked, so such a program would wait forever. Others spin for
-//! some microseconds until another process replies, during which time must not advance.
+//! Virtual time advances only while programs are blocked, so such a loop would never end. But other
+//! programs spin for some microseconds until another process replies, and time must not advance
+//! during that.
 //!
-//! **Decision.** Clock readings and polls with timeout 0 are counted. After too many without a change of virtual time,
-//! the thread yields its processor. After some such yields, it sleeps for a virtual millisecond, which takes about as long in
-//! real time.
+//! So the library counts clock readings and polls with timeout 0. After too many of them without a
+//! change of virtual time, the thread yields its processor. After several such yields, it sleeps
+//! for a virtual millisecond, which takes about as long in real time.
 //!
-//! **Consequence.** A loop that calls neither is detected by the simulation, which then advances with real time.
+//! A loop that neither reads a clock nor polls is detected by the simulator, which then lets
+//! virtual time follow real time.
 
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
@@ -22,31 +24,37 @@ use crate::support::kernel::yield_processor;
 use crate::time::clock::{Clock, kernel_now, timespec_of};
 use crate::time::cpu_time;
 
-/// Successive calls that do not count as busy waiting.
+/// The number of clock readings and polls at one virtual time after which a thread yields its
+/// processor.
 const CALLS: u32 = 2000;
 
-/// The same for a program that has waited in this way before.
+/// Replaces [`CALLS`] once a process has used up its yields, and so is known to be busy waiting.
 const CALLS_WHILE_WAITING: u32 = 100;
 
-/// Successive empty rounds of an event loop that do not count as busy waiting.
+/// The number of rounds without an event that an event loop may make at one virtual time before it
+/// counts as busy waiting.
 const EMPTY_ROUNDS: u32 = 200;
 
-/// Yields before virtual time advances.
+/// How often a spinning process yields its processor before it is put to sleep in virtual time.
 const YIELDS: u32 = 20;
 
-/// The virtual time by which it then advances.
+/// The virtual time for which a busy-waiting thread is put to sleep.
 const SLEEP_NS: u64 = 1_000_000;
 
-/// The longest real time for which the thread waits for that: a test may control virtual time, and have stopped it.
-/// In turns there is no limit, which would let the number of calls depend on real time.
+/// The longest real time for which a busy-waiting thread sleeps, because a test that controls
+/// virtual time may have stopped it. With a seeded schedule a busy wait has no such limit, which
+/// would make the number of calls depend on real time.
 const LIMIT_NS: u64 = 10_000_000;
 
-/// The virtual time of the last call, and the number of calls and yields since.
+/// The virtual time of the last call that [`count`] has seen.
 static TIME: AtomicU64 = AtomicU64::new(0);
+/// The number of counted calls since virtual time last changed, or since the last yield or sleep.
 static CALLED: AtomicU32 = AtomicU32::new(0);
+/// The number of yields and sleeps since the process began to spin.
 static YIELDED: AtomicU32 = AtomicU32::new(0);
 
-/// Counts a call, and lets time pass if there are too many. Keeps `errno`.
+/// Counts a call that may be part of a busy loop, such as a clock reading, and yields or sleeps if
+/// there have been too many such calls. Leaves `errno` unchanged.
 pub(crate) fn count(clock: Clock) {
     let now = clock.now();
     if TIME.swap(now, Ordering::Relaxed) != now {
@@ -62,7 +70,7 @@ pub(crate) fn count(clock: Clock) {
         CALLED.store(0, Ordering::Relaxed);
         let reason = errno();
         if YIELDED.fetch_add(1, Ordering::Relaxed) < YIELDS {
-            // A sleep would look like a wait in real time.
+            // A real sleep would look to the simulator like a wait in real time.
             yield_processor();
         } else {
             let_time_pass(clock, now + SLEEP_NS);
@@ -71,10 +79,12 @@ pub(crate) fn count(clock: Clock) {
     }
 }
 
-/// Counts a round of an event loop that has neither waited nor found an event. Keeps `errno`.
+/// Counts a round of an event loop that has neither waited nor found an event, and sleeps after too
+/// many such rounds. Leaves `errno` unchanged.
 ///
-/// libqb's loop spins in this way through the last fraction of a millisecond before each timer. In turns no other process can
-/// reply meanwhile, so yields would only cost time.
+/// libqb's loop spins in this way through the last fraction of a millisecond before each timer. The
+/// sleep applies only with a seeded schedule. No other process can reply during a turn, so yielding
+/// first would only cost time.
 pub(crate) fn count_empty_round(clock: Clock) {
     static LAST: AtomicU64 = AtomicU64::new(0);
     static ROUNDS: AtomicU32 = AtomicU32::new(0);
@@ -86,10 +96,11 @@ pub(crate) fn count_empty_round(clock: Clock) {
     }
 }
 
-/// Whether `sched_yield` should keep the processor, outside of turns.
+/// Returns whether `sched_yield` should do nothing, when there is no seeded schedule.
 ///
-/// The simulation recognizes a loop by its CPU time, and on a busy machine a loop of yields gets hardly any. So while virtual
-/// time stands still, yields do nothing in every other real second. In between, even a real-time thread lets others run.
+/// The simulator recognizes a busy loop by its CPU time, and on a loaded machine a loop of yields
+/// gets hardly any. So while virtual time stands still, yields do nothing in every other real
+/// second. In the seconds between, even a real-time thread lets other threads run.
 pub(crate) fn skips_yield(clock: Clock) -> bool {
     static LAST: AtomicU64 = AtomicU64::new(u64::MAX);
     static FIRST_YIELD: AtomicU64 = AtomicU64::new(0);
@@ -102,23 +113,27 @@ pub(crate) fn skips_yield(clock: Clock) -> bool {
     Duration::from_nanos(standstill).as_secs() % 2 == 1
 }
 
-/// Waits for the time that [polling](crate::limits::polling) has cost. Keeps `errno`.
+/// Sleeps until a virtual deadline, as the charge for a loop that [polls](crate::limits::polling)
+/// corosync. Leaves `errno` unchanged.
 pub(crate) fn pay_until(clock: Clock, deadline: u64) {
-    let wait = Wait::new(clock, WaitKind::Parked, "a loop that polls corosync", deadline);
+    let call = "a loop that polls corosync";
+    let wait = Wait::new(clock, WaitKind::Parked, call, deadline);
     keeping_errno(|| block(wait, clock.is_manual().then_some(LIMIT_NS)));
 }
 
+/// Puts a busy-waiting thread to sleep until a virtual deadline, and counts the sleep as CPU time.
 fn let_time_pass(clock: Clock, deadline: u64) {
     if !clock.has_ended() {
         let wait = Wait::new(clock, WaitKind::Busy, "a loop", deadline);
         block(wait, (!turns::are_enabled()).then_some(LIMIT_NS));
         cpu_time::add(SLEEP_NS);
-        // A program that waits by the clock continues to do so.
+        // Keep the counts across this change of time, because the program is probably still
+        // spinning.
         TIME.store(clock.now(), Ordering::Relaxed);
     }
 }
 
-/// Waits until the deadline, a signal, or the end of a limit in real time.
+/// Blocks until the wait's deadline, a signal, or the end of `limit` real nanoseconds.
 fn block(wait: Wait<'_>, limit: Option<u64>) {
     let poll = |socket, timeout: Option<_>| {
         let timeout = timeout.or(limit.map(timespec_of));

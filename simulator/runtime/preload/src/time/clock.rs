@@ -1,4 +1,9 @@
-//! Reads virtual time from the simulation's page.
+//! Reads virtual time from the page of memory that the simulator shares with all programs, and
+//! converts between virtual time and the C library's types.
+//!
+//! Virtual time counts nanoseconds since the start of the cluster. A program's clock shows that
+//! time plus a start value, which depends on the clock's [`Epoch`]. If the simulation ends, virtual
+//! time continues at the speed of real time.
 
 use std::ffi::CStr;
 use std::sync::atomic::{AtomicPtr, AtomicU64, Ordering};
@@ -9,24 +14,26 @@ use quorate_preload_protocol::{ClockPage, MachinePage, NEVER, PAGE};
 use crate::processes::environment;
 use crate::scheduling::turns;
 use crate::sockets::node_socket;
-use crate::support::fd::close;
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::keeping_errno;
+use crate::support::fd::close;
 use crate::support::kernel::kernel;
 use crate::time::clock_gettime::clock_gettime;
 
 const SECOND: u64 = 1_000_000_000;
 
-/// The simulation's page; null before the first call, [`NO_PAGE`] if there is none.
+/// The simulator's mapped clock page. It is null before the first lookup, and [`NO_PAGE`] if there
+/// is no page.
 static CURRENT: AtomicPtr<ClockPage> = AtomicPtr::new(std::ptr::null_mut());
 
-/// Stands for a missing page.
+/// The value of [`CURRENT`] in a process that runs in real time.
 const NO_PAGE: *mut ClockPage = std::ptr::dangling_mut();
 
-/// `CLOCK_MONOTONIC` of virtual time 0 after the simulation has ended; 0 before.
+/// Once the simulation has ended, the real `CLOCK_MONOTONIC` that corresponds to virtual time 0.
+/// The value is 0 while the simulation runs.
 static ENDED: AtomicU64 = AtomicU64::new(0);
 
-/// The epoch of a clock.
+/// The moment from which a clock counts: the boot for monotonic clocks, or 1970 for dates.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Epoch {
     Boot,
@@ -34,7 +41,7 @@ pub(crate) enum Epoch {
 }
 
 impl Epoch {
-    /// `None` for clocks of processor time and of devices, which have none.
+    /// Returns the epoch of a clock, or `None` for the clocks of CPU time and of devices.
     pub(crate) fn of(clock: clockid_t) -> Option<Self> {
         match clock {
             libc::CLOCK_MONOTONIC
@@ -50,6 +57,7 @@ impl Epoch {
         }
     }
 
+    /// Returns the kernel's main clock with this epoch.
     pub(crate) fn kernel_clock(self) -> clockid_t {
         match self {
             Self::Boot => libc::CLOCK_MONOTONIC,
@@ -58,31 +66,34 @@ impl Epoch {
     }
 }
 
-/// The clock of the simulated cluster. Times are nanoseconds since its start.
+/// The virtual clock of the simulated cluster. Times are nanoseconds since the cluster's start.
 #[derive(Clone, Copy)]
 pub(crate) struct Clock(&'static ClockPage);
 
 impl Clock {
-    /// The simulation's clock; `None` if this process runs in real time.
+    /// Returns the virtual clock, and maps it on first use. Returns `None` if this process runs in
+    /// real time.
     pub(crate) fn current() -> Option<Self> {
         let mut page = CURRENT.load(Ordering::Acquire).cast_const();
         if page.is_null() {
-            // A sanitizer's runtime starts before the C library has its environment.
+            // A sanitizer's runtime starts before the C library has its environment. Try again
+            // later.
             if environment::current().is_null() {
                 return None;
             }
             page = keeping_errno(|| turns::unscheduled(|| without_cancellation(look_up)));
         }
-        // SAFETY: a mapping that is never removed.
+        // SAFETY: any value other than `NO_PAGE` points to a mapping that is never removed.
         (page != NO_PAGE).then(|| Self(unsafe { &*page }))
     }
 
-    /// As [`Self::current`], once it is the thread's turn.
+    /// Returns the virtual clock like [`Self::current`], but with a seeded schedule first waits for
+    /// the calling thread's turn.
     pub(crate) fn regained() -> Option<Self> {
         turns::regain().or_else(Self::current)
     }
 
-    /// The deadline of a timeout.
+    /// Returns the virtual time that is `timeout` nanoseconds from now.
     pub(crate) fn after(self, timeout: u64) -> u64 {
         self.now().saturating_add(timeout)
     }
@@ -94,18 +105,18 @@ impl Clock {
         }
     }
 
-    /// The current time of a clock, in nanoseconds since its epoch.
+    /// Returns what the program's clocks with this epoch show now, in nanoseconds.
     pub(crate) fn read(self, epoch: Epoch) -> u64 {
         saturated(self.start(epoch) + i128::from(self.now()))
     }
 
-    /// Converts a time of a clock to virtual time.
+    /// Returns the virtual time at which the program's clocks with this epoch show `shown`.
     pub(crate) fn time_of(self, epoch: Epoch, shown: u64) -> u64 {
         saturated(i128::from(shown) - self.start(epoch))
     }
 
-    /// Guesses the epoch of an absolute time, if only the C library or the kernel knows its clock: it is the one whose
-    /// current time is nearer.
+    /// Guesses the epoch of an absolute time whose clock only the C library or the kernel knows.
+    /// Returns the epoch whose clocks currently show the nearer value.
     pub(crate) fn epoch_of(self, shown: u64) -> Epoch {
         if shown.abs_diff(self.read(Epoch::Boot)) < shown.abs_diff(self.read(Epoch::Unix)) {
             Epoch::Boot
@@ -114,6 +125,8 @@ impl Clock {
         }
     }
 
+    /// Returns what the program's clocks with this epoch show at virtual time 0, including the
+    /// node's clock skew.
     fn start(self, epoch: Epoch) -> i128 {
         match epoch {
             Epoch::Boot => self.0.monotonic.load(Ordering::Relaxed).into(),
@@ -126,7 +139,7 @@ impl Clock {
         }
     }
 
-    /// What steps have done to this node's date and disk, if anything.
+    /// Returns this node's clock skew and disk error, or `None` if the scenario has set neither.
     pub(crate) fn machine(self) -> Option<&'static MachinePage> {
         if self.0.machines[0].node.load(Ordering::Acquire) == 0 {
             return None;
@@ -136,50 +149,54 @@ impl Clock {
         (own.node.load(Ordering::Acquire) == node).then_some(own)
     }
 
-    /// See [`ClockPage::is_manual`].
+    /// Returns whether virtual time advances only when a control client asks for that.
     pub(crate) fn is_manual(self) -> bool {
         self.0.is_manual.load(Ordering::Acquire)
     }
 
-    /// See [`ClockPage::sync_time`].
+    /// Returns the virtual nanoseconds that a sync takes, or 0 while power cuts lose no writes.
     pub(crate) fn sync_time(self) -> u64 {
         self.0.sync_time.load(Ordering::Acquire)
     }
 
-    /// A program's timeout for descriptors in nanoseconds; `None` if the original has to handle it.
+    /// Converts a timeout of `poll` or `epoll_wait` from milliseconds to nanoseconds. Returns
+    /// `None` if the call has no timeout and can be left to the original.
     pub(crate) fn timeout_ms(self, timeout: c_int) -> Option<u64> {
         milliseconds(timeout).or_else(forever)
     }
 
-    /// As [`Self::timeout_ms`].
+    /// Converts a timeout of a function like `ppoll` to nanoseconds. Returns `None` if the call is
+    /// to be left to the original, because the timeout is invalid, or null without a seeded
+    /// schedule.
     ///
     /// # Safety
     ///
-    /// `timeout` is null or valid.
+    /// `timeout` must be null or point to a valid `timespec`.
     pub(crate) unsafe fn timeout_at(self, timeout: *const timespec) -> Option<u64> {
-        // SAFETY: see above.
+        // SAFETY: the caller passes null or a valid `timespec`.
         unsafe { timeout.as_ref() }.map_or_else(forever, nanoseconds)
     }
 
-    /// The time until a deadline, in whole microseconds.
+    /// Returns the time that remains until a virtual deadline, rounded up to whole microseconds.
     pub(crate) fn until(self, deadline: u64) -> timespec {
         let microseconds = deadline.saturating_sub(self.now()).div_ceil(1000);
         timespec_of(microseconds.saturating_mul(1000))
     }
 
-    /// Continues in real time, because the simulation has ended.
+    /// Records that the simulation has ended, so that the clock continues at the speed of real
+    /// time.
     pub(crate) fn end_simulation(self) {
         let start = kernel_now(libc::CLOCK_MONOTONIC).saturating_sub(self.now());
-        // If another thread was faster, its value is as good.
+        // If another thread was faster, that thread's value is just as good.
         let _ = ENDED.compare_exchange(0, start.max(1), Ordering::Relaxed, Ordering::Relaxed);
     }
 
-    /// See [`ClockPage::turn`].
+    /// Returns the number of the current turn of a seeded schedule. See [`ClockPage::turn`].
     pub(crate) fn turn(self) -> u64 {
         self.0.turn.load(Ordering::Acquire)
     }
 
-    /// See [`ClockPage::load`].
+    /// Returns the simulated load average in hundredths.
     pub(crate) fn load(self) -> u64 {
         self.0.load.load(Ordering::Relaxed)
     }
@@ -193,12 +210,14 @@ fn saturated(time: i128) -> u64 {
     time.clamp(0, u64::MAX.into()) as u64
 }
 
-/// The timeout of a wait that has none, if this library has to see it.
+/// Returns the timeout for a call that has none: `NEVER` with a seeded schedule, where this library
+/// must handle every wait, and otherwise `None` to leave the call to the original.
 pub(crate) fn forever() -> Option<u64> {
     turns::are_enabled().then_some(NEVER)
 }
 
-/// Maps the page. Of several threads that do so at once, the first one's mapping remains.
+/// Maps the clock page, stores it in [`CURRENT`], and returns it. If several threads do so at once,
+/// all use the mapping of the first thread.
 fn look_up() -> *const ClockPage {
     let found = match environment::run_dir() {
         Some(dir) if !environment::is_only_connecting() => map(dir),
@@ -210,7 +229,7 @@ fn look_up() -> *const ClockPage {
         Ok(_) => new,
         Err(existing) => {
             if !found.is_null() {
-                // SAFETY: it was mapped above, and nothing refers to it.
+                // SAFETY: this call has just mapped `found`, and has not published it.
                 unsafe { libc::munmap(found.cast(), size_of::<ClockPage>()) };
             }
             existing
@@ -218,14 +237,15 @@ fn look_up() -> *const ClockPage {
     }
 }
 
-/// Maps the page of the cluster to which a node's directory belongs; null if there is none.
+/// Maps the clock page of the cluster to which the node's directory `dir` belongs. Returns null if
+/// there is no page.
 fn map(dir: &CStr) -> *mut ClockPage {
     let file = node_socket::open_in_cluster(dir, PAGE, libc::O_RDONLY);
     if file < 0 {
         return std::ptr::null_mut();
     }
-    // SAFETY: a new mapping. The file has the size of the page from the moment at which it has its name, and
-    // only the simulation can change it.
+    // SAFETY: a new mapping affects no existing memory. The file has its full size before it gets
+    // its name, and only the simulator can change it.
     let page = unsafe {
         let (protection, flags) = (libc::PROT_READ as usize, libc::MAP_SHARED as usize);
         let size = size_of::<ClockPage>();
@@ -242,34 +262,37 @@ fn map(dir: &CStr) -> *mut ClockPage {
     page.cast()
 }
 
-/// The real time of a clock, in nanoseconds since its epoch.
+/// Returns the real time of one of the kernel's clocks, in nanoseconds since the clock's epoch.
 pub(crate) fn kernel_now(clock: clockid_t) -> u64 {
     let mut now = timespec_of(0);
     if let Some(clock_gettime) = clock_gettime::original() {
-        // SAFETY: writes to a local variable.
+        // SAFETY: the only pointer is to the local variable `now`.
         unsafe { clock_gettime(clock, &mut now) };
     }
     nanoseconds(&now).unwrap_or(0)
 }
 
-/// A time in nanoseconds, at most `u64::MAX`; `None` if the system calls would refuse it.
+/// Converts a `timespec` to nanoseconds, at most `u64::MAX`. Returns `None` for a value that system
+/// calls reject.
 pub(crate) fn nanoseconds(time: &timespec) -> Option<u64> {
     let seconds = u64::try_from(time.tv_sec).ok()?;
     let rest = u64::try_from(time.tv_nsec).ok()?;
     (rest < SECOND).then(|| seconds.saturating_mul(SECOND).saturating_add(rest))
 }
 
-/// A program's argument in nanoseconds; `None` if it is null or invalid.
+/// Reads a program's `timespec` as nanoseconds. Returns `None` if the pointer is null or the value
+/// is invalid.
 ///
 /// # Safety
 ///
-/// `time` is null or valid.
+/// `time` must be null or point to a valid `timespec`.
 pub(crate) unsafe fn nanoseconds_at(time: *const timespec) -> Option<u64> {
-    // SAFETY: see above.
+    // SAFETY: the caller passes null or a valid `timespec`.
     nanoseconds(unsafe { time.as_ref() }?)
 }
 
-/// A program's timeout in nanoseconds; `None` if it is negative, which means no timeout.
+/// Converts a timeout from milliseconds to nanoseconds. Returns `None` for a negative value, which
+/// means no timeout.
 pub(crate) fn milliseconds(timeout: c_int) -> Option<u64> {
     Some(u64::try_from(timeout).ok()? * 1_000_000)
 }

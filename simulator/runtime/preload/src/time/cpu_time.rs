@@ -1,6 +1,8 @@
-//! In turns, CPU time and the load average come from the seed.
+//! Simulates CPU time and the load average with a seeded schedule, where real values would make
+//! runs differ.
 //!
-//! The simulation says what each turn costs. Each reading adds to that, so that a loop which waits for CPU time ends.
+//! The simulator's reply says how much CPU time each turn costs. Each reading of a CPU clock adds a
+//! little more, so that a loop that waits for CPU time to pass comes to an end.
 
 use std::cell::Cell;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -14,18 +16,22 @@ use crate::support::kernel::direct;
 use crate::time::busy_wait;
 use crate::time::clock::{timespec_of, timeval_of};
 
-/// What a reading and a child process cost. `times` shows nothing less than the latter.
+/// The simulated CPU time that one reading of a CPU clock costs.
 const READING_NS: u64 = 1_000;
+/// The simulated CPU time of each child process. It is one tick, the least that `times` can show.
 const CHILD_NS: u64 = 10_000_000;
 
+/// The simulated CPU time of this process, in nanoseconds.
 static PROCESS: AtomicU64 = AtomicU64::new(0);
+/// The simulated CPU time of the children that this process has waited for, in nanoseconds.
 static CHILDREN: AtomicU64 = AtomicU64::new(0);
 
 thread_local! {
+    /// The simulated CPU time of this thread, in nanoseconds.
     static THREAD: Cell<u64> = const { Cell::new(0) };
 }
 
-/// Whose time is read.
+/// Whose CPU time a program reads.
 #[derive(Clone, Copy)]
 pub(crate) enum Owner {
     Thread,
@@ -34,10 +40,11 @@ pub(crate) enum Owner {
 }
 
 impl Owner {
-    /// `None` for other clocks. Those of other threads and processes, whose ids are negative, show this process's time.
+    /// Returns whose CPU time a clock measures, or `None` if it is no CPU clock. The clocks of
+    /// other threads and processes, which have negative ids, show the time of this process.
     pub(crate) fn of(clock: clockid_t) -> Option<Self> {
         const DEVICE: clockid_t = 3;
-        // SAFETY: the pointer is null.
+        // SAFETY: the result pointer of `clock_getres` is null, which is permitted.
         let exists = || unsafe { direct!(SYS_clock_getres(clock)) } == 0;
         match clock {
             libc::CLOCK_THREAD_CPUTIME_ID => Some(Self::Thread),
@@ -46,7 +53,7 @@ impl Owner {
         }
     }
 
-    /// The time in nanoseconds; `None` if it is the kernel's.
+    /// Returns the simulated CPU time in nanoseconds, or `None` without a seeded schedule.
     pub(crate) fn read(self) -> Option<u64> {
         busy_wait::count(turns::regain()?);
         add(READING_NS);
@@ -58,24 +65,26 @@ impl Owner {
     }
 }
 
+/// Adds nanoseconds to the simulated CPU time of the calling thread and its process.
 pub(super) fn add(time: u64) {
     THREAD.set(THREAD.get() + time);
     PROCESS.fetch_add(time, Relaxed);
 }
 
-/// Counts a turn.
+/// Adds the CPU time that the simulator charges for a new turn.
 pub(crate) fn begin_turn(microseconds: u32) {
     add(u64::from(microseconds) * 1000);
 }
 
-/// For the child of a `fork`.
+/// Resets all CPU times to 0, in the child of a `fork`.
 pub(crate) fn restart() {
     THREAD.set(0);
     PROCESS.store(0, Relaxed);
     CHILDREN.store(0, Relaxed);
 }
 
-/// Counts a child that was waited for, and replaces its usage.
+/// Adds the simulated CPU time of a child that the program has waited for, and overwrites the
+/// child's real `usage` with it.
 pub(crate) fn add_child(usage: Option<&mut rusage>) {
     CHILDREN.fetch_add(CHILD_NS, Relaxed);
     if let Some(usage) = usage {
@@ -84,7 +93,7 @@ pub(crate) fn add_child(usage: Option<&mut rusage>) {
 }
 
 fn usage_of(time: u64) -> rusage {
-    // SAFETY: rusage is plain data.
+    // SAFETY: `rusage` consists of integers, so all zeros is a valid value.
     let mut usage: rusage = unsafe { std::mem::zeroed() };
     usage.ru_utime = timeval_of(timespec_of(time));
     usage
@@ -100,7 +109,7 @@ interpose! {
             libc::RUSAGE_CHILDREN => Owner::Children,
             _ => return None,
         };
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program passes null or a writable `rusage`, as getrusage(2) requires.
         *unsafe { usage.as_mut() }? = usage_of(owner.read()?);
         Some(0)
     }
@@ -111,7 +120,7 @@ interpose! {
 
     fn getloadavg(loads: *mut c_double, count: c_int) -> c_int {
         let (load, count) = (turns::clock()?.load(), count.clamp(0, 3));
-        // SAFETY: inside of the caller's array.
+        // SAFETY: `at` is less than the number of elements that the program has passed.
         (0..count as usize).for_each(|at| unsafe { loads.add(at).write(load as c_double / 100.0) });
         Some(count)
     }

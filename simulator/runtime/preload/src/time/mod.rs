@@ -1,4 +1,4 @@
-//! Reading clocks and CPU time.
+//! The functions that read clocks and CPU time, and the detection of loops that spin on them.
 
 pub(crate) mod busy_wait;
 pub(crate) mod clock;

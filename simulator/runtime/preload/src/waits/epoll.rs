@@ -1,7 +1,7 @@
-//! `epoll_wait` and its variants.
+//! Interposes `epoll_wait` and its variants, so that their timeouts run in virtual time.
 //!
-//! An epoll descriptor can be polled itself: the thread waits for it and for the simulation's socket, then takes
-//! the events.
+//! An epoll descriptor can itself be polled. So the thread polls the epoll descriptor together with
+//! the simulator's socket, and then takes the events without blocking.
 
 use libc::{c_int, epoll_event, sigset_t, timespec};
 
@@ -12,11 +12,11 @@ use crate::time::busy_wait;
 use crate::time::clock::Clock;
 use crate::waits::poll::poll_wait;
 
-/// Waits for at most `timeout` nanoseconds.
+/// Implements `epoll_pwait` with a timeout in virtual nanoseconds.
 ///
 /// # Safety
 ///
-/// As for `epoll_pwait`.
+/// The arguments must be valid for `epoll_pwait`.
 unsafe fn wait_for(
     clock: Clock,
     epoll: c_int,
@@ -28,10 +28,10 @@ unsafe fn wait_for(
     let Some(epoll_pwait) = epoll_pwait::original() else {
         return fail(libc::ENOSYS);
     };
-    // SAFETY: by the contract.
+    // SAFETY: the caller passes null or a valid signal mask.
     let wait = unsafe { poll_wait(clock, "epoll_wait", timeout, mask) };
     let attempt = |epoll| {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the caller passes room for `size` events, and null or a valid signal mask.
         Some(unsafe { epoll_pwait(epoll, events, size, 0, mask) }).filter(|ready| *ready != 0)
     };
     let ready = poll_result(wait.until_ready(readable(epoll), attempt));
@@ -47,7 +47,8 @@ interpose! {
     fn epoll_wait(epoll: c_int, events: *mut epoll_event, size: c_int, timeout: c_int) -> c_int {
         let clock = Clock::regained()?;
         let timeout = clock.timeout_ms(timeout)?;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program passes room for `size` events, and any other pointer is null or
+        // valid, as epoll_wait(2) requires.
         Some(unsafe { wait_for(clock, epoll, events, size, timeout, std::ptr::null()) })
     }
 
@@ -56,7 +57,8 @@ interpose! {
     ) -> c_int {
         let clock = Clock::regained()?;
         let timeout = clock.timeout_ms(timeout)?;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program passes room for `size` events, and any other pointer is null or
+        // valid, as epoll_wait(2) requires.
         Some(unsafe { wait_for(clock, epoll, events, size, timeout, mask) })
     }
 
@@ -64,7 +66,8 @@ interpose! {
         epoll: c_int, events: *mut epoll_event, size: c_int, timeout: *const timespec, mask: *const sigset_t
     ) -> c_int {
         let clock = Clock::regained()?;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program passes room for `size` events, and any other pointer is null or
+        // valid, as epoll_wait(2) requires.
         Some(unsafe { wait_for(clock, epoll, events, size, clock.timeout_at(timeout)?, mask) })
     }
 }

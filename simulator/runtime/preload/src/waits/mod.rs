@@ -1,4 +1,4 @@
-//! Waiting for time, descriptors and signals.
+//! The functions that wait for time to pass, for descriptors, for signals and for child processes.
 
 pub(crate) mod epoll;
 pub(crate) mod poll;

@@ -1,13 +1,14 @@
-//! `poll` and `ppoll`.
+//! Interposes `poll` and `ppoll`, so that their timeouts run in virtual time.
 //!
-//! The thread waits for the program's descriptors and the simulation's socket, on a copy of the array: the
-//! program sees neither the additional entry nor, after a signal, a change.
+//! The thread must wait for the simulator's socket as well as for the program's descriptors. It
+//! does so on a copy of the program's array, so the program sees neither the additional entry nor,
+//! after a signal, a changed array.
 
 use libc::{c_int, c_short, nfds_t, pollfd, sigset_t, size_t, timespec};
 use quorate_preload_protocol::waits::{WaitKind, hint};
 
 use crate::limits::{polling, refusals};
-use crate::scheduling::wait::{Wait, poll_result, kernel_poll_raw, readable};
+use crate::scheduling::wait::{Wait, kernel_poll_raw, poll_result, readable};
 use crate::support::errno::fail;
 use crate::support::interpose::interpose;
 use crate::support::scratch;
@@ -16,15 +17,15 @@ use crate::time::clock::{Clock, timespec_of};
 
 const _: () = assert!(size_of::<pollfd>() == size_of::<u64>());
 
-/// Follows a `Hint` of `quorate-ipc`, which is the address of an empty array. `None` if the call is an
-/// ordinary `poll`.
+/// Acts on a [`hint`], which Quorate's client libraries pass to `poll` as the address of an empty
+/// array. Returns `None` if the call is an ordinary `poll`.
 fn follow_hint(fds: *mut pollfd, timeout: c_int) -> Option<c_int> {
     match fds.addr() {
-        // A dispatch lingers after `finalize`. A test cannot know that it would have to advance time
-        // for that, so the sleep takes real time, and an error ends it.
+        // A dispatch lingers after `finalize`. A test cannot know that it would have to advance
+        // time to end that sleep, so the sleep takes real time, and an error ends it.
         hint::SLEEP if Clock::current()?.is_manual() => {
             let timeout = Clock::current()?.timeout_ms(timeout)?;
-            // SAFETY: the kernel reads no entry.
+            // SAFETY: the count is 0, so the kernel does not access `fds`.
             unsafe { kernel_poll_raw(fds, 0, Some(timespec_of(timeout)), None) };
             return Some(fail(libc::ETIME));
         }
@@ -35,11 +36,12 @@ fn follow_hint(fds: *mut pollfd, timeout: c_int) -> Option<c_int> {
     Some(0)
 }
 
-/// The wait of a function like `ppoll`, for at most `timeout` nanoseconds.
+/// Creates the wait for a function like `ppoll`, with a timeout in virtual nanoseconds. A timeout
+/// of 0 counts as possible busy waiting.
 ///
 /// # Safety
 ///
-/// `mask` is null or valid.
+/// `mask` must be null, or point to a signal set that outlives the wait.
 pub(crate) unsafe fn poll_wait<'a>(
     clock: Clock,
     call: &'static str,
@@ -53,15 +55,17 @@ pub(crate) unsafe fn poll_wait<'a>(
         clock.after(timeout)
     };
     Wait {
-        // SAFETY: by the contract.
+        // SAFETY: the caller passes null or a signal set that outlives the wait.
         mask: unsafe { mask.as_ref() },
         ..Wait::new(clock, WaitKind::Polling, call, deadline)
     }
 }
 
+/// Implements `ppoll` with a timeout in virtual nanoseconds.
+///
 /// # Safety
 ///
-/// As for `ppoll`.
+/// The arguments must be valid for `ppoll`.
 unsafe fn poll_for(
     clock: Clock,
     fds: *mut pollfd,
@@ -69,16 +73,16 @@ unsafe fn poll_for(
     timeout: u64,
     mask: *const sigset_t,
 ) -> c_int {
-    // SAFETY: by the contract.
+    // SAFETY: the caller passes null or a valid signal mask.
     let wait = unsafe { poll_wait(clock, "poll", timeout, mask) };
     let attempt = || {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the caller passes `count` initialized entries, as poll(2) requires.
         Some(unsafe { kernel_poll_raw(fds, count, Some(timespec_of(0)), wait.mask) })
             .filter(|ready| *ready != 0)
     };
     let block = |socket, timeout| {
-        // SAFETY: the copy has room for `count + 1` entries; the array is the caller's, and of this length, since the kernel
-        // has just accepted it.
+        // SAFETY: the copy has room for `count + 1` entries. `fds` has `count` entries, which the
+        // kernel has just accepted in the attempt.
         let ready = scratch::with_words(count + 1, |copy| unsafe {
             let copy = copy.cast::<pollfd>();
             (0..count).for_each(|at| copy.add(at).write(fds.add(at).read()));
@@ -89,7 +93,7 @@ unsafe fn poll_for(
         ready.unwrap_or_else(|| fail(libc::ENOMEM))
     };
     let list = |each: &mut dyn FnMut(c_int, c_short)| {
-        // SAFETY: as above.
+        // SAFETY: `fds` has `count` entries, which the kernel has just accepted in the attempt.
         let entries = (0..count).map(|at| unsafe { fds.add(at).read() });
         entries
             .filter(|entry| entry.fd >= 0)
@@ -108,31 +112,34 @@ interpose! {
         }
         let clock = Clock::regained()?;
         let timeout = clock.timeout_ms(timeout)?;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program passes `count` entries, and any other pointer is null or valid, as
+        // poll(2) requires.
         Some(unsafe { poll_for(clock, fds, count as usize, timeout, std::ptr::null()) })
     }
 
     fn ppoll(fds: *mut pollfd, count: nfds_t, timeout: *const timespec, mask: *const sigset_t) -> c_int {
         let clock = Clock::regained()?;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program passes `count` entries, and any other pointer is null or valid, as
+        // poll(2) requires.
         Some(unsafe { poll_for(clock, fds, count as usize, clock.timeout_at(timeout)?, mask) })
     }
 
-    /// `poll` in programs compiled with `_FORTIFY_SOURCE`. The original ends the program if the array is too small.
+    /// Replaces `poll` in programs that are compiled with `_FORTIFY_SOURCE`. If the array is too
+    /// small, the original ends the program.
     ///
     fn __poll_chk(fds: *mut pollfd, count: nfds_t, timeout: c_int, size: size_t) -> c_int {
         let is_valid = size / size_of::<pollfd>() >= count as usize;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for `poll`, and are passed on unchanged.
         is_valid.then(|| unsafe { poll(fds, count, timeout) })
     }
 
-    /// `ppoll` in such programs.
+    /// Replaces `ppoll` in programs that are compiled with `_FORTIFY_SOURCE`.
     ///
     fn __ppoll_chk(
         fds: *mut pollfd, count: nfds_t, timeout: *const timespec, mask: *const sigset_t, size: size_t
     ) -> c_int {
         let is_valid = size / size_of::<pollfd>() >= count as usize;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for `ppoll`, and are passed on unchanged.
         is_valid.then(|| unsafe { ppoll(fds, count, timeout, mask) })
     }
 }

@@ -1,23 +1,25 @@
-//! `select` and `pselect`.
+//! Interposes `select` and `pselect`, so that their timeouts run in virtual time.
 //!
-//! As for [`poll`](crate::waits::poll), the thread waits on copies, whose size depends on the highest
-//! descriptor and not on `FD_SETSIZE`.
+//! As in [`poll`](crate::waits::poll), the thread waits on copies of the program's sets, to which
+//! it adds the simulator's socket. The size of a copy depends on the highest descriptor, and not on
+//! `FD_SETSIZE`.
 
 use libc::{c_int, c_short, fd_set, sigset_t, timespec, timeval};
 
 use crate::descriptors::private::is_private;
-use crate::scheduling::wait::{poll_result, pointer};
-use crate::support::fd::close;
+use crate::scheduling::wait::{pointer, poll_result};
 use crate::support::errno::{errno, fail, keeping_errno};
+use crate::support::fd::close;
 use crate::support::interpose::interpose;
-use crate::support::scratch;
 use crate::support::kernel::direct;
+use crate::support::scratch;
 use crate::time::clock::{Clock, timespec_of, timeval_of};
 use crate::waits::poll::poll_wait;
 
 const BITS: usize = u64::BITS as usize;
 
-/// The sets of a call: for reading, writing and exceptions. Each is null or has `words` words.
+/// The program's three descriptor sets for `select`: for reading, writing and exceptions. Each set
+/// is null or has `words` 64-bit words.
 #[derive(Clone, Copy)]
 struct Sets {
     sets: [*mut fd_set; 3],
@@ -25,20 +27,23 @@ struct Sets {
 }
 
 impl Sets {
-    /// Copies the sets to `copy`, which has `words` words for each, and zeros.
+    /// Copies the three sets into the zeroed buffer `copy`, `words` words apart, and returns
+    /// pointers to the copies.
     ///
     /// # Safety
     ///
-    /// The sets are valid, and `words` is not smaller than their size.
+    /// The sets must be valid, `words` must be at least `self.words`, and `copy` must have
+    /// `3 * words` words.
     unsafe fn copy_to(self, copy: *mut u64, words: usize) -> [*mut fd_set; 3] {
         let mut copies = [std::ptr::null_mut(); 3];
         for (number, set) in self.sets.into_iter().enumerate() {
-            // SAFETY: inside of the copy.
+            // SAFETY: `number` is less than 3, and `copy` has `3 * words` words.
             let target = unsafe { copy.add(number * words) };
             for at in (0..self.words).filter(|_| !set.is_null()) {
-                // SAFETY: inside of both.
+                // SAFETY: the set is not null, so it has `self.words` words.
                 let word = unsafe { set.cast::<u64>().add(at).read_unaligned() };
-                // SAFETY: inside of both.
+                // SAFETY: `at` is less than `self.words`, and each copy has at least that many
+                // words.
                 unsafe { target.add(at).write(word) };
             }
             copies[number] = target.cast();
@@ -46,15 +51,20 @@ impl Sets {
         copies
     }
 
-    /// Lists the first `count` descriptors as [`Descriptors`](crate::scheduling::poller::Descriptors) does. `poll` reports the end of
-    /// any connection, and `select` only of one that is read.
+    /// Calls `each` for every descriptor below `count` that is in a set, with the equivalent `poll`
+    /// events.
+    ///
+    /// Returns false, and stops, at a descriptor that is not in the set for reading. `poll` cannot
+    /// stand in for `select` there: `poll` reports the end of any connection, but `select` only of
+    /// a connection that is being read.
     ///
     /// # Safety
     ///
-    /// The sets are valid.
+    /// Each set must be null or have at least `count` bits.
     unsafe fn list(self, count: usize, each: &mut dyn FnMut(c_int, c_short)) -> bool {
         (0..count).all(|fd| {
-            // SAFETY: inside of the set.
+            // SAFETY: the closure is called only for sets that are not null, and `fd` is less than
+            // `count`.
             let word =
                 |set: *mut fd_set| unsafe { set.cast::<u64>().add(fd / BITS).read_unaligned() };
             let sets = self
@@ -71,31 +81,36 @@ impl Sets {
         })
     }
 
-    /// Copies the results back.
+    /// Copies the results of `select` back into the program's sets.
     ///
     /// # Safety
     ///
-    /// As for [`copy_to`](Self::copy_to), which returned `copies`.
+    /// The sets must be valid, and `copies` must be the result of [`copy_to`](Self::copy_to).
     unsafe fn copy_from(self, copies: [*mut fd_set; 3]) {
         for (set, copy) in self.sets.into_iter().zip(copies) {
             for at in (0..self.words).filter(|_| !set.is_null()) {
-                // SAFETY: inside of both.
+                // SAFETY: each copy has at least `self.words` words.
                 let word = unsafe { copy.cast::<u64>().add(at).read() };
-                // SAFETY: as above.
+                // SAFETY: the set is not null, so it has `self.words` words.
                 unsafe { set.cast::<u64>().add(at).write_unaligned(word) };
             }
         }
     }
 }
 
+/// Returns whether `fd` is open from the program's point of view, which excludes the library's
+/// private descriptors.
 fn is_open(fd: usize) -> bool {
-    // SAFETY: no pointers.
+    // SAFETY: `F_GETFD` takes no pointers.
     keeping_errno(|| unsafe { direct!(SYS_fcntl(fd, libc::F_GETFD)) } >= 0)
         && !is_private(fd as c_int)
 }
 
-/// The number of descriptors to examine. Linux stops at the end of the process's table, so `select(getdtablesize(), ...)` works
-/// with an ordinary set. The private descriptors must not count for that.
+/// Returns how many bits of the program's sets may be read, or `None` if `count` is negative.
+///
+/// Linux stops at the end of the process's descriptor table, so `select(getdtablesize(), ...)`
+/// works with an ordinary set. The library's private descriptors may have enlarged that table, and
+/// must not count.
 fn descriptor_limit(count: c_int) -> Option<usize> {
     let count = usize::try_from(count).ok()?;
     if count <= libc::FD_SETSIZE || is_open(count - 1) {
@@ -106,10 +121,11 @@ fn descriptor_limit(count: c_int) -> Option<usize> {
     Some(highest.map_or(libc::FD_SETSIZE, |fd| fd + 1))
 }
 
+/// Returns the size of the process's descriptor table, from `/proc`.
 fn table_size() -> Option<usize> {
     let path = c"/proc/self/status";
     let mut text = [0_u8; 512];
-    // SAFETY: the path is terminated, and the buffer has this size.
+    // SAFETY: the path is a NUL-terminated string, and the read is limited to the length of `text`.
     unsafe {
         let file = direct!(SYS_openat(libc::AT_FDCWD, path.as_ptr(), libc::O_CLOEXEC));
         direct!(SYS_read(file, text.as_mut_ptr(), text.len()));
@@ -121,8 +137,8 @@ fn table_size() -> Option<usize> {
     std::str::from_utf8(size).ok()?.parse().ok()
 }
 
-/// Leaves only the closed descriptors in the sets, and returns their number. Linux reports one as ready that was closed during
-/// the wait.
+/// Removes all open descriptors from the sets, and returns how many closed descriptors remain.
+/// Linux reports a descriptor as ready if it was closed during the wait.
 fn keep_closed(sets: &mut [u64], count: usize) -> c_int {
     let mut closed = 0;
     for set in sets.chunks_mut(count.div_ceil(BITS).max(1)) {
@@ -138,7 +154,7 @@ fn keep_closed(sets: &mut [u64], count: usize) -> c_int {
     closed
 }
 
-/// The original `pselect`.
+/// Calls the original `pselect`, whose timeout is in real time.
 fn kernel_select(
     count: usize,
     [read, write, except]: [*mut fd_set; 3],
@@ -149,15 +165,15 @@ fn kernel_select(
         return fail(libc::ENOSYS);
     };
     let timeout = pointer(timeout.as_ref());
-    // SAFETY: callers pass sets of this size.
+    // SAFETY: the callers in this file pass sets with `count` bits, and null or a valid mask.
     unsafe { pselect(count as c_int, read, write, except, timeout, mask) }
 }
 
-/// Waits for at most `timeout` nanoseconds.
+/// Implements `pselect` with a timeout in virtual nanoseconds.
 ///
 /// # Safety
 ///
-/// As for `pselect`.
+/// The arguments must be valid for `pselect`.
 unsafe fn select_for(
     clock: Clock,
     count: usize,
@@ -169,14 +185,15 @@ unsafe fn select_for(
         sets,
         words: count.div_ceil(BITS),
     };
-    // SAFETY: by the contract.
+    // SAFETY: the caller passes null or a valid signal mask.
     let wait = unsafe { poll_wait(clock, "select", timeout, mask) };
     let mut has_waited = false;
     let attempt = || {
-        // SAFETY: the caller's own sets; the copy has this size.
+        // SAFETY: the caller passes valid sets, and `copy` has `sets.words` words for each of them.
         let ready = scratch::with_words(3 * sets.words, |copy| unsafe {
             let copies = sets.copy_to(copy, sets.words);
             let mut ready = kernel_select(count, copies, Some(timespec_of(0)), mask);
+            // `EBADF` on a later attempt means that a descriptor was closed during the wait.
             if std::mem::replace(&mut has_waited, true) && ready < 0 && errno() == libc::EBADF {
                 ready = keep_closed(std::slice::from_raw_parts_mut(copy, 3 * sets.words), count);
             }
@@ -189,10 +206,12 @@ unsafe fn select_for(
         ready.unwrap_or_else(|| Some(fail(libc::ENOMEM)))
     };
     let block = |socket: c_int, timeout| {
+        // Add the simulator's socket, if there is one, to the copy of the set for reading.
         let (at, bit) = usize::try_from(socket).map_or((0, 0), |at| (at, 1_u64 << (at % BITS)));
         let highest = count.max(at + 1);
         let words = highest.div_ceil(BITS);
-        // SAFETY: as above; the socket's bit is inside of the copy.
+        // SAFETY: the caller passes valid sets. Each copy has `words` words, which cover both the
+        // sets and the socket's bit.
         let ready = scratch::with_words(3 * words, |copy| unsafe {
             let (copies, word) = (sets.copy_to(copy, words), copy.add(at / BITS));
             *word |= bit;
@@ -203,7 +222,7 @@ unsafe fn select_for(
         });
         ready.unwrap_or_else(|| fail(libc::ENOMEM))
     };
-    // SAFETY: the caller's own sets.
+    // SAFETY: the caller passes sets with `count` bits.
     let list = |each: &mut dyn FnMut(c_int, c_short)| unsafe { sets.list(count, each) };
     poll_result(wait.watching(&list).until(attempt, block))
 }
@@ -216,9 +235,10 @@ interpose! {
     ) -> c_int {
         let (clock, sets) = (Clock::regained()?, [read, write, except]);
         let count = descriptor_limit(count)?;
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program passes null or a valid `timeval`.
         let Some(limit) = (unsafe { timeout.as_ref() }) else {
-            // SAFETY: the caller's own arguments.
+            // SAFETY: the program's sets are valid for `select`, and the timeout and the mask may
+            // be null.
             return Some(unsafe { pselect(count as c_int, read, write, except, std::ptr::null(), std::ptr::null()) });
         };
         // Linux accepts more than a second's microseconds.
@@ -226,9 +246,9 @@ interpose! {
         let rest = u64::try_from(limit.tv_usec).ok()?.saturating_mul(1000);
         let limit = seconds.saturating_add(rest);
         let deadline = clock.after(limit);
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program passes sets with `count` bits, as select(2) requires.
         let ready = unsafe { select_for(clock, count, sets, limit, std::ptr::null()) };
-        // SAFETY: as above.
+        // SAFETY: `timeout` is not null, and Linux's `select` also writes the remaining time there.
         unsafe { timeout.write(timeval_of(clock.until(deadline))) };
         Some(ready)
     }
@@ -240,7 +260,7 @@ interpose! {
         let clock = Clock::regained()?;
         let count = descriptor_limit(count)?;
         let sets = [read, write, except];
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for `pselect`, and `count` has not grown.
         Some(unsafe {
             match clock.timeout_at(timeout) {
                 Some(timeout) => select_for(clock, count, sets, timeout, mask),

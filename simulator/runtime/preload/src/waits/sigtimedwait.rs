@@ -1,6 +1,7 @@
-//! `sigtimedwait`.
+//! Interposes `sigtimedwait`, so that its timeout runs in virtual time.
 //!
-//! The thread waits for a signalfd of the same signals and for the simulation's socket, then takes the signal.
+//! The thread polls a signalfd for the same signals together with the simulator's socket, and then
+//! takes the signal without blocking.
 
 use std::ffi::c_void;
 
@@ -8,9 +9,9 @@ use libc::{c_int, siginfo_t, sigset_t, timespec};
 
 use crate::scheduling::poller::signalfd;
 use crate::scheduling::wait::readable;
-use crate::support::fd;
 use crate::support::cleanup::with_cleanup;
 use crate::support::errno::{errno, fail};
+use crate::support::fd;
 use crate::support::interpose::interpose;
 use crate::time::clock::{Clock, timespec_of};
 use crate::timers::overruns;
@@ -21,16 +22,18 @@ interpose! {
 
     fn sigtimedwait(set: *const sigset_t, info: *mut siginfo_t, timeout: *const timespec) -> c_int {
         let (clock, original) = (Clock::regained()?, sigtimedwait::original()?);
-        // SAFETY: the caller's own arguments, but for the time.
+        // SAFETY: `set` and `info` are the program's arguments for `sigtimedwait`, and `timeout` is
+        // null or a local value.
         let take = |timeout: *const timespec| unsafe { overruns::fill_in(original(set, info, timeout), info) };
         if timeout.is_null() {
             return Some(crate::waits::unannounced::call(|| take(timeout)));
         }
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program passes a valid `timespec`, and the mask is null.
         let wait = unsafe { poll_wait(clock, "sigtimedwait", clock.timeout_at(timeout)?, std::ptr::null()) };
         let attempt = || Some(take(&timespec_of(0))).filter(|signal| *signal >= 0 || errno() != libc::EAGAIN);
         let block = |socket, timeout| {
-            // SAFETY: the caller's own set, which was just accepted.
+            // SAFETY: `set` is the program's signal set, which the kernel has just accepted in the
+            // attempt.
             let pending = signalfd::original().map_or(-1, |open| unsafe { open(-1, set, libc::SFD_CLOEXEC) });
             with_cleanup(close, pending as usize as *mut c_void, || wait.poll(readable(pending), socket, timeout))
         };
@@ -39,6 +42,7 @@ interpose! {
     }
 }
 
+/// Closes the signalfd of a wait. This is a cleanup handler, whose argument is the descriptor.
 extern "C-unwind" fn close(descriptor: *mut c_void) {
     fd::close(descriptor as usize as c_int);
 }

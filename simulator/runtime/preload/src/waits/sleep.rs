@@ -1,4 +1,4 @@
-//! `sleep`, `nanosleep` and their variants.
+//! Interposes `sleep`, `nanosleep` and their variants, so that they sleep in virtual time.
 
 use libc::{c_int, c_uint, clockid_t, timespec, useconds_t};
 use quorate_preload_protocol::waits::WaitKind;
@@ -9,11 +9,13 @@ use crate::support::interpose::interpose;
 use crate::time::busy_wait;
 use crate::time::clock::{Clock, Epoch, nanoseconds_at, timespec_of};
 
-/// Sleeps until a deadline, or a signal: returns 0 or `EINTR`.
+/// Sleeps until a virtual deadline and returns 0, or returns `EINTR` after a signal handler.
 pub(crate) fn sleep_until(clock: Clock, deadline: u64) -> c_int {
     sleep_in(Wait::new(clock, WaitKind::Parked, "sleep", deadline))
 }
 
+/// Sleeps until the deadline of `wait`. A deadline that has already passed counts as possible busy
+/// waiting.
 fn sleep_in(wait: Wait<'_>) -> c_int {
     if wait.clock.now() >= wait.deadline {
         busy_wait::count(wait.clock);
@@ -21,12 +23,14 @@ fn sleep_in(wait: Wait<'_>) -> c_int {
     wait.sleep()
 }
 
-/// Sleeps for a relative time. Returns an error code and, with `EINTR`, writes the remaining time.
+/// Sleeps for `time` virtual nanoseconds, and returns 0 or `EINTR`. With `EINTR`, writes the
+/// remaining time to `rest` unless that is null.
 fn sleep_for(clock: Clock, time: u64, rest: *mut timespec) -> c_int {
     let deadline = clock.after(time);
     let error = sleep_until(clock, deadline);
     if error != 0 && !rest.is_null() {
-        // SAFETY: the caller's own argument, not null.
+        // SAFETY: `rest` is not null, and the callers pass a local variable or the program's
+        // writable `timespec`.
         unsafe { rest.write(clock.until(deadline)) };
     }
     error
@@ -48,7 +52,7 @@ interpose! {
 
     fn nanosleep(time: *const timespec, rest: *mut timespec) -> c_int {
         let clock = Clock::regained()?;
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program passes null or a valid `timespec`.
         Some(result_of(sleep_for(clock, unsafe { nanoseconds_at(time) }?, rest)))
     }
 }
@@ -58,7 +62,7 @@ interpose! {
 
     fn clock_nanosleep(id: clockid_t, flags: c_int, time: *const timespec, rest: *mut timespec) -> c_int {
         let (clock, epoch) = (Clock::regained()?, Epoch::of(id)?);
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program passes null or a valid `timespec`.
         let time = unsafe { nanoseconds_at(time) }?;
         if flags & libc::TIMER_ABSTIME == 0 {
             return Some(sleep_for(clock, time, rest));
@@ -72,7 +76,7 @@ interpose! {
 
     fn thrd_sleep(time: *const timespec, rest: *mut timespec) -> c_int {
         let clock = Clock::regained()?;
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program passes null or a valid `timespec`.
         let error = sleep_for(clock, unsafe { nanoseconds_at(time) }?, rest);
         Some(if error == 0 { 0 } else { -1 })
     }

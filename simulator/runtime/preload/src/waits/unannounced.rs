@@ -1,6 +1,10 @@
-//! Functions that block in the kernel without a timeout, and whose result does not depend on when the thread continues.
+//! Interposes the functions that may block in the kernel without a timeout, such as `waitpid`,
+//! `flock` and `pthread_join`.
 //!
-//! In turns, the simulation finds such a thread blocked, and the thread asks for a turn when the kernel has woken it.
+//! The result of these functions does not depend on when the thread continues, so they need not
+//! announce their wait. With a seeded schedule, the simulator sees in `/proc` that the thread is
+//! blocked. When the kernel wakes the thread, the thread asks for a turn before it returns to the
+//! program.
 
 use std::ffi::c_void;
 
@@ -16,7 +20,8 @@ use crate::support::errno::fail;
 use crate::support::interpose::interpose;
 use crate::time::{busy_wait, cpu_time};
 
-/// Calls a function that may block.
+/// Calls a function that may block in the kernel. With a seeded schedule, waits for the thread's
+/// turn both before and after the call.
 pub(crate) fn call<R>(function: impl FnOnce() -> R) -> R {
     turns::regain();
     let result = function();
@@ -24,18 +29,21 @@ pub(crate) fn call<R>(function: impl FnOnce() -> R) -> R {
     result
 }
 
-/// Whether this library has to see the waits for children.
+/// Returns whether this library must see the program's waits for children: to keep the turns, or to
+/// report the crash of a child.
 fn is_watched() -> bool {
     turns::are_enabled() || FIRST_PROCESS.get().is_some()
 }
 
+/// Interposes functions that only need to be wrapped in [`call`] with a seeded schedule.
 macro_rules! interpose_unannounced {
     ($($name:ident($($argument:ident: $type:ty),*) -> $result:ty;)*) => {
         interpose! {
             missing 0;
             $(fn $name($($argument: $type),*) -> $result {
                 let original = turns::clock().and($name::original())?;
-                // SAFETY: the caller's own arguments.
+                // SAFETY: the program's arguments are valid for the original, and are passed on
+                // unchanged.
                 Some(call(|| unsafe { original($($argument),*) }))
             })*
         }
@@ -66,7 +74,7 @@ interpose! {
 
     fn fgets(line: *mut c_char, size: c_int, stream: *mut FILE) -> *mut c_char {
         let original = turns::clock().and(fgets::original())?;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for `fgets`, and are passed on unchanged.
         Some(call(|| unsafe { original(line, size, stream) }))
     }
 }
@@ -78,33 +86,34 @@ interpose! {
         let original = wait4::original()?;
         let mut own = 0;
         let status = if status.is_null() { &raw mut own } else { status };
-        // SAFETY: the caller's own arguments, or a local variable.
+        // SAFETY: `status` is the program's pointer or points to `own`, and the other arguments are
+        // the program's.
         let child = call(|| unsafe { original(process, status, options, usage) });
         match (child, turns::clock()) {
             (0, Some(clock)) => busy_wait::count(clock),
-            // SAFETY: the caller's own argument.
+            // SAFETY: the program passes null or a writable `rusage`.
             (1.., Some(_)) => cpu_time::add_child(unsafe { usage.as_mut() }),
             _ => {}
         }
         if child > 0 {
-            // SAFETY: the kernel has written the status.
+            // SAFETY: `status` is not null, and the kernel has just written to it.
             crashes::of_child(child, unsafe { *status });
         }
         Some(child)
     }
 
     fn wait3(status: *mut c_int, options: c_int, usage: *mut rusage) -> pid_t {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's pointers are null or writable, which is all that `wait4` requires.
         is_watched().then(|| unsafe { wait4(-1, status, options, usage) })
     }
 
     fn waitpid(process: pid_t, status: *mut c_int, options: c_int) -> pid_t {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's pointers are null or writable, which is all that `wait4` requires.
         is_watched().then(|| unsafe { wait4(process, status, options, std::ptr::null_mut()) })
     }
 
     fn wait(status: *mut c_int) -> pid_t {
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program's pointers are null or writable, which is all that `wait4` requires.
         is_watched().then(|| unsafe { wait4(-1, status, 0, std::ptr::null_mut()) })
     }
 }
