@@ -1,10 +1,15 @@
-//! Tells the simulation what programs do to files while power cuts lose writes, and lets calls fail while the disk does.
+//! Reports a program's writes and syncs to the simulator, and asks it which calls must fail.
+//!
+//! The files of a node are ordinary files, so the simulator does not see what programs do to them.
+//! It needs to know that in two cases: while power cuts lose unsynced writes, and while the node's
+//! disk is failing. At all other times [`Disk::current`] returns `None`, and the calls go to the C
+//! library unchanged.
 
 use std::sync::atomic::Ordering::Acquire;
 
 use libc::{c_char, c_int};
 use quorate_preload_protocol::disks::{
-    self, DiskAction, Change, FileId, HiddenSyncs, DiskRequest, SMALL_FILE, UNAFFECTED, FileUse,
+    self, Change, DiskAction, DiskRequest, FileId, FileUse, HiddenSyncs, SMALL_FILE, UNAFFECTED,
 };
 use quorate_preload_protocol::waits::WaitKind;
 
@@ -12,25 +17,28 @@ use crate::processes::environment;
 use crate::scheduling::connection::{self, Connection};
 use crate::scheduling::turns;
 use crate::scheduling::wait::Wait;
-use crate::support::fd::{close, status};
 use crate::support::errno::{errno, keeping_errno, set_errno};
+use crate::support::fd::{close, status};
 use crate::support::kernel::direct;
 use crate::time::clock::Clock;
 use crate::timers::timer_requests::{atomically, exchange};
 
-/// The node's disk, while the simulation has to know of calls. Its functions keep `errno`.
+/// The node's simulated disk. A value exists only while power cuts lose writes or the disk is
+/// failing. All methods leave `errno` unchanged.
 #[derive(Clone, Copy)]
 pub(crate) struct Disk(Clock);
 
-/// What a failing disk does to a call.
+/// How a failing disk answers a call: with an error, or with a short write.
 pub(crate) struct Refusal {
-    /// The `errno`.
+    /// The `errno` with which the call fails if `part` is 0.
     pub(crate) error: c_int,
-    /// If it is not 0, the call writes that many bytes, and succeeds.
+    /// The number of bytes that the call writes successfully, or 0 if the call fails.
     pub(crate) part: usize,
 }
 
 impl Disk {
+    /// Returns the node's disk if the simulator has to know of calls on files. With a seeded
+    /// schedule, this then waits for the thread's turn.
     pub(crate) fn current() -> Option<Self> {
         let disk = Self(Clock::current()?);
         if disk.0.has_ended() || !(disk.loses_writes() || disk.error().is_some()) {
@@ -40,22 +48,26 @@ impl Disk {
         Some(disk)
     }
 
+    /// Returns whether a power cut would lose the writes that have not been synced.
     pub(crate) fn loses_writes(self) -> bool {
         self.0.sync_time() != 0
     }
 
+    /// Returns the `errno` of the disk if it is failing at present.
     fn error(self) -> Option<c_int> {
         let machine = self.0.machine()?;
         (self.0.now() < machine.error_end.load(Acquire)).then(|| machine.error.load(Acquire))
     }
 
-    /// What happens to the call that an action asks about; `None` if it is made as it is.
+    /// Asks the simulator whether the failing disk refuses the call that `action` describes.
+    /// Returns `None` if the call may proceed.
     pub(crate) fn refusal(self, action: DiskAction) -> Option<Refusal> {
         let error = self.error()?;
         let part = self.ask(action).filter(|part| *part != UNAFFECTED)? as usize;
         Some(Refusal { error, part })
     }
 
+    /// Sends an action to the simulator on a new connection, and waits for the reply.
     fn ask(self, action: DiskAction) -> Option<u64> {
         atomically(|| {
             let socket = connection::open(self.0)?;
@@ -65,14 +77,17 @@ impl Disk {
         })
     }
 
-    /// Reports an action, if power cuts lose writes.
+    /// Reports an action to the simulator without waiting for a reply, if power cuts lose writes.
     pub(crate) fn tell(self, action: DiskAction) {
         if self.loses_writes() {
-            keeping_errno(|| Connection::own(self.0).inspect(|own| own.send_bytes(&encode(action))));
+            keeping_errno(|| {
+                Connection::own(self.0).inspect(|own| own.send_bytes(&encode(action)))
+            });
         }
     }
 
-    /// Reports a sync, and waits for its end, which is the argument of `action`.
+    /// Reports a sync, and sleeps for the virtual time that a sync takes. `action` builds the
+    /// report, given the time at which the sync ends.
     pub(crate) fn sync(self, call: &'static str, action: impl FnOnce(u64) -> DiskAction) {
         let end = self.0.after(self.0.sync_time());
         let reason = errno();
@@ -83,12 +98,14 @@ impl Disk {
     }
 }
 
+/// Returns the message that reports an action on this process's node.
 fn encode(action: DiskAction) -> [u8; disks::LEN] {
     let node = environment::node();
     DiskRequest { node, action }.to_bytes()
 }
 
-/// A file or a directory before a call, while the simulation has to know of calls. Its functions keep `errno`.
+/// A regular file or a directory as it was before a call, while the simulator tracks the node's
+/// disk. All methods leave `errno` unchanged.
 #[derive(Clone, Copy)]
 pub(crate) struct StoredFile {
     pub(crate) disk: Disk,
@@ -97,6 +114,8 @@ pub(crate) struct StoredFile {
 }
 
 impl StoredFile {
+    /// Looks up the file behind a descriptor. Returns `None` if the simulator does not track the
+    /// disk, or if the file is neither regular nor a directory.
     pub(crate) fn of(fd: c_int) -> Option<Self> {
         let disk = Disk::current()?;
         let status = keeping_errno(|| status(fd));
@@ -108,9 +127,10 @@ impl StoredFile {
         })
     }
 
+    /// Looks up a file like [`Self::of`], by a path relative to `directory`.
     pub(crate) fn at(directory: c_int, path: *const c_char) -> Option<Self> {
         Disk::current()?;
-        // SAFETY: the kernel checks the path.
+        // SAFETY: only the kernel reads `path`, and it rejects an invalid pointer.
         let fd = keeping_errno(|| unsafe {
             direct!(SYS_openat(directory, path, libc::O_PATH | libc::O_CLOEXEC))
         });
@@ -119,32 +139,40 @@ impl StoredFile {
         file
     }
 
-    /// The `errno` of a call, if the disk lets it fail.
+    /// Returns the `errno` with which the failing disk refuses this use of the file, or `None` if
+    /// the call may proceed.
     pub(crate) fn error_of(self, usage: FileUse) -> Option<c_int> {
-        Some(self.disk.refusal(DiskAction::WillUse(self.id, usage))?.error)
+        let action = DiskAction::WillUse(self.id, usage);
+        Some(self.disk.refusal(action)?.error)
     }
 
-    /// Lets the simulation save what a call is about to [replace](DiskAction::WillReplace).
+    /// Lets the simulator save the bytes `start..end` of the file before a call
+    /// [replaces](DiskAction::WillReplace) them.
     pub(crate) fn before_change(self, start: u64, end: u64) {
         let file = self.id;
         if self.len == 0 {
-            // The C library may have created it unseen, as in `mkstemp`.
+            // The C library may have created the file without this library's knowledge, as in
+            // `mkstemp`.
             self.disk.tell(DiskAction::FindsEmpty(file));
         } else if self.len > SMALL_FILE && start < self.len && self.disk.loses_writes() {
             self.disk.ask(DiskAction::WillReplace { file, start, end });
         }
     }
 
+    /// Tells the simulator how a call has changed the file.
     pub(crate) fn report(self, change: Change) {
         self.disk.tell(DiskAction::Changed(self.id, change));
     }
 
+    /// Tells the simulator that the file may get synced in a way that this library cannot see.
     pub(crate) fn hide_syncs(self, syncs: HiddenSyncs) {
         self.disk.tell(DiskAction::HidesSyncs(self.id, syncs));
     }
 
+    /// Reports a sync of the file, and sleeps for the virtual time that a sync takes.
     pub(crate) fn sync(self, call: &'static str) {
         let file = self.id;
-        self.disk.sync(call, |until| DiskAction::Syncs { file, until });
+        let action = |until| DiskAction::Syncs { file, until };
+        self.disk.sync(call, action);
     }
 }

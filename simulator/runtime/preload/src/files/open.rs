@@ -1,30 +1,35 @@
-//! `open` and `fopen`, for the node's disk, and for the files whose data this library changes: `/proc/uptime`, `/proc/loadavg` and devices of random numbers.
+//! Interposes `open`, `fopen` and their variants.
+//!
+//! These functions report the files that they create or truncate to the simulator, and refuse the
+//! files that would reset the machine. They also replace the content of `/proc/uptime` and
+//! `/proc/loadavg` by simulated values, and recognize streams of `/dev/random` and `/dev/urandom`.
 
 use std::ffi::CStr;
 use std::io::Write as _;
 
 use libc::{FILE, c_char, c_int, mode_t};
-use quorate_preload_protocol::disks::{DiskAction, Change, HiddenSyncs};
+use quorate_preload_protocol::disks::{Change, DiskAction, HiddenSyncs};
 
 use crate::files::disk::StoredFile;
 use crate::limits::host_guard::refuse_opening;
 use crate::randomness::random;
 use crate::scheduling::turns;
-use crate::support::fd::close;
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{fail, keeping_errno};
+use crate::support::fd::close;
 use crate::support::interpose::interpose;
 use crate::time::clock::Epoch;
 use crate::time::clock_gettime;
 
-/// Lets the simulation save a file that a call is about to empty.
+/// Lets the simulator save the content of a file that an open with `O_TRUNC` is about to empty.
 pub(crate) fn before_opening(directory: c_int, path: *const c_char, flags: c_int) {
     if flags & libc::O_TRUNC != 0 {
         StoredFile::at(directory, path).inspect(|file| file.before_change(0, u64::MAX));
     }
 }
 
-/// Reports a file that a call may have created or emptied, or whose writes sync. Returns the descriptor.
+/// Tells the simulator if an open may have created or emptied the file, or if the file's writes
+/// will sync themselves. Returns `fd`.
 pub(crate) fn after_opening(fd: c_int, flags: c_int) -> c_int {
     let is_of_interest = flags & (libc::O_CREAT | libc::O_TRUNC | libc::O_DSYNC) != 0;
     if let Some(file) = is_of_interest.then(|| StoredFile::of(fd)).flatten() {
@@ -40,15 +45,16 @@ pub(crate) fn after_opening(fd: c_int, flags: c_int) -> c_int {
     fd
 }
 
-/// Replaces a new descriptor of such a file in `/proc` by one with the text of this moment. Returns the descriptor.
+/// If `path` is `/proc/uptime` or `/proc/loadavg`, makes the newly opened `fd` refer to a file with
+/// the simulated values of this moment. Returns `fd`.
 ///
 /// # Safety
 ///
-/// `path` is a string if the descriptor is valid.
+/// `path` must be a NUL-terminated string if `fd` is not negative.
 unsafe fn replace_proc_file(path: *const c_char, fd: c_int) -> c_int {
-    // Opening a FIFO blocks.
+    // Opening a FIFO blocks, so the thread may have lost its turn.
     turns::resume();
-    // SAFETY: by the contract.
+    // SAFETY: `fd` is not negative, so the caller guarantees that `path` is a string.
     let write = match (fd >= 0).then(|| unsafe { CStr::from_ptr(path) }.to_bytes()) {
         Some(b"/proc/uptime") => write_uptime,
         Some(b"/proc/loadavg") => write_load,
@@ -59,14 +65,16 @@ unsafe fn replace_proc_file(path: *const c_char, fd: c_int) -> c_int {
     fd
 }
 
+/// A buffer on the stack for the simulated content of a file in `/proc`.
 type ProcText = std::io::Cursor<[u8; 128]>;
 
+/// Writes the content of `/proc/uptime` with the virtual uptime. `fd` is the real file.
 fn write_uptime(fd: c_int, text: &mut ProcText) -> Option<()> {
     let now = clock_gettime::read(Epoch::Boot)?;
     let mut actual = [0_u8; 64];
-    // SAFETY: a local variable of this size.
+    // SAFETY: the read is limited to the length of the local array `actual`.
     let size = unsafe { libc::pread(fd, actual.as_mut_ptr().cast(), actual.len(), 0) };
-    // The second number is the idle time of the CPUs.
+    // The second number is the idle time of the CPUs, which stays real.
     let idle = actual
         .get(..usize::try_from(size).ok()?)?
         .rsplit(|byte| *byte == b' ')
@@ -75,17 +83,21 @@ fn write_uptime(fd: c_int, text: &mut ProcText) -> Option<()> {
     text.write_all(idle).ok()
 }
 
+/// Writes the content of `/proc/loadavg` with the simulated load. Returns `None` without a seeded
+/// schedule.
 fn write_load(_: c_int, text: &mut ProcText) -> Option<()> {
     let load = turns::clock()?.load();
     (0..3)
         .try_for_each(|_| write!(text, "{}.{:02} ", load / 100, load % 100))
         .ok()?;
-    // The numbers of threads, and the last process id.
+    // The remaining fields are the numbers of running and of all threads, and the last process id.
     text.write_all(b"1/1 1\n").ok()
 }
 
+/// Makes `fd` refer to a new file in memory that contains `text`, and keeps its close-on-exec flag.
 fn replace(fd: c_int, text: &ProcText) {
-    // SAFETY: the name is terminated, and the text has this size.
+    // SAFETY: the name is a NUL-terminated string, and `size` is the length of the text within its
+    // buffer.
     unsafe {
         let file = libc::memfd_create(c"proc".as_ptr(), libc::MFD_CLOEXEC);
         let size = text.position() as usize;
@@ -101,7 +113,8 @@ fn replace(fd: c_int, text: &ProcText) {
     }
 }
 
-/// A variadic function expects `mode` where it is declared here, and does not use it if the program has passed none.
+/// Interposes `open` and its variants. `mode` is variadic in the originals, but arrives in the same
+/// place as a declared argument, and is ignored if the program has passed none.
 macro_rules! interpose_opens {
     ($($name:ident($($dir:ident)?; $($mode:ident)?))*) => {
         interpose! {
@@ -112,7 +125,8 @@ macro_rules! interpose_opens {
                     return Some(refused);
                 }
                 before_opening(directory, path, flags);
-                // SAFETY: the caller's own arguments.
+                // SAFETY: the program's arguments are valid for the original, so `path` is a string
+                // if the call succeeds.
                 let fd = unsafe { replace_proc_file(path, $name::original()?($($dir,)? path, flags $(, $mode)?)) };
                 Some(after_opening(fd, flags))
             })*
@@ -125,24 +139,27 @@ interpose_opens! {
     __open_2(;) __open64_2(;) __openat_2(dir;) __openat64_2(dir;)
 }
 
-/// Each has a second name for large files. Both are equal on 64-bit CPUs.
+/// Interposes `creat`, `mkostemp` and `mkostemps`. Each function has a second name for large files,
+/// which is the same function on 64-bit CPUs.
 macro_rules! interpose_creations {
     ($($creat:ident $mkostemp:ident $mkostemps:ident;)*) => {$(
         interpose! {
             missing fail(libc::ENOSYS);
 
             fn $creat(path: *const c_char, mode: mode_t) -> c_int {
-                // SAFETY: the caller's own arguments.
+                // SAFETY: the program passes a path that is valid for `creat`, and so for `open`.
                 Some(unsafe { open(path, libc::O_CREAT | libc::O_WRONLY | libc::O_TRUNC, mode) })
             }
 
             fn $mkostemp(pattern: *mut c_char, flags: c_int) -> c_int {
-                // SAFETY: the caller's own arguments.
+                // SAFETY: the program's arguments are valid for `mkostemp`, and are passed on
+                // unchanged.
                 Some(after_opening(unsafe { $mkostemp::original()?(pattern, flags) }, flags))
             }
 
             fn $mkostemps(pattern: *mut c_char, suffix: c_int, flags: c_int) -> c_int {
-                // SAFETY: the caller's own arguments.
+                // SAFETY: the program's arguments are valid for `mkostemps`, and are passed on
+                // unchanged.
                 Some(after_opening(unsafe { $mkostemps::original()?(pattern, suffix, flags) }, flags))
             }
         }
@@ -169,7 +186,8 @@ interpose! {
         if refuse_opening(libc::AT_FDCWD, path, 0).is_some() {
             return Some(std::ptr::null_mut());
         }
-        // SAFETY: the caller's own arguments, and the stream that they have opened.
+        // SAFETY: the program passes two strings, as fopen(3) requires, and `fileno` gets only a
+        // stream that was just opened.
         unsafe {
             let flags = match *mode as u8 {
                 b'w' => libc::O_TRUNC,
@@ -187,7 +205,8 @@ interpose! {
     }
 
     fn fopen64(path: *const c_char, mode: *const c_char) -> *mut FILE {
-        // SAFETY: the caller's own arguments; the functions are equal on 64-bit CPUs.
+        // SAFETY: the program's arguments are valid for `fopen64`, and are passed on unchanged. On
+        // 64-bit CPUs that is the same function as `fopen`.
         Some(unsafe { fopen(path, mode) })
     }
 }

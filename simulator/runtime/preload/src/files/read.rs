@@ -1,4 +1,8 @@
-//! `read` and `readv`, for the descriptors whose data or timeout this library changes, and in turns.
+//! Interposes `read` and `readv`.
+//!
+//! With a seeded schedule, a read must not take data outside its thread's turn, so the thread first
+//! waits until its descriptor is readable. These functions also apply a socket's timeout in virtual
+//! time, and adjust the data from timerfds, signalfds and `/dev/urandom`.
 
 use libc::{c_int, c_void, iovec, size_t, ssize_t};
 use quorate_preload_protocol::NEVER;
@@ -7,23 +11,25 @@ use quorate_preload_protocol::waits::WaitKind;
 use crate::randomness::random;
 use crate::scheduling::turns;
 use crate::scheduling::wait::{Wait, kernel_poll, readable};
-use crate::support::fd::status;
 use crate::sockets::socket_timeouts::{Direction, option, transfer_parts};
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, fail, set_errno};
+use crate::support::fd::status;
 use crate::support::interpose::interpose;
 use crate::time::busy_wait;
 use crate::time::clock::timespec_of;
 use crate::timers::{overruns, timerfd};
 use crate::waits::unannounced;
 
-/// `/dev/fuse`. If the threads of a daemon waited for it in the kernel, they would take requests out of turn.
+/// The device number of `/dev/fuse`. If the threads of a FUSE daemon waited for this device in the
+/// kernel, they would take requests out of turn.
 const FUSE: libc::dev_t = libc::makedev(10, 229);
 
-/// In turns, waits until a descriptor is readable, and then makes the call by `original`. `None` if there is no need to wait.
+/// With a seeded schedule, waits until `fd` is readable, and then calls `original`. Returns `None`
+/// if there is no need to wait here, so that the caller makes the call itself.
 ///
-/// `attempt` makes the call without blocking. A descriptor that does not poll as readable may have a result nevertheless, as a
-/// FIFO without a writer does.
+/// `attempt` makes the call without blocking, and is tried before the wait. A descriptor that does
+/// not poll as readable may still have a result, as a FIFO without a writer does.
 pub(crate) fn await_input(
     call: &'static str,
     fd: c_int,
@@ -34,14 +40,15 @@ pub(crate) fn await_input(
     let file = status(fd);
     let is_device = file.st_mode & libc::S_IFMT == libc::S_IFCHR;
     if is_device && file.st_rdev == FUSE {
-        // The last reply has woken a client, whose next request may or may not have arrived until this turn is over.
+        // The daemon's last reply has woken a client. Until this turn is over, it is a matter of
+        // chance whether the client's next request has arrived.
         turns::ask(WaitKind::Turn, call);
     }
     let is_readable = |fd| kernel_poll(&mut [readable(fd)], Some(timespec_of(0)), None) != 0;
     if is_readable(fd) {
         return None;
     }
-    // SAFETY: no pointers.
+    // SAFETY: `F_GETFL` takes no pointers.
     if unsafe { libc::fcntl(fd, libc::F_GETFL) } & libc::O_NONBLOCK != 0 {
         busy_wait::count(clock);
         return None;
@@ -60,9 +67,11 @@ pub(crate) fn await_input(
     })
 }
 
-/// Reads by `original`, in turns only when there is something to read.
+/// Reads by calling `original`. With a seeded schedule, first waits until there is something to
+/// read.
 fn read_by(fd: c_int, original: impl Fn(c_int) -> ssize_t) -> ssize_t {
-    // SAFETY: no pointers. No other thread runs, which could notice the flag.
+    // SAFETY: `F_GETFL` and `F_SETFL` take no pointers. No other thread runs during this turn, so
+    // none can notice the temporary flag.
     let attempt = || unsafe {
         let flags = libc::fcntl(fd, libc::F_GETFL);
         libc::fcntl(fd, libc::F_SETFL, flags | libc::O_NONBLOCK);
@@ -75,21 +84,22 @@ fn read_by(fd: c_int, original: impl Fn(c_int) -> ssize_t) -> ssize_t {
         .unwrap_or_else(|| unannounced::call(|| original(fd)))
 }
 
-/// Changes the bytes that a call has read into a buffer, and returns its result.
+/// Adjusts the bytes that a read has put into `buffer`, if they came from a timerfd, a signalfd or
+/// a device of random numbers. Takes and returns the result of the read.
 ///
 /// # Safety
 ///
-/// The buffer is valid.
+/// `buffer` must describe writable memory.
 unsafe fn after_read(fd: c_int, buffer: iovec, result: ssize_t) -> ssize_t {
     let Ok(size @ 1..) = usize::try_from(result).map(|size| size.min(buffer.iov_len)) else {
         return result;
     };
-    // SAFETY: the buffer has at least this size.
+    // SAFETY: `size` is at most `buffer.iov_len`, and the caller guarantees that many bytes.
     unsafe {
         if size == size_of::<u64>() && !timerfd::after_read(fd, buffer.iov_base) {
             return fail(libc::ECANCELED) as ssize_t;
         }
-        // A device of random numbers fills the buffer.
+        // A device of random numbers always fills the buffer, so other reads need no check.
         if size == buffer.iov_len {
             random::after_read(fd, buffer.iov_base, size);
         }
@@ -103,23 +113,24 @@ interpose! {
 
     fn read(fd: c_int, buffer: *mut c_void, size: size_t) -> ssize_t {
         let (original, part) = (read::original()?, iovec { iov_base: buffer, iov_len: size });
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program passes a writable buffer of `size` bytes, as read(2) requires.
         unsafe {
             let timed = (size > 0).then(|| transfer_parts(Direction::Receive, fd, &part, 1)).flatten();
             Some(timed.unwrap_or_else(|| after_read(fd, part, read_by(fd, |fd| original(fd, buffer, size)))))
         }
     }
 
-    /// `read` in programs compiled with `_FORTIFY_SOURCE`.
+    /// Replaces `read` in programs that are compiled with `_FORTIFY_SOURCE`.
     ///
     fn __read_chk(fd: c_int, buffer: *mut c_void, size: size_t, capacity: size_t) -> ssize_t {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for `read`, and are passed on unchanged.
         (size <= capacity).then(|| unsafe { read(fd, buffer, size) })
     }
 
     fn readv(fd: c_int, parts: *const iovec, count: c_int) -> ssize_t {
         let original = readv::original()?;
-        // SAFETY: the caller's own arguments; there is a first part if bytes were read.
+        // SAFETY: the program passes `count` valid parts, as readv(2) requires. There is a first
+        // part if any bytes were read.
         unsafe {
             transfer_parts(Direction::Receive, fd, parts, count).or_else(|| match read_by(fd, |fd| original(fd, parts, count)) {
                 result @ 1.. => Some(after_read(fd, *parts, result)),

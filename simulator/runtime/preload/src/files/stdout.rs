@@ -1,10 +1,11 @@
 //! Makes a program's standard output line-buffered.
 //!
 //! The C library buffers output to a pipe or a file until a block is full. The lines would get a
-//! later virtual time, and a program that is killed would lose its last words.
+//! later virtual time, and a program that is killed would lose its last lines.
 //!
-//! This applies only to the output with which Quorate has started the program, in all processes
-//! that inherit it. The program's own pipes and files are buffered as on a real machine.
+//! The change applies only to the output with which Quorate has started the program, in all
+//! processes that inherit that output. The program's own pipes and files are buffered as on a real
+//! machine.
 
 use std::ffi::CStr;
 
@@ -32,13 +33,15 @@ extern "C" fn buffer_lines() {
     }
 }
 
-/// Python has buffers of its own, which only a variable turns off.
+/// Turns Python's own buffering of its output off or on, through `PYTHONUNBUFFERED`. Does nothing
+/// unless Quorate has set that variable.
 fn tell_python(is_unbuffered: bool) {
     const NAME: &CStr = c"PYTHONUNBUFFERED";
     let present = variable(NAME).and_then(|value| value.to_str().ok());
     if present.is_some_and(|value| PYTHON_UNBUFFERED.contains(&value)) {
         let new = PYTHON_UNBUFFERED[usize::from(is_unbuffered)];
-        // SAFETY: the initial environment is writable, and the value keeps its length.
+        // SAFETY: the variable exists, the initial environment is writable, and the new value has
+        // the length of the old value.
         unsafe { libc::getenv(NAME.as_ptr()).copy_from(new.as_ptr().cast(), new.len()) };
     }
 }

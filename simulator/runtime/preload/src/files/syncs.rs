@@ -1,13 +1,19 @@
-//! `fsync` and the other functions that make writes last through a power cut.
+//! Interposes `fsync` and the other functions that make writes survive a power cut.
+//!
+//! Each sync is reported to the simulator, takes virtual time, and may fail while the node's disk
+//! is failing. If a sync happens in the background, the library cannot see when it ends, and
+//! reports the file as having hidden syncs.
 
 use libc::{FILE, aiocb, c_char, c_int, c_void, size_t};
-use quorate_preload_protocol::disks::{DiskAction, HiddenSyncs, FileUse};
+use quorate_preload_protocol::disks::{DiskAction, FileUse, HiddenSyncs};
 
 use crate::files::disk::{Disk, StoredFile};
 use crate::files::open::after_opening;
 use crate::support::errno::{fail, keeping_errno};
 use crate::support::interpose::interpose;
 
+/// Syncs a file by calling `original`, unless the failing disk refuses that, and reports the sync.
+/// Returns `None` if the simulator does not track the file.
 fn sync_file(call: &'static str, fd: c_int, original: impl FnOnce() -> c_int) -> Option<c_int> {
     let file = StoredFile::of(fd)?;
     let result = file.error_of(FileUse::Sync).map_or_else(original, fail);
@@ -19,34 +25,36 @@ fn sync_file(call: &'static str, fd: c_int, original: impl FnOnce() -> c_int) ->
     Some(result)
 }
 
-/// Spares a file that is going to be synced in the background. Returns `None`, so that the original is called.
+/// Tells the simulator that the file will be synced in the background, so that a power cut spares
+/// the file. Returns `None`, so that the original function is called.
 fn hide_syncs<R>(fd: c_int) -> Option<R> {
     StoredFile::of(fd)?.hide_syncs(HiddenSyncs::OfAll);
     None
 }
 
-/// The beginning of the kernel's `struct iocb`.
+/// The first fields of the kernel's `struct iocb`, which describes a request to `io_submit`.
 #[repr(C)]
 pub(crate) struct IoRequest {
     data: u64,
-    /// The flags of `pwritev2` are in the upper half.
+    /// The upper half contains the `RWF_*` flags, as for `pwritev2`.
     key_and_flags: u64,
     operation: u16,
     priority: i16,
     fd: c_int,
 }
 
-/// Follows an `io_submit` that has taken this many requests.
+/// Reports the files that will be synced in the background by the first `count` requests of an
+/// `io_submit`.
 ///
 /// # Safety
 ///
-/// As for the system call.
+/// `requests` must contain `count` pointers to valid requests.
 pub(crate) unsafe fn after_submitting(requests: *const *const IoRequest, count: usize) {
-    /// `IOCB_CMD_FSYNC` and `IOCB_CMD_FDSYNC`.
+    /// The opcodes `IOCB_CMD_FSYNC` and `IOCB_CMD_FDSYNC`.
     const SYNCS: [u16; 2] = [2, 3];
 
     for at in 0..count {
-        // SAFETY: the kernel has just read it.
+        // SAFETY: `at` is less than `count`, and the kernel has just read that many requests.
         let request = unsafe { &**requests.add(at) };
         let flags = (request.key_and_flags >> 32) as c_int;
         if SYNCS.contains(&request.operation) || flags & (libc::RWF_SYNC | libc::RWF_DSYNC) != 0 {
@@ -55,18 +63,19 @@ pub(crate) unsafe fn after_submitting(requests: *const *const IoRequest, count: 
     }
 }
 
-/// The flags with which a descriptor was opened; 0 if it is closed.
+/// Returns the status flags of a descriptor, or 0 if it is closed. Leaves `errno` unchanged.
 pub(crate) fn flags_of(fd: c_int) -> c_int {
-    // SAFETY: no pointers.
+    // SAFETY: `F_GETFL` takes no pointers.
     keeping_errno(|| unsafe { libc::fcntl(fd, libc::F_GETFL) }).max(0)
 }
 
-/// Whether each write to a descriptor syncs.
+/// Returns whether a descriptor has `O_SYNC` or `O_DSYNC`, so that each write syncs the file.
 pub(crate) fn is_synchronous(fd: c_int) -> bool {
     flags_of(fd) & libc::O_DSYNC != 0
 }
 
-/// A shell without this library may have opened the streams of a program with `O_SYNC`.
+/// Reports at startup if standard output or standard error has `O_SYNC`. A shell without this
+/// library may have opened them in that way.
 #[used]
 #[unsafe(link_section = ".init_array")]
 static REPORT_STREAMS: extern "C" fn() = report_streams;
@@ -84,23 +93,23 @@ interpose! {
 
     fn fsync(fd: c_int) -> c_int {
         let original = fsync::original()?;
-        // SAFETY: no pointers.
+        // SAFETY: `fsync` takes no pointers.
         sync_file("fsync", fd, || unsafe { original(fd) })
     }
 
     fn fdatasync(fd: c_int) -> c_int {
         let original = fdatasync::original()?;
-        // SAFETY: no pointers.
+        // SAFETY: `fdatasync` takes no pointers.
         sync_file("fdatasync", fd, || unsafe { original(fd) })
     }
 
     fn syncfs(fd: c_int) -> c_int {
         let original = syncfs::original()?;
-        // SAFETY: no pointers.
+        // SAFETY: `syncfs` takes no pointers.
         sync_file("syncfs", fd, || unsafe { original(fd) })
     }
 
-    /// The original returns nothing, and its callers ignore this result.
+    /// The original `sync` returns nothing, so callers ignore this result.
     ///
     fn sync() -> c_int {
         Disk::current()?.sync("sync", |until| DiskAction::SyncsAll { until });
@@ -114,7 +123,7 @@ interpose! {
         if let Some(refusal) = disk.refusal(DiskAction::WillSyncMapping(range)) {
             return Some(fail(refusal.error));
         }
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for `msync`, and are passed on unchanged.
         let result = unsafe { original(address, size, flags) };
         if result == 0 {
             disk.sync("msync", |until| DiskAction::SyncsMapping { range, until });
@@ -123,12 +132,13 @@ interpose! {
     }
 
     fn aio_fsync(operation: c_int, request: *mut aiocb) -> c_int {
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program passes null or a valid `aiocb`.
         hide_syncs(unsafe { request.as_ref() }?.aio_fildes)
     }
 
     fn aio_fsync64(operation: c_int, request: *mut aiocb) -> c_int {
-        // SAFETY: the caller's own arguments; the functions are equal on 64-bit CPUs.
+        // SAFETY: the program's arguments are valid for `aio_fsync64`, and are passed on unchanged.
+        // On 64-bit CPUs that is the same function as `aio_fsync`.
         Some(unsafe { aio_fsync(operation, request) })
     }
 }

@@ -1,4 +1,5 @@
-//! The functions that set the length of a file, or reserve space for it.
+//! Interposes `truncate`, `ftruncate` and `fallocate`, and reports the changes that they make to
+//! the simulator.
 
 use libc::{c_char, c_int, off_t};
 use quorate_preload_protocol::disks::{Change, FileUse};
@@ -8,7 +9,8 @@ use crate::files::syncs::is_synchronous;
 use crate::support::errno::{error_of, fail, result_of};
 use crate::support::interpose::interpose;
 
-/// Sets the length by `original`. `fd` is negative if the call has a path.
+/// Sets the length of a file by calling `original`, and reports the change. `fd` is negative if the
+/// call has a path. Returns `None` if the length is negative or unchanged.
 fn resize(
     file: StoredFile,
     fd: c_int,
@@ -25,6 +27,7 @@ fn resize(
     Some(result)
 }
 
+/// Reports a change of a file, and also a sync if `fd` has `O_SYNC`.
 fn changed(file: StoredFile, fd: c_int, change: Change) {
     file.report(change);
     if file.disk.loses_writes() && is_synchronous(fd) {
@@ -32,7 +35,9 @@ fn changed(file: StoredFile, fd: c_int, change: Change) {
     }
 }
 
-/// `fallocate` by `original`. Both return an error code.
+/// Allocates space by calling `original`, unless the failing disk refuses that, and reports the
+/// change. Both functions return 0 or an error number. Returns `None` if the simulator does not
+/// track the file, or an argument is negative.
 pub(crate) fn allocate(
     fd: c_int,
     mode: c_int,
@@ -57,7 +62,8 @@ pub(crate) fn allocate(
     Some(error)
 }
 
-/// Each has a second name for large files. Both are equal on 64-bit CPUs.
+/// Interposes `truncate`, `ftruncate` and `fallocate`. Each function has a second name for large
+/// files, which is the same function on 64-bit CPUs.
 macro_rules! interpose_lengths {
     ($($truncate:ident $ftruncate:ident $fallocate:ident;)*) => {$(
         interpose! {
@@ -65,19 +71,20 @@ macro_rules! interpose_lengths {
 
             fn $truncate(path: *const c_char, len: off_t) -> c_int {
                 let original = $truncate::original()?;
-                // SAFETY: the caller's own arguments.
+                // SAFETY: the program's arguments are valid for `truncate`, and are passed on
+                // unchanged.
                 resize(StoredFile::at(libc::AT_FDCWD, path)?, -1, len, || unsafe { original(path, len) })
             }
 
             fn $ftruncate(fd: c_int, len: off_t) -> c_int {
                 let original = $ftruncate::original()?;
-                // SAFETY: no pointers.
+                // SAFETY: `ftruncate` takes no pointers.
                 resize(StoredFile::of(fd)?, fd, len, || unsafe { original(fd, len) })
             }
 
             fn $fallocate(fd: c_int, mode: c_int, offset: off_t, size: off_t) -> c_int {
                 let original = $fallocate::original()?;
-                // SAFETY: no pointers.
+                // SAFETY: `fallocate` takes no pointers.
                 allocate(fd, mode, offset, size, || error_of(unsafe { original(fd, mode, offset, size) })).map(result_of)
             }
         }

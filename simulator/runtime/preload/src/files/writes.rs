@@ -1,9 +1,11 @@
-//! The functions that write to files.
+//! Interposes the functions that write to files, so that the simulator learns of each write, and a
+//! failing disk can refuse it.
 //!
-//! stdio writes by the C library's own calls. Of those, only the ones that `fflush` and `fclose` make can be seen.
+//! stdio writes through the C library's internal calls, which cannot be interposed. Of those
+//! writes, this library sees only the ones that `fflush` and `fclose` make.
 
 use libc::{FILE, c_int, c_uint, c_void, iovec, off_t, size_t, ssize_t};
-use quorate_preload_protocol::disks::{DiskAction, Change, FileUse};
+use quorate_preload_protocol::disks::{Change, DiskAction, FileUse};
 
 use crate::descriptors::close::before_closing;
 use crate::files::disk::{Disk, StoredFile};
@@ -14,7 +16,8 @@ use crate::support::interpose::interpose;
 use crate::support::kernel::kernel;
 use crate::waits::unannounced;
 
-/// The flag of `ferror` in the first field of a stream, which the macros of old headers make a part of the ABI.
+/// The flag in the first field of a `FILE` that `ferror` tests. The macros of old headers have made
+/// it a part of the ABI.
 const ERROR_SEEN: c_int = 0x20;
 
 unsafe extern "C" {
@@ -22,17 +25,18 @@ unsafe extern "C" {
     fn __fpurge(stream: *mut FILE);
 }
 
-/// A call that writes to a descriptor.
+/// Describes a program's call that writes to a descriptor, whichever function the program has used.
 #[derive(Clone, Copy)]
 pub(crate) struct Write {
     fd: c_int,
-    /// The data of which a failing disk may take a part.
+    /// The call's first buffer, of which a failing disk may accept only a part. It is empty if the
+    /// data is not in a buffer of the program.
     first: iovec,
-    /// The most bytes that it writes.
+    /// The most bytes that the call writes.
     size: size_t,
-    /// Negative for the position of the descriptor.
+    /// The offset in the file, or a negative value to write at the descriptor's position.
     offset: off_t,
-    /// The flags of `pwritev2`.
+    /// The `RWF_*` flags of `pwritev2`.
     flags: c_int,
 }
 
@@ -47,14 +51,16 @@ impl Write {
         }
     }
 
+    /// Describes a call of `writev` with these buffers.
+    ///
     /// # Safety
     ///
-    /// As for `writev`.
+    /// `parts` must be null or point to `count` valid entries.
     pub(crate) unsafe fn of_parts(fd: c_int, parts: *const iovec, count: c_int) -> Self {
         if parts.is_null() || !(1..=libc::UIO_MAXIOV).contains(&count) {
             return Self::new(fd, std::ptr::null(), 0);
         }
-        // SAFETY: by the contract.
+        // SAFETY: `parts` is not null, so the caller guarantees `count` entries.
         let parts = unsafe { std::slice::from_raw_parts(parts, count as usize) };
         let size = parts
             .iter()
@@ -66,13 +72,14 @@ impl Write {
         }
     }
 
-    /// A call whose data is in another descriptor, or in a stream.
+    /// Describes a call whose data is in another descriptor or in a stream's buffer, such as
+    /// `sendfile`.
     ///
     /// # Safety
     ///
-    /// `offset` is null or valid.
+    /// `offset` must be null or point to a valid offset.
     unsafe fn copying(fd: c_int, offset: *const off_t, size: size_t) -> Self {
-        // SAFETY: by the contract.
+        // SAFETY: the caller passes null or a valid offset.
         let offset = unsafe { offset.as_ref() }.copied().unwrap_or(-1);
         Self {
             size,
@@ -84,7 +91,8 @@ impl Write {
         Self { offset, ..self }
     }
 
-    /// Makes the call by `original`; `None` if the simulation need not know of it.
+    /// Makes the write by calling `original`, unless the failing disk refuses it, and reports what
+    /// was written. Returns `None`, without writing, if the simulator does not track the file.
     pub(crate) fn make(self, original: impl FnOnce() -> ssize_t) -> Option<ssize_t> {
         let file = StoredFile::of(self.fd)?;
         let flags = flags_of(self.fd);
@@ -95,6 +103,8 @@ impl Write {
         };
         let end_of = |size: size_t| start.saturating_add(size as u64);
         let refusal = |usage| file.disk.refusal(DiskAction::WillUse(file.id, usage));
+        // A failing disk may cut the first buffer short. The rest of the data is written whole, or
+        // the call fails.
         let first_len = self.first.iov_len;
         let end = end_of(first_len);
         let of_first = (first_len > 0).then_some(FileUse::Write { start, end });
@@ -125,6 +135,8 @@ impl Write {
         Some(result)
     }
 
+    /// Writes at most `limit` bytes of the first buffer, as a failing disk that accepts only a
+    /// part.
     fn write_short(self, limit: usize) -> ssize_t {
         let number = if self.offset < 0 {
             libc::SYS_write
@@ -134,24 +146,28 @@ impl Write {
         let buffer = self.first.iov_base as usize;
         let size = limit.min(self.first.iov_len);
         let arguments = [self.fd as usize, buffer, size, self.offset as usize, 0, 0];
-        // SAFETY: the beginning of the caller's own buffer.
+        // SAFETY: `size` does not exceed the length of the program's first buffer, which the kernel
+        // only reads.
         unsafe { kernel(number, arguments) as ssize_t }
     }
 }
 
 fn position(fd: c_int) -> u64 {
-    // SAFETY: no pointers.
+    // SAFETY: `lseek` takes no pointers.
     keeping_errno(|| unsafe { libc::lseek(fd, 0, libc::SEEK_CUR) }).max(0) as u64
 }
 
-/// Writes what a stream has in its buffer by `original`, or discards it as the C library does after an error.
+/// Flushes a stream by calling `original`, as a write that the simulator knows of. After an error,
+/// discards the buffered data and sets the stream's error flag, as the C library does. Returns
+/// `None` if there is nothing to report.
 ///
 /// # Safety
 ///
-/// The stream is null or valid.
+/// `stream` must be null or a valid stream.
 unsafe fn flush(stream: *mut FILE, original: impl FnOnce() -> c_int) -> Option<c_int> {
     Disk::current()?;
-    // SAFETY: by the contract.
+    // SAFETY: the caller passes null, which is checked first, or a valid stream, whose first field
+    // is the `int` with its flags.
     unsafe {
         if stream.is_null() || __fpending(stream) == 0 {
             return None;
@@ -168,7 +184,8 @@ unsafe fn flush(stream: *mut FILE, original: impl FnOnce() -> c_int) -> Option<c
     }
 }
 
-/// The functions that have a second name for large files. Both are equal on 64-bit CPUs.
+/// Interposes the writing functions that have a second name for large files, which is the same
+/// function on 64-bit CPUs.
 macro_rules! interpose_writes {
     ($($pwrite:ident $pwritev:ident $pwritev2:ident $sendfile:ident;)*) => {$(
         interpose! {
@@ -176,19 +193,22 @@ macro_rules! interpose_writes {
 
             fn $pwrite(fd: c_int, buffer: *const c_void, size: size_t, offset: off_t) -> ssize_t {
                 let original = $pwrite::original()?;
-                // SAFETY: the caller's own arguments.
+                // SAFETY: the program's arguments are valid for `pwrite`, and are passed on
+                // unchanged.
                 Write::new(fd, buffer, size).at(offset).make(|| unsafe { original(fd, buffer, size, offset) })
             }
 
             fn $pwritev(fd: c_int, parts: *const iovec, count: c_int, offset: off_t) -> ssize_t {
                 let original = Disk::current().and($pwritev::original())?;
-                // SAFETY: the caller's own arguments.
+                // SAFETY: the program's arguments are valid for `pwritev`, and are passed on
+                // unchanged.
                 unsafe { Write::of_parts(fd, parts, count).at(offset).make(|| original(fd, parts, count, offset)) }
             }
 
             fn $pwritev2(fd: c_int, parts: *const iovec, count: c_int, offset: off_t, flags: c_int) -> ssize_t {
                 let original = Disk::current().and($pwritev2::original())?;
-                // SAFETY: the caller's own arguments.
+                // SAFETY: the program's arguments are valid for `pwritev2`, and are passed on
+                // unchanged.
                 unsafe {
                     let write = Write { flags, ..Write::of_parts(fd, parts, count).at(offset) };
                     write.make(|| original(fd, parts, count, offset, flags))
@@ -197,7 +217,8 @@ macro_rules! interpose_writes {
 
             fn $sendfile(fd: c_int, from: c_int, offset: *mut off_t, size: size_t) -> ssize_t {
                 let original = $sendfile::original()?;
-                // SAFETY: the caller's own arguments.
+                // SAFETY: the program's arguments are valid for `sendfile`, and are passed on
+                // unchanged.
                 unsafe { Write::copying(fd, std::ptr::null(), size).make(|| original(fd, from, offset, size)) }
             }
         }
@@ -214,7 +235,7 @@ interpose! {
 
     fn write(fd: c_int, buffer: *const c_void, size: size_t) -> ssize_t {
         let original = write::original()?;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program passes a readable buffer of `size` bytes, as write(2) requires.
         unsafe {
             let original = || unannounced::call(|| original(fd, buffer, size));
             let written = (size > 0).then(|| Write::new(fd, buffer, size).make(original)).flatten();
@@ -224,7 +245,7 @@ interpose! {
 
     fn writev(fd: c_int, parts: *const iovec, count: c_int) -> ssize_t {
         let original = writev::original()?;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program passes `count` valid parts, as writev(2) requires.
         unsafe {
             let original = || unannounced::call(|| original(fd, parts, count));
             let written = Disk::current().and_then(|_| Write::of_parts(fd, parts, count).make(original));
@@ -234,31 +255,32 @@ interpose! {
 
     fn copy_file_range(from: c_int, start: *mut off_t, fd: c_int, offset: *mut off_t, size: size_t, flags: c_uint) -> ssize_t {
         let original = Disk::current().and(copy_file_range::original())?;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for `copy_file_range`, and are passed on
+        // unchanged.
         unsafe { Write::copying(fd, offset, size).make(|| original(from, start, fd, offset, size, flags)) }
     }
 
     fn splice(from: c_int, start: *mut off_t, fd: c_int, offset: *mut off_t, size: size_t, flags: c_uint) -> ssize_t {
         let original = Disk::current().and(splice::original())?;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for `splice`, and are passed on unchanged.
         unsafe { Write::copying(fd, offset, size).make(|| original(from, start, fd, offset, size, flags)) }
     }
 
     fn fflush(stream: *mut FILE) -> c_int {
         let original = fflush::original()?;
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program passes null or a valid stream, as fflush(3) requires.
         unsafe { flush(stream, || original(stream)) }
     }
 
     fn fflush_unlocked(stream: *mut FILE) -> c_int {
         let original = fflush_unlocked::original()?;
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program passes null or a valid stream, as fflush(3) requires.
         unsafe { flush(stream, || original(stream)) }
     }
 
     fn fclose(stream: *mut FILE) -> c_int {
         let (write, close) = (fflush::original()?, fclose::original()?);
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program passes a valid stream, which is not used after `close`.
         unsafe {
             let fd = keeping_errno(|| libc::fileno(stream));
             before_closing(fd, fd);

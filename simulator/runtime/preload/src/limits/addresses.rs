@@ -1,4 +1,5 @@
-//! Says which addresses belong to corosync.conf, and at which ones the cluster's programs listen.
+//! Looks up and extends two lists in the cluster's directory: the hosts of corosync.conf, which
+//! programs must not reach, and the ports at which the cluster's own programs listen.
 
 use std::ffi::{CStr, c_int};
 use std::fmt;
@@ -8,22 +9,25 @@ use quorate_preload_protocol::reports::Protocol;
 
 use super::cluster_file::{ADDRESSES, PORTS};
 use crate::support::errno::keeping_errno;
-use crate::support::text::Text;
 use crate::support::kernel::direct;
+use crate::support::text::Text;
 
-/// Whether corosync.conf has this address or name; an error number if the list cannot be read.
+/// Returns whether corosync.conf has this address or host name, or an error number if the list
+/// cannot be read.
 pub(super) fn has_host(host: impl fmt::Display) -> Result<bool, c_int> {
     ADDRESSES.has_any(&[Text::new(format_args!("host {host}"))])
 }
 
-/// Adds the address to which a name of corosync.conf has resolved.
+/// Adds an address to the hosts of corosync.conf, after a host name from that file has resolved to
+/// it.
 pub(super) fn add_host(address: IpAddr) {
     if has_host(address) == Ok(false) {
         ADDRESSES.append(format_args!("host {address}"));
     }
 }
 
-/// Whether a program of the cluster listens at this address, or at this port of all addresses.
+/// Returns whether a program of the cluster listens at `address`, or at the same port of the
+/// wildcard address.
 pub(super) fn has_port(protocol: Protocol, address: SocketAddr) -> bool {
     let hosts = [
         address.ip(),
@@ -34,24 +38,29 @@ pub(super) fn has_port(protocol: Protocol, address: SocketAddr) -> bool {
     PORTS.has_any(&lines) == Ok(true)
 }
 
+/// Records that a program of the cluster listens at `address`.
 pub(super) fn add_port(protocol: Protocol, address: SocketAddr) {
     PORTS.append(format_args!("{}", port_line(protocol, address).as_str()));
 }
 
+/// Formats the line that stands for a port of this network namespace in the cluster's list of
+/// ports.
 fn port_line(protocol: Protocol, address: SocketAddr) -> Text {
     let network = namespace(c"/proc/self/ns/net");
     Text::new(format_args!("{network} {} {address}", protocol.name()))
 }
 
-/// Whether this process has the PID namespace of the cluster's own process, or cannot tell.
+/// Returns whether this process is in the same PID namespace as the cluster's own process. Also
+/// returns true if that cannot be determined.
 pub(super) fn is_in_namespace_of_machine() -> bool {
     let own = namespace(c"/proc/self/ns/pid");
     own == 0 || ADDRESSES.has_any(&[Text::new(format_args!("machine {own}"))]) != Ok(false)
 }
 
-/// The number of one of this process's namespaces, or 0.
+/// Returns the inode number of the namespace at `path` in `/proc/self/ns`, or 0 if it cannot be
+/// read.
 fn namespace(path: &CStr) -> u64 {
-    // SAFETY: stat is plain data, and the path is terminated.
+    // SAFETY: all zeros is a valid `stat`, and `path` is a NUL-terminated string.
     keeping_errno(|| unsafe {
         let mut status: libc::stat = std::mem::zeroed();
         direct!(SYS_newfstatat(

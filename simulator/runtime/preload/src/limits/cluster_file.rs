@@ -1,4 +1,8 @@
-//! Reads and extends the files of the cluster's directory. All functions keep `errno`.
+//! Reads and appends to the shared files in the cluster's directory. All functions leave `errno`
+//! unchanged.
+//!
+//! A file is normally opened for each use. Before a process changes its user or its root directory,
+//! or installs a seccomp filter, the library opens the files and keeps them open.
 
 use std::fmt;
 
@@ -8,17 +12,18 @@ use quorate_preload_protocol::{programs, reports};
 use crate::descriptors::private::PrivateFd;
 use crate::processes::environment::{any_run_dir, run_dir};
 use crate::sockets::node_socket::open_in_cluster;
-use crate::support::fd::{close, status};
 use crate::support::errno::{errno, keeping_errno};
-use crate::support::text::Text;
+use crate::support::fd::{close, status};
 use crate::support::kernel::direct;
+use crate::support::text::Text;
 
 pub(crate) static REPORTS: ClusterFile = ClusterFile::new(reports::REPORTS, libc::O_APPEND);
 pub(crate) static ADDRESSES: ClusterFile = ClusterFile::new(reports::ADDRESSES, libc::O_APPEND);
 pub(crate) static PORTS: ClusterFile = ClusterFile::new(reports::PORTS, libc::O_APPEND);
 pub(super) static DEBTS: ClusterFile = ClusterFile::new(programs::DEBTS, 0);
 
-/// A file that is opened for each use, until the process [keeps](Self::keep) it.
+/// A file in the cluster's directory. It is opened for each use, until the process
+/// [keeps](Self::keep) it open.
 pub(crate) struct ClusterFile {
     name: &'static str,
     flags: c_int,
@@ -34,15 +39,18 @@ impl ClusterFile {
         }
     }
 
+    /// Opens the file, and returns its descriptor or an error number.
     fn open(&self) -> Result<c_int, c_int> {
         let dir = any_run_dir().ok_or(libc::ENOENT)?;
-        // A sandbox may permit only reading, which is enough to keep a program from live nodes.
+        // A sandbox may permit only reading, which is enough to keep a program away from live
+        // nodes.
         let mut attempts = [self.flags, libc::O_RDONLY]
             .into_iter()
             .map(|flags| open_in_cluster(dir, self.name, flags));
         attempts.find(|file| *file >= 0).ok_or_else(errno)
     }
 
+    /// Opens the file as a private descriptor that stays open, unless it is already open.
     fn keep(&self) {
         if self.kept.get().is_none() {
             if let Ok(file) = self.open() {
@@ -51,7 +59,8 @@ impl ClusterFile {
         }
     }
 
-    /// Gives `act` the file, or returns the error number that says why it cannot be opened.
+    /// Calls `act` with a descriptor of the file. Returns an error number if the file cannot be
+    /// opened.
     fn with<R>(&self, act: impl FnOnce(c_int) -> R) -> Result<R, c_int> {
         keeping_errno(|| {
             if let Some(file) = self.kept.get() {
@@ -64,6 +73,8 @@ impl ClusterFile {
         })
     }
 
+    /// Calls `act` with a descriptor of the file. Returns `None` if the file cannot be opened, or
+    /// if a write could exceed the program's limit of file sizes.
     pub(super) fn with_writable<R>(&self, act: impl FnOnce(c_int) -> R) -> Option<R> {
         self.with(|file| may_grow(file).then(|| act(file))).ok()?
     }
@@ -73,7 +84,8 @@ impl ClusterFile {
         self.with_writable(|file| write_line(file, line)) == Some(true)
     }
 
-    /// Returns whether the file has one of these lines, or the error number.
+    /// Returns whether the file contains one of the `wanted` lines, ignoring case, or an error
+    /// number.
     pub(super) fn has_any(&self, wanted: &[Text]) -> Result<bool, c_int> {
         let is_wanted = |line: &[u8]| {
             wanted
@@ -84,7 +96,7 @@ impl ClusterFile {
             let mut buffer = [0_u8; 1024];
             let mut offset = 0_usize;
             loop {
-                // SAFETY: a local variable of this size.
+                // SAFETY: the read is limited to the length of the local `buffer`.
                 let count = unsafe {
                     direct!(SYS_pread64(file, buffer.as_mut_ptr(), buffer.len(), offset))
                 };
@@ -92,6 +104,7 @@ impl ClusterFile {
                 if part.is_empty() {
                     return Ok(false);
                 }
+                // Compare only whole lines. The next read begins with the incomplete last line.
                 let end = part
                     .iter()
                     .rposition(|byte| *byte == b'\n')
@@ -105,8 +118,9 @@ impl ClusterFile {
     }
 }
 
-/// Opens the files for good, before this process changes its user or its root directory, or
-/// installs a seccomp filter. Returns `None`, so that the original function is called.
+/// Opens the cluster's files and keeps them open, before this process changes its user or its root
+/// directory, or installs a seccomp filter. Returns `None`, so that the original function is
+/// called.
 pub(crate) fn keep_all() -> Option<c_int> {
     run_dir()?;
     for file in [&REPORTS, &ADDRESSES, &PORTS] {
@@ -115,15 +129,19 @@ pub(crate) fn keep_all() -> Option<c_int> {
     None
 }
 
-/// Prepares for a seccomp filter. Returns `None`, so that the original function is called.
+/// Prepares for a seccomp filter, which may forbid the calls that this library needs. Returns
+/// `None`, so that the original function is called.
 pub(crate) fn before_filter() -> Option<c_int> {
     super::exits::omit_exit();
     keep_all()
 }
 
+/// Replaces `prctl`, to notice the installation of a seccomp filter. Like the original, it
+/// otherwise only makes the system call.
+///
 /// # Safety
 ///
-/// As for the C library's function, which is only the system call too.
+/// The arguments must be valid for `prctl`.
 #[unsafe(no_mangle)]
 pub(crate) unsafe extern "C" fn prctl(
     option: c_int,
@@ -135,11 +153,11 @@ pub(crate) unsafe extern "C" fn prctl(
     if option == libc::PR_SET_SECCOMP {
         before_filter();
     }
-    // SAFETY: the caller's own arguments.
+    // SAFETY: the program's arguments are valid for `prctl`, and are passed on unchanged.
     unsafe { direct!(SYS_prctl(option, a, b, c, d)) }
 }
 
-/// Whether a write to the file stays below the program's limit of file sizes. Otherwise the kernel
+/// Returns whether a write to `file` stays below the program's `RLIMIT_FSIZE`. Otherwise the kernel
 /// would send the program SIGXFSZ.
 fn may_grow(file: c_int) -> bool {
     const MARGIN: u64 = 1 << 16;
@@ -147,14 +165,15 @@ fn may_grow(file: c_int) -> bool {
         rlim_cur: 0,
         rlim_max: 0,
     };
-    // SAFETY: a local variable.
+    // SAFETY: the only pointer is to the local variable `limit`.
     unsafe { libc::getrlimit(libc::RLIMIT_FSIZE, &mut limit) };
     limit.rlim_cur == libc::RLIM_INFINITY || status(file).st_size as u64 + MARGIN < limit.rlim_cur
 }
 
+/// Writes a line and its newline in one system call, and returns whether anything was written.
 pub(super) fn write_line(file: c_int, line: fmt::Arguments<'_>) -> bool {
     let line = Text::new(format_args!("{line}\n"));
     let line = line.as_str();
-    // SAFETY: the text has this length.
+    // SAFETY: the pointer and the length describe the string `line`.
     unsafe { direct!(SYS_write(file, line.as_ptr(), line.len())) > 0 }
 }

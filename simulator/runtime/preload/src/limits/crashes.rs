@@ -1,8 +1,9 @@
 //! Reports the crash of a process whose exit status Quorate does not get, such as a forked worker.
 //!
-//! The process itself reports if it reaches the handler of `backtrace`. After a stack overflow it
-//! does not, so its parent reports the status too. A parent cannot tell a crash from a signal that
-//! was sent, so senders report as well.
+//! The process reports its own crash if it reaches the signal handler in `tools::backtrace`. After
+//! a stack overflow it does not reach the handler, so its parent reports the status too. A parent
+//! cannot tell a crash from a signal that another process has sent, so the senders of such signals
+//! report as well.
 
 use libc::{c_int, pid_t, siginfo_t};
 use quorate_preload_protocol::reports::{Cause, Fact};
@@ -12,7 +13,7 @@ use super::report::{own_name, report};
 use crate::processes::environment::{FIRST_PROCESS, is_check};
 use crate::processes::first_process;
 
-/// Signals that a thread's own instructions raise. If one arrives during a wait, another thread has sent it.
+/// The signals that a thread's own instructions raise, and that therefore indicate a crash.
 pub(crate) const CRASH_SIGNALS: [c_int; 7] = [
     libc::SIGSEGV,
     libc::SIGBUS,
@@ -23,11 +24,11 @@ pub(crate) const CRASH_SIGNALS: [c_int; 7] = [
     libc::SIGABRT,
 ];
 
-/// Reports that this process is about to die of a signal.
+/// Reports that this process is about to die of the signal that `info` describes.
 pub(crate) fn of_self(info: &siginfo_t) {
     let process = std::process::id() as pid_t;
     let signal = info.si_signo;
-    // SAFETY: a signal with such a code has a sender.
+    // SAFETY: a signal with a code of at most `SI_USER` was sent by a process, so `si_pid` is set.
     let is_sent = info.si_code <= libc::SI_USER && unsafe { info.si_pid() } != process;
     if is_sent {
         report(Fact::Sent { process, signal });
@@ -43,7 +44,7 @@ pub(crate) fn of_self(info: &siginfo_t) {
     }
 }
 
-/// Reports a child whose status from `wait` shows a crash.
+/// Reports a child's crash if its `status` from `wait` shows one.
 pub(crate) fn of_child(process: pid_t, status: c_int) {
     let is_crash = libc::WIFSIGNALED(status) && CRASH_SIGNALS.contains(&libc::WTERMSIG(status));
     if is_crash && FIRST_PROCESS.get().is_some() && !is_check() {
@@ -56,7 +57,8 @@ pub(crate) fn of_child(process: pid_t, status: c_int) {
     }
 }
 
-/// Reports a signal to other processes, if it would look like their crash.
+/// Reports that this process is about to send a signal to other processes, if their death would
+/// look like a crash.
 pub(crate) fn before_sending(receiver: pid_t, signal: c_int) {
     if CRASH_SIGNALS.contains(&signal) && receiver as u32 != std::process::id() {
         report(Fact::Sent {

@@ -1,8 +1,9 @@
-//! Reports how a process ends if a test or a shell has started it.
+//! Reports the failure of a process that a test or a shell has started on a node.
 //!
-//! The programs of a run have a launcher, which gets their exit statuses. Any other process leaves
-//! its status to a parent that may never ask, and a daemon leaves it to nobody. So such a process
-//! tells the cluster itself when it exits with an error, crashes, or has a sanitizer's report.
+//! The programs of `quorate run` have a launcher, which gets their exit statuses. Any other process
+//! leaves its status to a parent that may never ask, and a daemon leaves it to nobody. So such a
+//! process tells the cluster itself when it exits with an error, crashes, or has a sanitizer's
+//! report.
 
 use std::ffi::{c_int, c_void};
 use std::os::unix::process::parent_id;
@@ -17,11 +18,16 @@ use crate::processes::first_process;
 use crate::processes::linkage::requires_any;
 use crate::support::interpose::interpose;
 
+/// Whether this process reports its own failures, because no launcher supervises it.
 static ARE_REPORTED: AtomicBool = AtomicBool::new(false);
+/// Whether an exit with an error stays unreported, because the process has a seccomp filter.
 static IS_EXIT_OMITTED: AtomicBool = AtomicBool::new(false);
+/// Whether this process was linked with a client library of corosync.
 static IS_LINKED: AtomicBool = AtomicBool::new(false);
-/// The process that has loaded this library, and its session at that time.
+/// The id of the process that has loaded this library. In a forked child, it differs from the
+/// child's id.
 static LOADER: AtomicI32 = AtomicI32::new(0);
+/// The session of the process that has loaded this library, at the time of loading.
 static SESSION: AtomicI32 = AtomicI32::new(0);
 
 unsafe extern "C" {
@@ -40,7 +46,8 @@ extern "C" fn start() {
         return;
     }
     IS_LINKED.store(requires_any(&CLIENT_LIBRARIES), Relaxed);
-    // SAFETY: the handler ignores its argument, and a preloaded library is never unloaded.
+    // SAFETY: `getpid` and `getsid` take no pointers. The handler ignores its argument, and a
+    // preloaded library is never unloaded.
     unsafe {
         LOADER.store(libc::getpid(), Relaxed);
         SESSION.store(libc::getsid(0), Relaxed);
@@ -49,24 +56,27 @@ extern "C" fn start() {
     ARE_REPORTED.store(true, Relaxed);
 }
 
-/// Whether this process was started on a node, but not by a run. Only constructors may ask.
+/// Returns whether this process was started on a node, but not by `quorate run`. Call this only
+/// from constructors, because it uses `dlopen`.
 pub(crate) fn is_unsupervised() -> bool {
     if any_run_dir().is_none() || variable(BACKTRACE).is_some() || is_check() {
         return false;
     }
-    // A test opens this library privately, which keeps its symbols out of the program's scope.
-    // SAFETY: the name is terminated, and `dlopen` of null loads nothing.
+    // A test opens this library with `RTLD_LOCAL`, which keeps the library's symbols out of the
+    // program's scope.
+    // SAFETY: the name is a NUL-terminated string, and `dlopen` of null loads nothing.
     unsafe {
         let program = libc::dlopen(std::ptr::null(), libc::RTLD_LAZY);
         !libc::dlsym(program, c"quorate_is_preloaded".as_ptr()).is_null()
     }
 }
 
+/// Returns whether this process reports its own failures to the cluster.
 pub(crate) fn are_reported() -> bool {
     ARE_REPORTED.load(Relaxed)
 }
 
-/// Reports how this process ends, unless a launcher will learn that.
+/// Reports a failure of this process to the cluster, unless a launcher will learn of the failure.
 pub(crate) fn of_self(cause: Cause<'_>) {
     if !are_reported() {
         return;
@@ -84,8 +94,9 @@ pub(crate) fn of_self(cause: Cause<'_>) {
     }));
 }
 
+/// Returns how this process is related to the process that Quorate has started for its program.
 fn kinship() -> Kinship {
-    // SAFETY: neither function takes a pointer.
+    // SAFETY: `getpid` and `getsid` take no pointers.
     let (process, session) = unsafe { (libc::getpid(), libc::getsid(0)) };
     if process != LOADER.load(Relaxed) && session != SESSION.load(Relaxed) {
         Kinship::Detached
@@ -96,11 +107,13 @@ fn kinship() -> Kinship {
     }
 }
 
-/// Leaves an exit unreported, because a seccomp filter could turn the report into a crash.
+/// Stops this process from reporting its exit status, because a seccomp filter could turn the
+/// report into a crash.
 pub(super) fn omit_exit() {
     IS_EXIT_OMITTED.store(true, Relaxed);
 }
 
+/// Reports that this process exits with `status`, unless that is a success.
 fn of_exit(status: c_int) {
     let status = status & 0xff;
     if status != 0 && !IS_EXIT_OMITTED.load(Relaxed) {

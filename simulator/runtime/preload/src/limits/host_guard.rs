@@ -1,7 +1,8 @@
-//! Keeps a program from setting the machine's clock, and from resetting the machine.
+//! Keeps a program from setting the host machine's clock, and from resetting the machine.
 //!
-//! Cluster software fences its own node, and tests often run as root. A private node may do that: its
-//! `reboot` ends only its namespaces, and its watchdog devices are `/dev/null`.
+//! Cluster software fences its own node, and tests often run as root. A private node, which has its
+//! own namespaces, may reset itself: its `reboot` ends only those namespaces, and its watchdog
+//! devices are `/dev/null`.
 
 use std::ffi::{CStr, c_char, c_int, c_long, c_void};
 
@@ -13,23 +14,27 @@ use super::addresses;
 use super::report::report_refusal;
 use crate::processes::environment::{node, run_dir};
 use crate::sockets::node_socket::open_in_cluster;
-use crate::support::fd::{close, status};
 use crate::support::errno::{errno, fail, keeping_errno};
+use crate::support::fd::{close, status};
 use crate::support::interpose::interpose;
-use crate::support::text::Text;
 use crate::support::kernel::direct;
+use crate::support::text::Text;
 
-/// How the paths of the files begin that reset the machine.
+/// The prefix of the paths of the watchdog devices, which can reset the machine.
 const WATCHDOG: &str = "/dev/watchdog";
+/// The file through which root can reset the machine at once.
 const SYSRQ: &str = "/proc/sysrq-trigger";
 
-/// Refuses a function on a simulated node: returns -1 and sets `errno`. Elsewhere returns `None`.
+/// On a simulated node, reports the use of the function or file `what`, and fails with `EPERM`.
+/// Elsewhere returns `None`, so that the call proceeds.
 fn refuse(what: &str) -> Option<c_int> {
     run_dir()?;
     report_refusal(Fact::Forbidden(what), what);
     Some(fail(libc::EPERM))
 }
 
+/// Refuses a call like [`refuse`], except inside the namespaces of a private node, where a reset
+/// ends only that node.
 fn refuse_unless_private(what: &str) -> Option<c_int> {
     let mark = Text::new(format_args!("{NODE_PREFIX}{}/{NAMESPACES}", node()));
     let mark = open_in_cluster(run_dir()?, mark.as_str(), libc::O_PATH);
@@ -41,29 +46,32 @@ fn refuse_unless_private(what: &str) -> Option<c_int> {
     refuse(what)
 }
 
-/// As [`refuse`], for a call of `adjtimex` that would change the clock.
+/// Refuses a call of `adjtimex` on a simulated node if the call would change the clock. Returns
+/// `None` if the call may proceed.
 ///
 /// # Safety
 ///
-/// `state` is null or valid.
+/// `state` must be null or point to a valid `timex`.
 pub(crate) unsafe fn refuse_adjustment(state: *const timex) -> Option<c_int> {
-    // SAFETY: by the contract.
+    // SAFETY: the caller passes null or a valid `timex`.
     match unsafe { state.as_ref() }?.modes {
         0 | libc::ADJ_OFFSET_SS_READ => None,
         _ => refuse("adjtimex"),
     }
 }
 
-/// As [`refuse`], for a system call that a program makes by its number.
+/// Refuses a system call on a simulated node if the call would set the clock or reset the machine.
+/// Returns `None` if the call may proceed.
 ///
 /// # Safety
 ///
-/// As for the system call.
+/// The arguments must be valid for the system call `number`.
 pub(crate) unsafe fn refuse_system_call(
     number: c_long,
     [a, b, c, ..]: [usize; 6],
 ) -> Option<c_int> {
-    // SAFETY: the arguments of a call that is known have its types.
+    // SAFETY: in each arm, `number` fixes the types of the arguments, which the caller guarantees
+    // to be valid for that system call.
     unsafe {
         match number {
             libc::SYS_reboot => refuse_unless_private("reboot"),
@@ -80,7 +88,8 @@ pub(crate) unsafe fn refuse_system_call(
     }
 }
 
-/// As [`refuse`], for a file that resets the machine. Merely opening a watchdog starts its timer.
+/// Refuses to open a file that can reset the machine, because merely opening a watchdog starts its
+/// timer. Returns `None` if the call may proceed.
 pub(crate) fn refuse_opening(directory: c_int, path: *const c_char, flags: c_int) -> Option<c_int> {
     if path.is_null() || flags & (libc::O_PATH | libc::O_DIRECTORY) != 0 {
         return None;
@@ -89,9 +98,11 @@ pub(crate) fn refuse_opening(directory: c_int, path: *const c_char, flags: c_int
     refuse_unless_private(keeping_errno(|| resetting_file(directory, path))?)
 }
 
-/// Which of those files the path leads to. Most paths cost one system call.
+/// Returns [`WATCHDOG`] or [`SYSRQ`] if `path` leads to such a file, and otherwise `None`. Most
+/// paths cost one system call.
 fn resetting_file(directory: c_int, path: *const c_char) -> Option<&'static str> {
-    // SAFETY: stat is plain data. The path is a string unless the kernel cannot read it.
+    // SAFETY: all zeros is a valid `stat`. `path` is read here only after the kernel has read it as
+    // a string.
     let (kind, name) = unsafe {
         let mut status: libc::stat = std::mem::zeroed();
         let found = direct!(SYS_newfstatat(
@@ -114,7 +125,7 @@ fn resetting_file(directory: c_int, path: *const c_char) -> Option<&'static str>
         return None;
     }
     by_name(name).or_else(|| {
-        // SAFETY: the path is a string. This flag does not open a device.
+        // SAFETY: the kernel has accepted `path` as a string. `O_PATH` does not open a device.
         let file = unsafe { direct!(SYS_openat(directory, path, libc::O_PATH | libc::O_CLOEXEC)) };
         let found = by_descriptor(file);
         close(file);
@@ -122,6 +133,7 @@ fn resetting_file(directory: c_int, path: *const c_char) -> Option<&'static str>
     })
 }
 
+/// Returns [`WATCHDOG`] or [`SYSRQ`] if `path` is that path, optionally followed by digits.
 fn by_name(path: &[u8]) -> Option<&'static str> {
     [WATCHDOG, SYSRQ].into_iter().find(|start| {
         path.strip_prefix(start.as_bytes())
@@ -129,13 +141,15 @@ fn by_name(path: &[u8]) -> Option<&'static str> {
     })
 }
 
+/// Returns [`WATCHDOG`] or [`SYSRQ`] if the descriptor refers to such a file, whichever path has
+/// led to it.
 fn by_descriptor(file: c_int) -> Option<&'static str> {
     let status = status(file);
     let mut target = [0; 256];
     if status.st_mode & libc::S_IFMT == libc::S_IFCHR {
         let major = libc::major(status.st_rdev);
         let minor = libc::minor(status.st_rdev);
-        // The link leads to .../misc/watchdog or .../watchdog/watchdogN.
+        // For a watchdog, the link leads to .../misc/watchdog or .../watchdog/watchdogN.
         let link = Text::new(format_args!("/sys/dev/char/{major}:{minor}"));
         let mut parts = read_link(&link, &mut target).split(|byte| *byte == b'/');
         if parts.any(|part| part == b"watchdog") {
@@ -146,8 +160,10 @@ fn by_descriptor(file: c_int) -> Option<&'static str> {
     by_name(read_link(&link, &mut target))
 }
 
+/// Reads a symbolic link into `target`, and returns the bytes, which are empty after an error.
 fn read_link<'a>(link: &Text, target: &'a mut [u8]) -> &'a [u8] {
-    // SAFETY: the path is terminated, and the buffer has this size.
+    // SAFETY: the path is a NUL-terminated string, and the call is limited to the length of
+    // `target`.
     let len = unsafe {
         direct!(SYS_readlinkat(
             libc::AT_FDCWD,

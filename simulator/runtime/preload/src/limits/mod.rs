@@ -1,5 +1,6 @@
-//! Notices what the simulation cannot do for a program, and keeps the program from the machine and
-//! from live nodes. The cluster turns the [reports](quorate_preload_protocol::reports) into warnings.
+//! Detects what the simulator cannot do for a program, and keeps the program away from the host
+//! machine and from live nodes. The cluster turns the resulting
+//! [reports](quorate_preload_protocol::reports) into warnings.
 
 mod addresses;
 pub(crate) mod cluster_file;

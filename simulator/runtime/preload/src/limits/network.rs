@@ -1,7 +1,9 @@
-//! Reports the programs' own TCP and UDP, and refuses the addresses of corosync.conf.
+//! Reports the programs' own TCP and UDP traffic, and keeps them from the addresses in
+//! corosync.conf.
 //!
 //! A simulated node has no address. The address that cmap shows is either made up, or belongs to a
-//! live node. A program may use it only if it leads to another program of this cluster.
+//! live node. So a program may use such an address only if it leads to another program of this
+//! cluster.
 
 use std::ffi::{CStr, c_char, c_int};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
@@ -15,17 +17,17 @@ use super::addresses;
 use super::report::{period, report, report_refusal};
 use crate::processes::environment::{is_check, run_dir};
 use crate::sockets::inet::{address_of, is_local, is_unmapped, parse, protocol_of, raw_address_of};
-use crate::support::fd::inode;
 use crate::support::errno::{errno, fail, keeping_errno};
+use crate::support::fd::inode;
 use crate::support::interpose::interpose;
 use crate::support::text::Text;
 
-/// Examines the address to which a call is about to connect or send. Returns -1 and sets `errno` if
-/// the call is refused, and otherwise `None`.
+/// Checks and reports the address to which a call is about to connect or send. Returns -1 and sets
+/// `errno` if the call is refused, and returns `None` if the call may proceed.
 ///
 /// # Safety
 ///
-/// `address` is null or has `len` readable bytes.
+/// `address` must be null or have `len` readable bytes.
 pub(crate) unsafe fn refuse_or_report(
     fd: c_int,
     address: *const sockaddr,
@@ -36,7 +38,7 @@ pub(crate) unsafe fn refuse_or_report(
     if is_unmapped(address) {
         return None;
     }
-    // SAFETY: by the contract.
+    // SAFETY: the caller passes an address with `len` readable bytes.
     let peer = unsafe { parse(address, len) }?;
     let protocol = protocol_of(fd);
     let host = peer.ip();
@@ -46,7 +48,7 @@ pub(crate) unsafe fn refuse_or_report(
         addresses::has_host(host)
     };
     if let Err(error @ (libc::EMFILE | libc::ENFILE | libc::EIO)) = listed {
-        // The address might be that of a live node.
+        // Without the list, the address might be that of a live node, so fail the call.
         return Some(fail(error));
     }
     let is_configured = listed == Ok(true);
@@ -70,7 +72,8 @@ pub(crate) unsafe fn refuse_or_report(
     None
 }
 
-/// Reports a socket's datagrams to one address only once in each period.
+/// Reports that a socket sends to an address. A repeated report within one [`period`] is usually
+/// left out.
 fn report_sending(socket: Socket) {
     static RECENT: [AtomicU64; 64] = [const { AtomicU64::new(0) }; 64];
     let key = (socket.inode, socket.address, period());
@@ -80,16 +83,19 @@ fn report_sending(socket: Socket) {
     }
 }
 
-/// Gives a UDP socket its port now, as the kernel is about to, so that a reply is not refused
-/// although it goes to an address of corosync.conf.
+/// Gives an unbound UDP socket its port now, as the kernel is about to do. The interposed `bind`
+/// records the port, so that a reply is not refused although it goes to an address of
+/// corosync.conf.
 fn bind_if_unbound(fd: c_int) {
     let (own, len) = raw_address_of(fd);
     if own.sin6_port == 0 {
-        // SAFETY: a local variable of this size.
+        // SAFETY: `raw_address_of` limits `len` to the size of the local `own`.
         keeping_errno(|| unsafe { bind(fd, (&raw const own).cast(), len) });
     }
 }
 
+/// Reports that a socket listens at its local address, and lets the cluster's other programs reach
+/// that port.
 fn report_listener(fd: c_int, protocol: Protocol) -> Option<()> {
     let address = address_of(fd)?;
     if !address.ip().is_loopback() {
@@ -105,7 +111,8 @@ fn report_listener(fd: c_int, protocol: Protocol) -> Option<()> {
     Some(())
 }
 
-/// Reports the error in `errno`, if a node with a network of its own might not have got it.
+/// Reports the failure of a `bind` or `listen`, whose error is in `errno`, if the call might have
+/// succeeded on a node with its own network.
 fn report_failed_bind(fd: c_int, address: SocketAddr) -> Option<()> {
     if errno() == libc::EADDRINUSE {
         report(Fact::PortInUse(Socket {
@@ -120,13 +127,14 @@ fn report_failed_bind(fd: c_int, address: SocketAddr) -> Option<()> {
     Some(())
 }
 
-/// Reports a name of corosync.conf that does not resolve, or else refuses its addresses from now on.
+/// Handles the result of a name lookup, if `name` is a host of corosync.conf. Reports the name if
+/// `hosts` is empty, and otherwise refuses those addresses from now on.
 ///
 /// # Safety
 ///
-/// `name` is null or a string.
+/// `name` must be null or a NUL-terminated string.
 unsafe fn resolved(name: *const c_char, hosts: impl Iterator<Item = IpAddr>) -> Option<()> {
-    // SAFETY: by the contract.
+    // SAFETY: the caller passes null, which is checked, or a NUL-terminated string.
     let name = unsafe { CStr::from_ptr(name.as_ref()?) }.to_str().ok()?;
     if name.parse::<IpAddr>().is_err() && addresses::has_host(name) == Ok(true) {
         let mut hosts = hosts.peekable();
@@ -143,13 +151,13 @@ interpose! {
 
     fn bind(fd: c_int, address: *const sockaddr, len: socklen_t) -> c_int {
         run_dir()?;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for `bind`, and are passed on unchanged.
         let result = unsafe { bind::original()?(fd, address, len) };
         if result == 0 && protocol_of(fd) == Some(Protocol::Udp) {
             report_listener(fd, Protocol::Udp);
         }
         if result < 0 && matches!(errno(), libc::EADDRNOTAVAIL | libc::EADDRINUSE) {
-            // SAFETY: the kernel has read the address.
+            // SAFETY: these errors show that the kernel has read `len` bytes of the address.
             unsafe { parse(address, len) }.and_then(|own| report_failed_bind(fd, own));
         }
         Some(result)
@@ -157,7 +165,7 @@ interpose! {
 
     fn listen(fd: c_int, backlog: c_int) -> c_int {
         run_dir()?;
-        // SAFETY: no pointers.
+        // SAFETY: `listen` takes no pointers.
         let result = unsafe { listen::original()?(fd, backlog) };
         if result == 0 {
             report_listener(fd, Protocol::Tcp);
@@ -169,7 +177,8 @@ interpose! {
 
     fn getaddrinfo(name: *const c_char, service: *const c_char, hints: *const addrinfo, list: *mut *mut addrinfo) -> c_int {
         run_dir()?;
-        // SAFETY: the caller's own arguments, and the list that the original has made.
+        // SAFETY: the program's arguments are valid for `getaddrinfo`, and the list is read only if
+        // the original has succeeded in making it.
         unsafe {
             if hints.as_ref().is_some_and(|hints| hints.ai_flags & libc::AI_NUMERICHOST != 0) {
                 return None;
@@ -188,7 +197,8 @@ interpose! {
 
     fn gethostbyname(name: *const c_char) -> *mut hostent {
         run_dir()?;
-        // SAFETY: the caller's own argument. The result has a list of IPv4 addresses that ends with null.
+        // SAFETY: the program passes a valid name. The result is null, or has a null-terminated
+        // list of IPv4 addresses.
         unsafe {
             let host = gethostbyname::original()?(name);
             let entry = |at| (*host.as_ref()?.h_addr_list.add(at)).cast::<[u8; 4]>().as_ref();

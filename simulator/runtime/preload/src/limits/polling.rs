@@ -1,11 +1,23 @@
 //! Charges virtual time for calls that a program repeats without a pause.
 //!
 //! Virtual time advances only while programs are blocked, so a loop that polls corosync would wait
-//! for ever. Each call therefore adds a cost to a debt, which passing time pays off. A caller whose
-//! debt exceeds an allowance has to wait. The waits depend only on the number of calls, so a seed
-//! still repeats its run, and a program that makes few calls or sleeps between them never waits.
+//! for ever. Each call therefore adds a cost to a *debt*, which passing time pays off. A caller
+//! whose debt exceeds an allowance has to wait. The waits depend only on the number of calls, so a
+//! seed still repeats its run, and a program that makes few calls or sleeps between them never
+//! waits.
 //!
-//! This module charges the calls that may not reach a daemon. The daemons charge queries.
+//! A debt is stored as the virtual time at which it is paid off. For example, a refused multicast
+//! costs 0.1 ms, with an allowance of 100 ms:
+//!
+//! ```text
+//! call      made at    paid off at    result
+//! 1         0 ms       0.1 ms         returns at once
+//! 1,000     0 ms       100.0 ms       returns at once
+//! 1,001     0 ms       100.1 ms       waits until 0.1 ms, rounded up to 10 ms
+//! ```
+//!
+//! This module charges the calls that may not reach a daemon. The simulated daemons charge for
+//! queries.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
@@ -18,22 +30,27 @@ use crate::time::clock::Clock;
 
 const MILLISECOND: u64 = 1_000_000;
 
-/// A wait takes more real time than a call, so debts are paid in multiples of this time.
+/// The waits of a polling loop end at multiples of this virtual time. A wait takes more real time
+/// than a call, so one long wait is cheaper than many short waits.
 const WAIT_GRANULARITY: u64 = 10 * MILLISECOND;
 
-/// The price of a call in nanoseconds. Each cost is several times the real time of the call, so that
-/// loops on several nodes still keep up with the wall clock.
+/// The virtual time that a kind of call costs a polling loop, in nanoseconds. Each cost is several
+/// times the real time of the call, so that loops on several nodes still keep up with the wall
+/// clock.
 #[derive(Clone, Copy)]
 struct Price {
     cost: u64,
+    /// The debt that a caller may have without waiting.
     allowance: u64,
 }
 
+/// The price of an attempt to connect to corosync.
 const CONNECTION: Price = Price {
     cost: 8 * MILLISECOND,
     allowance: 8000 * MILLISECOND,
 };
-/// The first connection of a process also pays for the start of the process, and of its helpers.
+/// The price of a process's first attempt to connect, which also pays for starting the process and
+/// its helpers.
 const FIRST_CONNECTION: Price = Price {
     cost: 80 * MILLISECOND,
     ..CONNECTION
@@ -47,10 +64,12 @@ const SDK_QUERY: Price = Price {
     allowance: 5000 * MILLISECOND,
 };
 
-/// Nodes whose ids differ by this number share a debt.
+/// The number of entries in the cluster's file of debts. Nodes whose ids differ by this number
+/// share a debt.
 const DEBT_SLOTS: usize = 4093;
 
-/// Charges the node for an attempt to connect to its corosync.
+/// Charges the node for an attempt to connect to its corosync, and waits if the node has made too
+/// many attempts without a pause.
 pub(crate) fn charge_connection() {
     const SIZE: usize = size_of::<u64>();
     static HAS_CONNECTED: AtomicBool = AtomicBool::new(false);
@@ -61,7 +80,7 @@ pub(crate) fn charge_connection() {
     };
     let offset = node() as usize % DEBT_SLOTS * SIZE;
     charge(price, |change| {
-        // SAFETY: a local variable of this size.
+        // SAFETY: both calls access only the local `paid_off`, which has `SIZE` bytes.
         DEBTS.with_writable(|file| unsafe {
             let mut paid_off = 0_u64;
             direct!(SYS_pread64(file, &raw mut paid_off, SIZE, offset));
@@ -72,8 +91,9 @@ pub(crate) fn charge_connection() {
     });
 }
 
-/// Charges the process for a refused multicast. Without turns, the number of refusals depends on the
-/// machine, and the scheduler recognizes the loop by its CPU time instead.
+/// Charges the process for a refused multicast, but only with a seeded schedule. Otherwise the
+/// number of refusals depends on the machine, and the simulator recognizes the loop by its CPU time
+/// instead.
 pub(super) fn charge_refused_multicast() {
     static PAID_OFF: AtomicU64 = AtomicU64::new(0);
     if turns::are_enabled() {
@@ -81,12 +101,14 @@ pub(super) fn charge_refused_multicast() {
     }
 }
 
-/// Charges the process for `NCS_Query_Epoch`, or for a call about a lock that has failed.
+/// Charges the process for a call of `NCS_Query_Epoch`, or for a failed call about a lock in
+/// libncssdk.
 pub(crate) fn charge_sdk_query() {
     static PAID_OFF: AtomicU64 = AtomicU64::new(0);
     charge_process(SDK_QUERY, &PAID_OFF);
 }
 
+/// Charges a call to a debt of this process alone, which is kept in `paid_off`.
 fn charge_process(price: Price, paid_off: &AtomicU64) {
     charge(price, |change| {
         let new = change(paid_off.load(Relaxed));
@@ -95,8 +117,11 @@ fn charge_process(price: Price, paid_off: &AtomicU64) {
     });
 }
 
-/// Adds a call to a debt, and waits if the debt is too high. A debt is the virtual time at which it is
-/// paid off; `update` applies a change to it, and returns the new value. Checks take no virtual time.
+/// Adds the cost of a call to a debt, and waits if the debt exceeds the allowance. A scenario's
+/// checks are not charged.
+///
+/// A debt is the virtual time at which it is paid off. `update` applies a function to the stored
+/// debt, and returns the new value.
 fn charge(price: Price, update: impl Fn(&dyn Fn(u64) -> u64) -> Option<u64>) {
     let (Some(clock), false) = (Clock::current(), is_check()) else {
         return;

@@ -1,4 +1,5 @@
-//! Reports the calls that fail without reaching a daemon, for the log.
+//! Reports the calls to corosync that fail without reaching a daemon, so that they still appear in
+//! the cluster's log.
 
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
 
@@ -9,20 +10,21 @@ use super::report::{period, report};
 use crate::processes::environment::run_dir;
 use crate::support::kernel::direct;
 
-/// A process reports at most this many refusals in each period, so that a loop cannot fill the log.
+/// The most refusals that a process reports in one [`period`], so that a loop cannot fill the log.
 const MOST_REPORTS: u32 = 10;
 
-/// Reports that the node's corosync is down, unless libncssdk has connected for itself.
+/// Reports that a connection to `service` has found the node's corosync down. Connections of
+/// libncssdk's own threads are not reported.
 pub(crate) fn no_daemon(service: &str) {
     let mut thread = [0_u8; 16];
-    // SAFETY: the buffer has the size of a thread's name.
+    // SAFETY: `PR_GET_NAME` writes at most 16 bytes, the size of `thread`.
     unsafe { direct!(SYS_prctl(libc::PR_GET_NAME, thread.as_mut_ptr())) };
     if !thread.starts_with(b"ncs-") {
         report_unless_frequent(Fact::NoDaemon(service));
     }
 }
 
-/// Reports that a client library has refused a multicast.
+/// Reports that a client library has refused a multicast, and charges virtual time for the attempt.
 pub(crate) fn multicast_refused() {
     if run_dir().is_some() {
         report_unless_frequent(Fact::MulticastRefused);

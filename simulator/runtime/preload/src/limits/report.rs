@@ -1,4 +1,5 @@
-//! Tells the cluster what a process has done.
+//! Appends [reports](quorate_preload_protocol::reports) about this process to the cluster's file of
+//! reports.
 
 use quorate_preload_protocol::reports::{Fact, Report};
 
@@ -8,30 +9,33 @@ use crate::support::errno::keeping_errno;
 use crate::support::text::Text;
 use crate::time::clock::{Clock, kernel_now};
 
+/// The most characters of a process's name that a report contains.
 const LONGEST_NAME: usize = 64;
 
-/// The name of this process for a report.
+/// Returns the name of this process for a report: escaped, without spaces, and of limited length.
 pub(super) fn own_name() -> Text {
     let name = Text::new(format_args!("{}", program_name().escape_ascii()));
-    // A daemon may have changed its title, and a report has no room for spaces.
+    // A daemon may have changed its title, and spaces separate the fields of a report.
     let name = name.as_str().split(' ').next().unwrap_or_default();
     Text::new(format_args!("{name:.LONGEST_NAME$}"))
 }
 
-/// The number of the present period of 10 ms, within which repeated reports may be left out.
+/// Returns the number of the current period of 10 ms, in virtual time if there is any. Within one
+/// period, repeated reports may be left out.
 pub(super) fn period() -> u64 {
     const PERIOD_NS: u64 = 10_000_000;
     Clock::current().map_or_else(|| kernel_now(libc::CLOCK_MONOTONIC), Clock::now) / PERIOD_NS
 }
 
-/// Reports a fact, and returns whether that was possible. Keeps `errno`.
+/// Reports a fact about this process to the cluster, and returns whether that was possible. Leaves
+/// `errno` unchanged.
 pub(super) fn report(fact: Fact<'_>) -> bool {
     let report = Report { node: node(), fact };
     REPORTS.append(format_args!("{report}"))
 }
 
-/// Reports that a call was refused. A process that was executed as another user cannot open the
-/// cluster's files, and says so itself.
+/// Reports that the library has refused the use of `what`. A process that was executed as another
+/// user cannot open the cluster's files, and prints a warning instead.
 pub(super) fn report_refusal(fact: Fact<'_>, what: &str) {
     if !report(fact) {
         keeping_errno(|| {

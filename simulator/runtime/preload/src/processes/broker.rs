@@ -1,24 +1,30 @@
 //! Keeps a program in virtual time after it has changed its user or its root directory.
 //!
-//! Such a program can no longer reach the cluster's directory. So before the change it maps the clock and opens a
-//! [broker connection](quorate_preload_protocol::BROKER), through which it passes its later connections.
+//! Such a program can no longer reach the simulator's socket in the cluster's directory. So before
+//! the change, the library maps the clock and opens a [broker
+//! connection](quorate_preload_protocol::BROKER). For each later connection it creates a socket
+//! pair, and passes one end to the simulator through the broker connection.
 
 use libc::{c_char, c_int, uid_t};
 use quorate_preload_protocol::BROKER;
 
 use crate::descriptors::private::PrivateFd;
 use crate::scheduling::connection;
-use crate::support::fd::{close, send_with_descriptor};
 use crate::support::errno::{errno, fail, set_errno};
+use crate::support::fd::{close, send_with_descriptor};
 use crate::support::interpose::interpose;
 use crate::support::kernel::direct;
 use crate::time::clock::Clock;
 
 const KIND: c_int = libc::SOCK_SEQPACKET | libc::SOCK_CLOEXEC;
 
+/// The connection through which this process passes new connections to the simulator once it cannot
+/// reach the cluster's directory.
 pub(crate) static CONNECTION: PrivateFd = PrivateFd::new();
 
-/// Opens the connection if there is none. Keeps `errno`, and returns `None` so that the original is called.
+/// Opens the broker connection and the cluster's files, before a call that may make the cluster's
+/// directory unreachable. Leaves `errno` unchanged. Returns `None`, so that the original function
+/// is called.
 pub(crate) fn prepare() -> Option<c_int> {
     crate::limits::cluster_file::keep_all();
     let clock = Clock::current()?;
@@ -27,19 +33,21 @@ pub(crate) fn prepare() -> Option<c_int> {
     if let Some(socket) = is_missing.then(|| connection::open(clock)).flatten() {
         let socket = CONNECTION.set(socket);
         let (start, size) = (BROKER.as_ptr(), BROKER.len());
-        // SAFETY: the message is a constant of this size.
+        // SAFETY: `start` and `size` describe the constant `BROKER`.
         unsafe { direct!(SYS_sendto(socket, start, size, libc::MSG_NOSIGNAL)) };
     }
     set_errno(reason);
     None
 }
 
-/// Replaces a socket by a connection to the simulation. Keeps `errno`.
+/// Replaces `socket` by a new connection to the simulator that is made through the broker. Returns
+/// whether that succeeded. Leaves `errno` unchanged.
 pub(crate) fn connect(socket: c_int) -> bool {
     let reason = errno();
     let mut ends = [0; 2];
     let connected = CONNECTION.get().is_some_and(|broker| {
-        // SAFETY: the array has two descriptors; the socket belongs to the caller.
+        // SAFETY: `ends` has room for two descriptors, and the caller owns `socket`, which `dup3`
+        // replaces.
         unsafe {
             if libc::socketpair(libc::AF_UNIX, KIND, 0, ends.as_mut_ptr()) < 0 {
                 return false;
@@ -54,6 +62,8 @@ pub(crate) fn connect(socket: c_int) -> bool {
     connected
 }
 
+/// Interposes functions that may make the cluster's directory unreachable, so that they first call
+/// [`prepare`].
 macro_rules! interpose_changes {
     ($($name:ident($($argument:ident: $type:ty),*);)*) => {
         interpose! {

@@ -1,10 +1,13 @@
 //! Keeps a program and its children in their cluster, whatever they do to their environment.
 //!
-//! The library saves the cluster's variables and its own path when it is loaded. A saved value applies while its variable
-//! is missing, and all are added to the environment of every new program that lacks them.
+//! A program may clear its environment, or start a child with a fresh environment, and would so
+//! lose its node. The library therefore saves the cluster's variables and its own path when it is
+//! loaded. A saved value applies while its variable is missing, and the variables are added to the
+//! environment of every new program that lacks them.
 //!
-//! Outside a cluster, the same holds for the variables that [request one](super::own_cluster).
-//! Otherwise a tool that pcs starts with a fresh environment would reach the machine's corosync.
+//! Outside a cluster, the same holds for the variables that [request a
+//! cluster](super::own_cluster). Otherwise a tool that pcs starts with a fresh environment would
+//! reach the machine's corosync.
 
 use std::ffi::{CStr, c_char};
 use std::sync::atomic::{AtomicPtr, Ordering};
@@ -15,9 +18,10 @@ use crate::support::scratch::with_words;
 
 const PRELOAD: &CStr = c"LD_PRELOAD";
 
-/// A variable of the cluster, with its value when the library was loaded.
+/// An environment variable of Quorate's that stays in effect even if the program unsets it.
 pub(crate) struct Inherited {
     name: &'static CStr,
+    /// A copy of the value from when the library was loaded, or null.
     first: AtomicPtr<c_char>,
 }
 
@@ -25,11 +29,13 @@ static RUN_DIR: Inherited = Inherited::new(c"QUORATE_RUN_DIR");
 pub(crate) static HOSTNAME: Inherited = Inherited::new(c"QUORATE_HOSTNAME");
 pub(crate) static RANDOM_SEED: Inherited = Inherited::new(c"QUORATE_RANDOM_SEED");
 pub(crate) static FIRST_PROCESS: Inherited = Inherited::new(programs::FIRST_PROCESS);
+/// The variables that place a process in a cluster.
 static OF_CLUSTER: [&Inherited; 4] = [&RUN_DIR, &HOSTNAME, &RANDOM_SEED, &FIRST_PROCESS];
 
 pub(super) static SCENARIO: Inherited = Inherited::new(programs::SCENARIO);
 static OPTIONS: Inherited = Inherited::new(programs::OPTIONS);
 pub(super) static COMMAND: Inherited = Inherited::new(c"QUORATE_COMMAND");
+/// The variables that ask this library to start a cluster for a program.
 static OF_REQUEST: [&Inherited; 3] = [&SCENARIO, &OPTIONS, &COMMAND];
 
 impl Inherited {
@@ -38,7 +44,8 @@ impl Inherited {
         Self { name, first }
     }
 
-    /// The value; `None` without one, and in a set-user-ID program.
+    /// Returns the variable's current value, or else the value that it had when the library was
+    /// loaded. Returns `None` if there is neither, and in a set-user-ID program.
     pub(crate) fn get(&self) -> Option<&'static CStr> {
         self.current().or_else(|| saved(&self.first))
     }
@@ -47,28 +54,30 @@ impl Inherited {
         possibly_empty(self.name).filter(|value| self.accepts(value.to_bytes()))
     }
 
-    /// Whether a value counts as set. An empty scenario does, because a misspelled shell variable
-    /// must not lead a test to the machine's corosync.
+    /// Returns whether a value counts as set. An empty scenario does, because a misspelled shell
+    /// variable must not lead a test to the machine's corosync.
     fn accepts(&self, value: &[u8]) -> bool {
         !value.is_empty() || self.name == programs::SCENARIO
     }
 }
 
-/// A list of strings that ends with null, as `argv` and `envp`.
+/// A null-terminated array of C strings, such as `argv` or `envp`.
 pub(crate) type Strings = *const *const c_char;
 
+/// The path under which this library was loaded, or null before [`save`] has run.
 static OWN_PATH: AtomicPtr<c_char> = AtomicPtr::new(std::ptr::null_mut());
 
 #[used]
 #[unsafe(link_section = ".init_array")]
 static SAVE: extern "C" fn() = save;
 
+/// Runs when the library is loaded, and saves the library's path and Quorate's variables.
 extern "C" fn save() {
     super::first_process::identify();
     let own_path = object_of(save as *const _).dli_fname;
     OWN_PATH.store(own_path.cast_mut(), Ordering::Relaxed);
-    // SAFETY: the values are terminated. They are copied, because programs overwrite their first environment to change their
-    // title.
+    // SAFETY: the values are NUL-terminated strings. They are copied, because some programs
+    // overwrite their initial environment to change their title.
     unsafe {
         for variable in OF_CLUSTER.into_iter().chain(OF_REQUEST) {
             if let Some(value) = variable.current() {
@@ -79,9 +88,10 @@ extern "C" fn save() {
     }
 }
 
-/// The loaded file that has this address; all zeros if there is none.
+/// Returns what `dladdr` knows of the program or library that contains an address, or all zeros if
+/// there is none.
 pub(crate) fn object_of(address: *const libc::c_void) -> libc::Dl_info {
-    // SAFETY: Dl_info is plain data, and the address is only looked up.
+    // SAFETY: all zeros is a valid `Dl_info`, and `dladdr` does not dereference the address.
     unsafe {
         let mut info = std::mem::zeroed();
         libc::dladdr(address, &mut info);
@@ -91,30 +101,32 @@ pub(crate) fn object_of(address: *const libc::c_void) -> libc::Dl_info {
 
 fn saved(string: &AtomicPtr<c_char>) -> Option<&'static CStr> {
     let string = string.load(Ordering::Acquire);
-    // SAFETY: `save` has stored a string that is never freed.
+    // SAFETY: `save` has stored a NUL-terminated string that is never freed.
     (!string.is_null()).then(|| unsafe { CStr::from_ptr(string) })
 }
 
-/// A variable of this process, unless it is empty or the program is set-user-ID or set-group-ID.
+/// Returns the value of an environment variable. Returns `None` if the value is empty, or if the
+/// program is set-user-ID or set-group-ID.
 pub(crate) fn variable(name: &CStr) -> Option<&'static CStr> {
     possibly_empty(name).filter(|value| !value.is_empty())
 }
 
-/// A variable of this process, unless the program is set-user-ID or set-group-ID.
+/// Returns the value of an environment variable, even if it is empty. Returns `None` if the program
+/// is set-user-ID or set-group-ID.
 fn possibly_empty(name: &CStr) -> Option<&'static CStr> {
-    // SAFETY: getauxval takes no pointers.
+    // SAFETY: `getauxval` takes no pointers.
     if unsafe { libc::getauxval(libc::AT_SECURE) } != 0 {
         return None;
     }
-    // SAFETY: the name is terminated. The value stays valid unless the program changes the variable meanwhile, which no
-    // C program may do next to a getenv.
+    // SAFETY: `name` is a NUL-terminated string. The value stays valid unless the program changes
+    // the variable meanwhile, which no C program may do concurrently with a `getenv`.
     unsafe {
         let value = libc::getenv(name.as_ptr());
         (!value.is_null()).then(|| CStr::from_ptr(value))
     }
 }
 
-/// The name by which this program was started, without its directory.
+/// Returns the name by which this program was started, without its directory.
 pub(crate) fn program_name() -> &'static [u8] {
     unsafe extern "C" {
         static mut program_invocation_short_name: *const c_char;
@@ -123,22 +135,25 @@ pub(crate) fn program_name() -> &'static [u8] {
     unsafe { CStr::from_ptr(program_invocation_short_name) }.to_bytes()
 }
 
-/// The node's directory; `None` without one, and in a set-user-ID program.
+/// Returns the directory of the simulated node (`QUORATE_RUN_DIR`). Returns `None` outside a
+/// simulated node, and in a set-user-ID program.
 pub(crate) fn run_dir() -> Option<&'static CStr> {
     RUN_DIR.get()
 }
 
-/// As [`run_dir`], also on a node with real daemons.
+/// Returns the node's directory like [`run_dir`], but also on a node with real daemons.
 pub(crate) fn any_run_dir() -> Option<&'static CStr> {
     run_dir().or_else(|| variable(c"QUORATE_REAL_DIR"))
 }
 
-/// Whether this process is outside any cluster, although its variables say that it is in a test.
+/// Returns whether this process is outside any cluster, although `QUORATE_SCENARIO` or
+/// `QUORATE_OPTIONS` says that it is part of a test.
 pub(super) fn is_cluster_requested() -> bool {
     any_run_dir().is_none() && (SCENARIO.get().is_some() || OPTIONS.get().is_some())
 }
 
-/// Makes the variables that request a cluster stay unset once the program has unset them.
+/// Discards the saved values of the variables that request a cluster, so that they stay unset once
+/// the program has unset them.
 pub(super) fn forget_request() {
     for variable in OF_REQUEST {
         variable
@@ -147,12 +162,14 @@ pub(super) fn forget_request() {
     }
 }
 
-/// Whether this process belongs to a check or a property, and not to a program under test.
+/// Returns whether this process belongs to a scenario's check or property, and not to a program
+/// under test.
 pub(crate) fn is_check() -> bool {
     variable(c"QUORATE_CHECK").is_some()
 }
 
-/// The id of the node; 0 without one.
+/// Returns the id of this process's node, from the name of the node's directory, or 0 outside a
+/// cluster.
 pub(crate) fn node() -> u32 {
     let id = || {
         let mut parts = any_run_dir()?.to_bytes().rsplit(|byte| *byte == b'/');
@@ -163,8 +180,9 @@ pub(crate) fn node() -> u32 {
     id().unwrap_or(0)
 }
 
-/// Whether this library was loaded under a path that ends with [`ONLY_CONNECTING`]. Constructors of other libraries can
-/// ask before [`save`] has run.
+/// Returns whether this library is only to redirect connections, because it was loaded under a path
+/// that ends with [`ONLY_CONNECTING`]. This also works before [`save`] has run, for the
+/// constructors of other libraries.
 pub(crate) fn is_only_connecting() -> bool {
     let list = variable(PRELOAD).map_or(&[][..], CStr::to_bytes);
     let mut paths = saved(&OWN_PATH)
@@ -174,51 +192,58 @@ pub(crate) fn is_only_connecting() -> bool {
     own.is_some_and(|path| path.ends_with(ONLY_CONNECTING.as_bytes()))
 }
 
-/// The environment of this process.
+/// Returns the environment of this process, `environ`.
 pub(crate) fn current() -> Strings {
     unsafe extern "C" {
         static mut environ: Strings;
     }
-    // SAFETY: as for getenv.
+    // SAFETY: this only copies the pointer, and no C program may change its environment
+    // concurrently with a reader.
     unsafe { environ }
 }
 
-/// The strings of a list, which may be null.
+/// Iterates over the strings of a null-terminated array. A null `list` has no strings.
 ///
 /// # Safety
 ///
-/// The list and its strings are valid while the iterator is used.
+/// The array and its strings must stay valid while the iterator is used.
 pub(crate) unsafe fn strings<'a>(list: Strings) -> impl Iterator<Item = &'a CStr> + Clone {
     (0..).map_while(move |at| {
-        // SAFETY: up to its null, by the contract.
+        // SAFETY: the caller passes null or a valid array, and the iteration stops at the array's
+        // null entry.
         let string = unsafe { *list.as_ref().map(|_| list.add(at))? };
-        // SAFETY: by the contract.
+        // SAFETY: the caller guarantees that each entry before the null is a valid string.
         (!string.is_null()).then(|| unsafe { CStr::from_ptr(string) })
     })
 }
 
+/// Returns the value in an entry `NAME=VALUE` of an environment, if the entry has this name.
 fn value_of<'a>(entry: &'a CStr, name: &CStr) -> Option<&'a [u8]> {
     let rest = entry.to_bytes().strip_prefix(name.to_bytes())?;
     rest.strip_prefix(b"=")
 }
 
-/// The name of a variable, and the parts of its value.
+/// An environment variable to add: its name, and three pieces that together form its value.
 type Variable<'a> = (&'static CStr, [&'a [u8]; 3]);
 
-/// A variable that is different for each new program, and its value.
+/// The name and value of an optional variable that is different for each new program, such as its
+/// random key.
 pub(crate) type Extra<'a> = Option<(&'static CStr, &'a [u8])>;
 
-/// The variables that an environment must get instead of its own, with `extra` if there is one.
+/// Returns the variables that must be added to or replaced in `envp`, so that a new program stays
+/// in its cluster and loads this library. They include `extra`, unless the process is neither in a
+/// cluster nor requesting one.
 ///
 /// # Safety
 ///
-/// As for [`strings`].
+/// `envp` must be null or a valid, null-terminated array of strings.
 unsafe fn missing<'a>(envp: Strings, extra: Extra<'a>) -> [Option<Variable<'a>>; 9] {
-    // A program on a real node with the plain schedule has only `FIRST_PROCESS`, and may leave.
+    // A program on a real node without a seeded schedule has only `FIRST_PROCESS`, and may drop the
+    // library.
     let is_in_cluster = [&RUN_DIR, &HOSTNAME, &RANDOM_SEED]
         .iter()
         .any(|variable| variable.get().is_some());
-    // SAFETY: by the contract.
+    // SAFETY: the caller passes null or a valid environment.
     let entries = unsafe { strings(envp) };
     let values = |name| {
         entries
@@ -230,7 +255,7 @@ unsafe fn missing<'a>(envp: Strings, extra: Extra<'a>) -> [Option<Variable<'a>>;
         Some(own) if is_in_cluster || is_request => own.to_bytes(),
         _ => return [None; 9],
     };
-    // Of several entries, getenv finds the first and the dynamic linker the last.
+    // Of several entries with one name, `getenv` finds the first and the dynamic linker the last.
     let has = |variable: &Inherited| {
         values(variable.name)
             .next()
@@ -260,18 +285,18 @@ unsafe fn missing<'a>(envp: Strings, extra: Extra<'a>) -> [Option<Variable<'a>>;
     ]
 }
 
-/// Calls `start` with an environment that has the variables of `envp` and those of the cluster. `None` if there is no
-/// memory.
+/// Calls `start` with an environment that has the variables of `envp`, the cluster's variables and
+/// `extra`. Returns `None` if there is no memory.
 ///
 /// # Safety
 ///
-/// As for [`strings`].
+/// `envp` must be null or a valid, null-terminated array of strings.
 pub(crate) unsafe fn with_variables<R>(
     envp: Strings,
     extra: Extra<'_>,
     start: impl FnOnce(Strings) -> R,
 ) -> Option<R> {
-    // SAFETY: by the contract.
+    // SAFETY: the caller passes null or a valid environment.
     let (added, entries) = unsafe { (missing(envp, extra), strings(envp)) };
     if added.iter().all(Option::is_none) {
         return Some(start(envp));
@@ -284,10 +309,12 @@ pub(crate) unsafe fn with_variables<R>(
     };
     let parts =
         |&(name, [a, b, c]): &(&'static CStr, [_; 3])| [name.to_bytes(), b"=", a, b, c, b"\0"];
+    // One buffer holds the new array of pointers, followed by the text of the added entries.
     let slots = entries.clone().count() + added.clone().count() + 1;
     let bytes: usize = added.clone().flat_map(parts).map(<[u8]>::len).sum();
     with_words(slots + bytes.div_ceil(8), |words| {
-        // SAFETY: the zeroed words have room for the list with its null, and behind it for the new strings.
+        // SAFETY: the zeroed buffer has room for `slots` pointers, including the null, and then for
+        // `bytes` bytes of text.
         unsafe {
             let (mut slot, mut text) =
                 (words.cast::<*const c_char>(), words.add(slots).cast::<u8>());
@@ -310,12 +337,13 @@ pub(crate) unsafe fn with_variables<R>(
     })
 }
 
-/// Adds the variables of the cluster to this process's own environment, for functions that start a shell with it. Like
-/// them, this allocates.
+/// Adds the cluster's variables and `extra` to this process's own environment, for functions such
+/// as `system` that start a shell with that environment. Like those functions, this allocates.
 pub(crate) fn restore(extra: Extra<'_>) {
     let own = current();
-    // SAFETY: the environment of the process; each string is copied before the scratch memory ends. The new entries are
-    // the last ones, so the old list is not read after it has changed.
+    // SAFETY: `own` is the valid environment of the process, and each string is copied before the
+    // temporary buffer is freed. The added entries come last, so the old array is not read after
+    // `putenv` has changed it.
     unsafe {
         with_variables(own, extra, |envp| {
             let added = missing(own, extra).into_iter().flatten().count();
@@ -330,6 +358,6 @@ pub(crate) fn restore(extra: Extra<'_>) {
     }
 }
 
-/// Tells libquorate that this library is in the global scope of the process.
+/// A symbol by which libquorate can tell that this library is in the global scope of the process.
 #[unsafe(no_mangle)]
 extern "C" fn quorate_is_preloaded() {}

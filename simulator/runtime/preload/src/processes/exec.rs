@@ -1,14 +1,16 @@
-//! The functions that start a program: it gets the [`environment`] of the cluster.
+//! Interposes `execve`, `posix_spawn`, `system` and the other functions that start a program.
 //!
-//! The C library calls its own `execve` directly, so every function is interposed.
+//! The new program gets the cluster's [`environment`], and is recorded if this library cannot be
+//! loaded into it. The C library calls its own `execve` directly, so every variant has to be
+//! interposed.
 
 use libc::{FILE, c_char, c_int, c_void, pid_t};
 use quorate_preload_protocol::waits::WaitKind;
 
-use crate::processes::varargs::with_list;
 use crate::processes::environment::{self, Strings, current};
-use crate::processes::not_preloaded::{check_program, check_in_path};
+use crate::processes::not_preloaded::{check_in_path, check_program};
 use crate::processes::own_cluster;
+use crate::processes::varargs::with_list;
 use crate::randomness::random_stream;
 use crate::scheduling::turns;
 use crate::support::errno::fail;
@@ -16,29 +18,37 @@ use crate::support::interpose::interpose;
 use crate::timers::posix_timers;
 use crate::waits::unannounced;
 
-/// Calls a function that replaces the program.
+/// Calls `exec`, which replaces the program, and tells the timers and the turns about it.
 fn during_exec<R>(exec: impl FnOnce() -> R) -> R {
     posix_timers::during_exec(|| turns::during_exec(exec))
 }
 
-/// The result of a function that starts a process. It returns while the child is still being executed, so the turn ends.
+/// Ends the thread's turn after the function `call` has started a process, and returns that
+/// function's `result`. Such a function returns while the child is still being executed.
 fn spawned<R>(call: &'static str, result: R) -> R {
     turns::ask(WaitKind::Turn, call);
     turns::may_stall(call);
     result
 }
 
-/// Calls `start` with the environment of a new program. `None` if there is no memory.
+/// Calls `start` with the environment for a new program: `envp`, plus the cluster's variables and a
+/// new random key. Returns `None` if there is no memory.
 ///
 /// # Safety
 ///
-/// `envp` is null or a list of strings.
-pub(crate) unsafe fn with_child_env<R>(envp: Strings, start: impl FnOnce(Strings) -> R) -> Option<R> {
-    // SAFETY: by the contract.
-    random_stream::with_variable(|stream| unsafe { environment::with_variables(envp, stream, start) })
+/// `envp` must be null or a valid, null-terminated array of strings.
+pub(crate) unsafe fn with_child_env<R>(
+    envp: Strings,
+    start: impl FnOnce(Strings) -> R,
+) -> Option<R> {
+    // SAFETY: the caller passes null or a valid environment.
+    random_stream::with_variable(|stream| unsafe {
+        environment::with_variables(envp, stream, start)
+    })
 }
 
-/// Calls an original function with the completed environment as its last argument, or its last but one.
+/// Calls an original function, and replaces the argument after `;` by the environment from
+/// [`with_child_env`]. If there is no memory, the result is `$no_memory(ENOMEM)`.
 macro_rules! start {
     ($original:ident($($argument:expr),*; $envp:expr $(, $flags:expr)?), $no_memory:expr) => {{
         let original = $original::original()?;
@@ -51,7 +61,8 @@ interpose! {
     missing fail(libc::ENOSYS);
 
     fn execve(path: *const c_char, argv: Strings, envp: Strings) -> c_int {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for the original, which gets them with an
+        // equally valid environment.
         unsafe {
             check_program(libc::AT_FDCWD, path);
             own_cluster::before_reexec(path, argv);
@@ -60,7 +71,8 @@ interpose! {
     }
 
     fn execvpe(file: *const c_char, argv: Strings, envp: Strings) -> c_int {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for the original, which gets them with an
+        // equally valid environment.
         unsafe {
             check_in_path(file);
             own_cluster::before_reexec(file, argv);
@@ -69,7 +81,8 @@ interpose! {
     }
 
     fn execveat(dir: c_int, path: *const c_char, argv: Strings, envp: Strings, flags: c_int) -> c_int {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for the original, which gets them with an
+        // equally valid environment.
         unsafe {
             check_program(dir, path);
             during_exec(|| start!(execveat(dir, path, argv; envp, flags), fail))
@@ -77,7 +90,8 @@ interpose! {
     }
 
     fn fexecve(fd: c_int, argv: Strings, envp: Strings) -> c_int {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for the original, which gets them with an
+        // equally valid environment.
         unsafe { during_exec(|| start!(fexecve(fd, argv; envp), fail)) }
     }
 }
@@ -86,7 +100,8 @@ interpose! {
     missing libc::ENOSYS;
 
     fn posix_spawn(pid: *mut pid_t, path: *const c_char, actions: *const c_void, attributes: *const c_void, argv: Strings, envp: Strings) -> c_int {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for the original, which gets them with an
+        // equally valid environment.
         unsafe {
             check_program(libc::AT_FDCWD, path);
             spawned("posix_spawn", start!(posix_spawn(pid, path, actions, attributes, argv; envp), c_int::from))
@@ -94,7 +109,8 @@ interpose! {
     }
 
     fn posix_spawnp(pid: *mut pid_t, file: *const c_char, actions: *const c_void, attributes: *const c_void, argv: Strings, envp: Strings) -> c_int {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for the original, which gets them with an
+        // equally valid environment.
         unsafe {
             check_in_path(file);
             spawned("posix_spawnp", start!(posix_spawnp(pid, file, actions, attributes, argv; envp), c_int::from))
@@ -102,7 +118,8 @@ interpose! {
     }
 
     fn pidfd_spawn(fd: *mut c_int, path: *const c_char, actions: *const c_void, attributes: *const c_void, argv: Strings, envp: Strings) -> c_int {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for the original, which gets them with an
+        // equally valid environment.
         unsafe {
             check_program(libc::AT_FDCWD, path);
             spawned("pidfd_spawn", start!(pidfd_spawn(fd, path, actions, attributes, argv; envp), c_int::from))
@@ -110,7 +127,8 @@ interpose! {
     }
 
     fn pidfd_spawnp(fd: *mut c_int, file: *const c_char, actions: *const c_void, attributes: *const c_void, argv: Strings, envp: Strings) -> c_int {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for the original, which gets them with an
+        // equally valid environment.
         unsafe {
             check_in_path(file);
             spawned("pidfd_spawnp", start!(pidfd_spawnp(fd, file, actions, attributes, argv; envp), c_int::from))
@@ -124,7 +142,7 @@ interpose! {
     fn system(command: *const c_char) -> c_int {
         random_stream::with_variable(environment::restore);
         let original = system::original()?;
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program's arguments are valid for `system`, and are passed on unchanged.
         Some(unannounced::call(|| unsafe { original(command) }))
     }
 
@@ -139,30 +157,36 @@ interpose! {
 
     fn popen(command: *const c_char, mode: *const c_char) -> *mut FILE {
         random_stream::with_variable(environment::restore);
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for `popen`, and are passed on unchanged.
         Some(spawned("popen", unsafe { popen::original()?(command, mode) }))
     }
 }
 
+/// Replaces `execv`, by calling the interposed `execve`.
+///
 /// # Safety
 ///
-/// As for the C library's function.
+/// The arguments must be valid for `execv`.
 #[unsafe(no_mangle)]
 unsafe extern "C-unwind" fn execv(path: *const c_char, argv: Strings) -> c_int {
-    // SAFETY: the caller's own arguments.
+    // SAFETY: the program passes a valid path and argument list, and `current` returns the
+    // process's valid environment.
     unsafe { execve(path, argv, current()) }
 }
 
+/// Replaces `execvp`, by calling the interposed `execvpe`.
+///
 /// # Safety
 ///
-/// As for the C library's function.
+/// The arguments must be valid for `execvp`.
 #[unsafe(no_mangle)]
 unsafe extern "C-unwind" fn execvp(file: *const c_char, argv: Strings) -> c_int {
-    // SAFETY: the caller's own arguments.
+    // SAFETY: the program passes a valid path and argument list, and `current` returns the
+    // process's valid environment.
     unsafe { execvpe(file, argv, current()) }
 }
 
-/// Defines the functions that take their arguments as [a list](crate::processes::varargs).
+/// Defines `execl` and its variants, which take [variadic arguments](crate::processes::varargs).
 macro_rules! with_lists {
     ($arguments:tt $($name:ident => $start:expr;)*) => {
         $(with_lists!(@ $name, $start, $arguments);)*
@@ -170,11 +194,12 @@ macro_rules! with_lists {
     (@ $name:ident, $start:expr, [$($argument:ident)*]) => {
         /// # Safety
         ///
-        /// As for the C library's function.
+        /// The arguments must be valid for the C library's function of this name.
         #[unsafe(no_mangle)]
         unsafe extern "C-unwind" fn $name(path: *const c_char, $($argument: *const c_char),*) -> c_int {
             let list = [$($argument),*];
-            // SAFETY: the caller's own arguments; execle has the environment after the null.
+            // SAFETY: `list` is a local variable with the declared arguments, which the program
+            // ends with a null. For `execle`, the environment follows the null.
             unsafe { with_list(&list, |argv, after| $start(path, argv, after)) }
         }
     };

@@ -1,4 +1,8 @@
-//! Tells the process that Quorate has started for a program from that process's descendants.
+//! Distinguishes a program's *first process*, which Quorate has started, from its descendants.
+//!
+//! Quorate starts the program with a placeholder in `QUORATE_FIRST_PROCESS`. The first process
+//! overwrites the placeholder with its id and the identity of its standard output. Its descendants
+//! inherit that value, and compare it with their own id and output.
 
 use std::ffi::CStr;
 
@@ -7,30 +11,34 @@ use quorate_preload_protocol::programs::{self, UNKNOWN_PROCESS};
 use super::environment::{FIRST_PROCESS, variable};
 use crate::support::fd::status;
 
-/// A number in hexadecimal. The variable has two: the process id, and the standard output.
+/// A number as 16 hexadecimal digits, the lowest first. `QUORATE_FIRST_PROCESS` contains two such
+/// numbers: a process id, and the identity of a standard output.
 type Digits = [u8; UNKNOWN_PROCESS.len() / 2];
 
-/// Fills in the variable if this is the first process.
+/// Writes this process's id and standard output into `QUORATE_FIRST_PROCESS`, if the variable still
+/// has its placeholder.
 pub(crate) fn identify() {
     if variable(programs::FIRST_PROCESS).map(CStr::to_str) != Some(Ok(UNKNOWN_PROCESS)) {
         return;
     }
-    // SAFETY: the initial environment is writable, and the value keeps its length. `setenv` would
-    // not do, because bash defines its own.
+    // SAFETY: the variable exists, the initial environment is writable, and the value keeps its
+    // length. `setenv` would not work, because bash defines its own.
     unsafe {
         let value = libc::getenv(programs::FIRST_PROCESS.as_ptr());
         value.cast::<[Digits; 2]>().write([own_id(), own_output()]);
     }
 }
 
-/// Whether this process has the standard output of the first one.
+/// Returns whether this process has the same standard output as the process that Quorate has
+/// started.
 pub(crate) fn has_same_output() -> bool {
     FIRST_PROCESS
         .get()
         .is_some_and(|first| first.to_bytes().ends_with(&own_output()))
 }
 
-/// Whether this process descends from a first one.
+/// Returns whether this process descends from a process that Quorate has started, and is not that
+/// process itself.
 pub(crate) fn is_descendant() -> bool {
     FIRST_PROCESS
         .get()
@@ -41,6 +49,7 @@ fn own_id() -> Digits {
     digits(std::process::id().into())
 }
 
+/// Returns a number that identifies the file behind this process's standard output.
 fn own_output() -> Digits {
     let status = status(libc::STDOUT_FILENO);
     digits(status.st_ino ^ status.st_dev.reverse_bits())

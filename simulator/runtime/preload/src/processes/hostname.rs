@@ -1,4 +1,5 @@
-//! `uname` and `gethostname`: the host name is that of `QUORATE_HOSTNAME`.
+//! Interposes `uname` and `gethostname`, so that they return the node's name from
+//! `QUORATE_HOSTNAME`.
 
 use libc::{c_char, c_int, size_t, utsname};
 
@@ -6,7 +7,7 @@ use crate::processes::environment::HOSTNAME;
 use crate::support::errno::fail;
 use crate::support::interpose::interpose;
 
-/// `HOST_NAME_MAX` of Linux.
+/// The length of the longest host name, `HOST_NAME_MAX` of Linux.
 const LONGEST: usize = 64;
 
 fn name() -> Option<&'static [u8]> {
@@ -19,11 +20,11 @@ interpose! {
 
     fn uname(names: *mut utsname) -> c_int {
         let name = name()?;
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program's arguments are valid for `uname`, and are passed on unchanged.
         let result = unsafe { uname::original()?(names) };
         if result == 0 {
             let padded = std::array::from_fn(|at| name.get(at).map_or(0, |byte| *byte as c_char));
-            // SAFETY: the kernel has just written the structure.
+            // SAFETY: the kernel has just written the structure, so `names` is valid.
             unsafe { (*names).nodename = padded };
         }
         Some(result)
@@ -32,16 +33,16 @@ interpose! {
     fn gethostname(buffer: *mut c_char, size: size_t) -> c_int {
         let name = name()?;
         for (at, byte) in name.iter().chain(&[0]).take(size).enumerate() {
-            // SAFETY: inside of the caller's buffer.
+            // SAFETY: `at` is less than `size`, the length of the program's buffer.
             unsafe { buffer.add(at).write(*byte as c_char) };
         }
         Some(if name.len() < size { 0 } else { fail(libc::ENAMETOOLONG) })
     }
 
-    /// `gethostname` in programs compiled with `_FORTIFY_SOURCE`.
+    /// Replaces `gethostname` in programs that are compiled with `_FORTIFY_SOURCE`.
     ///
     fn __gethostname_chk(buffer: *mut c_char, size: size_t, capacity: size_t) -> c_int {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for `gethostname`, and are passed on unchanged.
         (size <= capacity).then(|| unsafe { gethostname(buffer, size) })
     }
 }

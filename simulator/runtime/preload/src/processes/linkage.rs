@@ -1,4 +1,5 @@
-//! Finds out which libraries this process was linked with.
+//! Finds out which libraries this process was linked with, from the `DT_NEEDED` entries of its
+//! loaded objects.
 //!
 //! A library that is merely loaded does not count: `LD_PRELOAD` may have put libvotequorum into
 //! every shell and every make.
@@ -7,25 +8,30 @@ use std::ffi::{CStr, c_char, c_int, c_void};
 
 use libc::dl_phdr_info;
 
-/// Tags of the dynamic section, from elf(5).
+/// The tag that ends an ELF dynamic section.
 const DT_NULL: u64 = 0;
+/// The tag of an ELF dynamic entry that names a required library.
 const DT_NEEDED: u64 = 1;
+/// The tag of the ELF dynamic entry with the address of the string table.
 const DT_STRTAB: u64 = 5;
 
-/// Whether the program or one of its libraries requires a library whose name begins in one of
-/// these ways.
+/// Returns whether the program or one of its libraries requires a library whose file name begins
+/// with one of `names`.
 pub(crate) fn requires_any(mut names: &[&str]) -> bool {
     unsafe extern "C" fn visit(object: *mut dl_phdr_info, _: usize, names: *mut c_void) -> c_int {
-        // SAFETY: the dynamic linker describes a loaded object, and passes the pointer from below.
+        // SAFETY: the dynamic linker passes a valid description of a loaded object, and the pointer
+        // to `names` from the call below.
         unsafe { requires(&*object, *names.cast::<&[&str]>()) }.into()
     }
-    // SAFETY: the callback expects this type.
+    // SAFETY: `visit` casts its argument back to the type of `names`, which outlives the call.
     unsafe { libc::dl_iterate_phdr(Some(visit), (&raw mut names).cast()) != 0 }
 }
 
+/// Returns whether one loaded object requires a library whose file name begins with one of `names`.
+///
 /// # Safety
 ///
-/// The object is loaded.
+/// `object` must be the dynamic linker's description of an object that is still loaded.
 unsafe fn requires(object: &dl_phdr_info, names: &[&str]) -> bool {
     let base = object.dlpi_addr;
     // SAFETY: the headers and tables of a loaded object are mapped, and the dynamic linker has used
@@ -42,7 +48,8 @@ unsafe fn requires(object: &dl_phdr_info, names: &[&str]) -> bool {
         let Some([_, strings]) = entries.clone().find(|[tag, _]| *tag == DT_STRTAB) else {
             return false;
         };
-        // On some CPUs the dynamic linker leaves the addresses as they are in the file.
+        // On some CPUs the dynamic linker does not relocate this address, but leaves it as it is in
+        // the file.
         let strings = if strings < base {
             base.wrapping_add(strings)
         } else {

@@ -1,4 +1,9 @@
-//! Records the programs whose calls this library cannot see, for the command to report.
+//! Records the programs whose calls this library cannot intercept, so that the `quorate` command
+//! can warn of them.
+//!
+//! The library is not loaded into a static, set-user-ID or foreign program, so the parent checks
+//! the program's file before it executes it. A Go program loads the library but bypasses the C
+//! library, so it records itself.
 
 use std::ffi::CStr;
 
@@ -7,21 +12,22 @@ use quorate_preload_protocol::programs::{HEAD_LEN, NOT_PRELOADED, Obstacle};
 
 use crate::processes::environment::run_dir;
 use crate::sockets::node_socket::open_in_cluster;
-use crate::support::fd::{close, iovec_of};
 use crate::support::cleanup::without_cancellation;
+use crate::support::fd::{close, iovec_of};
 
 #[used]
 #[unsafe(link_section = ".init_array")]
 static RECORD_IF_GO: extern "C" fn() = record_if_go;
 
-/// Records this program if it is written in Go. It then has Go's build id as a note.
+/// Records this program if it is written in Go, which shows in an ELF note with Go's build id.
 extern "C" fn record_if_go() {
     unsafe extern "C" fn has_note(
         info: *mut libc::dl_phdr_info,
         _: usize,
         _: *mut libc::c_void,
     ) -> c_int {
-        // SAFETY: the dynamic linker describes the program, whose notes are mapped.
+        // SAFETY: the dynamic linker passes a valid description of the program, whose headers and
+        // notes are mapped.
         unsafe {
             let headers = std::slice::from_raw_parts((*info).dlpi_phdr, (*info).dlpi_phnum.into());
             let mut notes = headers
@@ -34,14 +40,16 @@ extern "C" fn record_if_go() {
                     .windows(8)
                     .any(|note| note[..4] == 4_u32.to_ne_bytes() && note[4..] == *b"Go\0\0")
             });
-            // Any result but 0 stops before the libraries.
+            // The program is the first object, and any result but 0 stops the iteration before the
+            // libraries.
             if is_go { 1 } else { -1 }
         }
     }
     let Some(run_dir) = run_dir() else {
         return;
     };
-    // SAFETY: the callback ignores its data; the kernel has left the program's path as a string.
+    // SAFETY: the callback ignores its data, and `AT_EXECFN` is null or the program's path as a
+    // string.
     unsafe {
         let path = libc::getauxval(libc::AT_EXECFN) as *const c_char;
         if libc::dl_iterate_phdr(Some(has_note), std::ptr::null_mut()) == 1 && !path.is_null() {
@@ -50,16 +58,18 @@ extern "C" fn record_if_go() {
     }
 }
 
-/// Examines the program at `path`, relative to the directory `dir`. Returns whether it is an executable file.
+/// Records the program at `path`, relative to the directory `dir`, if this library cannot be loaded
+/// into it. Returns whether `path` is an executable file, or false outside a simulated node.
 ///
 /// # Safety
 ///
-/// `path` is null or a string.
+/// `path` must be null or a NUL-terminated string.
 pub(crate) unsafe fn check_program(dir: c_int, path: *const c_char) -> bool {
     let (Some(run_dir), false) = (run_dir(), path.is_null()) else {
         return false;
     };
-    // SAFETY: `path` is a string by the contract; stat is plain data; the buffers are writable.
+    // SAFETY: `path` is not null, so the caller guarantees a string. All zeros is a valid `stat`,
+    // and `head` has `HEAD_LEN` bytes.
     without_cancellation(|| unsafe {
         let mut meta: libc::stat = std::mem::zeroed();
         let is_file = libc::fstatat(dir, path, &mut meta, 0) == 0
@@ -83,16 +93,17 @@ pub(crate) unsafe fn check_program(dir: c_int, path: *const c_char) -> bool {
     })
 }
 
-/// Examines the program that `execvp` would find.
+/// Searches `PATH` for a program as `execvp` does, and passes the program to [`check_program`].
 ///
 /// # Safety
 ///
-/// `file` is null or a string.
+/// `file` must be null or a NUL-terminated string.
 pub(crate) unsafe fn check_in_path(file: *const c_char) {
     if file.is_null() || run_dir().is_none() {
         return;
     }
-    // SAFETY: strings by the contract and from getenv; `path` is only used if the NUL of `name` fits.
+    // SAFETY: the caller guarantees that `file` is a string, and `getenv` returns null or a string.
+    // `path` is used only if the NUL of `name` has fitted into it.
     unsafe {
         let name = CStr::from_ptr(file).to_bytes_with_nul();
         if name.contains(&b'/') {
@@ -122,6 +133,7 @@ pub(crate) unsafe fn check_in_path(file: *const c_char) {
     }
 }
 
+/// Appends a program and its obstacle to the cluster's file [`NOT_PRELOADED`].
 fn record(run_dir: &CStr, obstacle: Obstacle, path: &CStr) {
     let flags = libc::O_WRONLY | libc::O_CREAT | libc::O_APPEND;
     let file = open_in_cluster(run_dir, NOT_PRELOADED, flags);
@@ -129,7 +141,7 @@ fn record(run_dir: &CStr, obstacle: Obstacle, path: &CStr) {
         return;
     }
     let parts = [&[obstacle as u8][..], path.to_bytes_with_nul()].map(iovec_of);
-    // SAFETY: both parts are readable.
+    // SAFETY: both parts describe memory that is live and readable.
     unsafe { libc::writev(file, parts.as_ptr(), 2) };
     close(file);
 }

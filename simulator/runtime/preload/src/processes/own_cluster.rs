@@ -5,7 +5,8 @@
 //! variable passes through shells and build tools. If such a process connects to corosync all the
 //! same, it ends with a message, because its user expects a test and not the machine's cluster.
 //!
-//! Unlike the rest of the library, the start allocates. It runs only in the library's constructor.
+//! Unlike the rest of the library, the code that starts the cluster allocates. It runs only in the
+//! library's constructor.
 
 use std::ffi::{CStr, CString, OsStr, c_char, c_int};
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
@@ -24,7 +25,8 @@ use super::linkage::requires_any;
 use crate::support::errno::{errno, keeping_errno};
 use crate::support::kernel::direct;
 
-/// A program that is linked with this library starts its clusters itself.
+/// The file name of libquorate. A program that is linked with libquorate starts its clusters
+/// itself.
 const LIBQUORATE: [&str; 1] = ["libquorate.so"];
 
 /// The exit status of `quorate run` when Quorate itself has failed.
@@ -38,9 +40,12 @@ const SET_SCENARIO: &[u8] =
 #[unsafe(link_section = ".init_array")]
 static START: unsafe extern "C" fn(c_int, Strings) = start;
 
+/// Runs when the library is loaded. If a cluster is requested and the program uses corosync,
+/// replaces the process by the `quorate` command.
+///
 /// # Safety
 ///
-/// The arguments are those of `main`, as glibc passes them to a constructor.
+/// The arguments must be `argc` and `argv`, as glibc passes them to a constructor.
 unsafe extern "C" fn start(count: c_int, arguments: Strings) {
     if !is_cluster_requested() {
         return;
@@ -49,7 +54,8 @@ unsafe extern "C" fn start(count: c_int, arguments: Strings) {
         return;
     }
     if SCENARIO.get().is_none() {
-        // Say it now, because a daemon has closed its standard error when it connects.
+        // Print the advice now, because a daemon has closed its standard error by the time it
+        // connects.
         return suggest_once(OPTIONS_ALONE);
     }
     if is_under_loader() {
@@ -63,7 +69,8 @@ unsafe extern "C" fn start(count: c_int, arguments: Strings) {
     };
     let command = command();
     let mut words = vec![command.as_ptr(), PRELOADED.as_ptr(), program.as_ptr()];
-    // SAFETY: by the contract the list has `count` strings and a null, which also ends `words`.
+    // SAFETY: `arguments` has `count` strings and a null, which also ends `words`. `strerror`
+    // returns a string.
     let reason = unsafe {
         words.extend(std::slice::from_raw_parts(arguments, count as usize + 1));
         libc::execvp(command.as_ptr(), words.as_ptr());
@@ -78,21 +85,22 @@ unsafe extern "C" fn start(count: c_int, arguments: Strings) {
     ]);
 }
 
-/// Lets the command execute itself without the variables that request a cluster. Before 0.1.3 it
-/// does not set `QUORATE_SCENARIO_CONSUMED`, and would repeat that for ever if they came back.
+/// Lets the `quorate` command execute itself without the variables that request a cluster. Before
+/// 0.1.3 the command does not set `QUORATE_SCENARIO_CONSUMED`, and would execute itself for ever if
+/// this library restored the variables.
 ///
 /// # Safety
 ///
-/// The arguments are those of execve(2).
+/// The arguments must be valid for `execve`.
 pub(super) unsafe fn before_reexec(path: *const c_char, arguments: Strings) {
     let file_at = |path: *const c_char| {
-        // SAFETY: the structure is plain data and writable, and the kernel checks the path.
+        // SAFETY: all zeros is a valid `stat`, and only the kernel reads `path`.
         unsafe {
             let mut status: libc::stat = std::mem::zeroed();
             (libc::stat(path, &mut status) == 0).then_some((status.st_dev, status.st_ino))
         }
     };
-    // SAFETY: `arguments` is null or a list of strings.
+    // SAFETY: the caller passes null or a valid argument list.
     let subcommand = unsafe { strings(arguments) }.nth(1).unwrap_or_default();
     if is_cluster_requested()
         && STARTING_SUBCOMMANDS
@@ -104,7 +112,8 @@ pub(super) unsafe fn before_reexec(path: *const c_char, arguments: Strings) {
     }
 }
 
-/// Ends a process that is about to connect to the machine's corosync, if it is meant to be a test.
+/// Ends the process with a message if it is meant to be a test. Call this before the process
+/// connects to the machine's corosync.
 pub(crate) fn forbid_corosync() {
     if !is_cluster_requested() {
         return;
@@ -122,8 +131,9 @@ pub(crate) fn forbid_corosync() {
     exit_with(&[b"QUORATE_SCENARIO is set, but this program ", advice]);
 }
 
-/// Says once how to get a cluster, after a process has found no corosync on the machine. It stays
-/// silent on a real node, and in a test that has loaded this library by itself.
+/// Prints once how to get a simulated cluster, after a process has found no corosync on the
+/// machine. Prints nothing on a real node, or in a test that has loaded this library without
+/// `LD_PRELOAD`.
 pub(crate) fn suggest_scenario() {
     let list = variable(c"LD_PRELOAD").unwrap_or_default().to_bytes();
     let is_preloaded = list
@@ -134,6 +144,8 @@ pub(crate) fn suggest_scenario() {
     }
 }
 
+/// Prints `occasion` and the advice to set `QUORATE_SCENARIO`, unless this process has already
+/// printed that advice.
 fn suggest_once(occasion: &[u8]) {
     static HAS_SUGGESTED: AtomicBool = AtomicBool::new(false);
     let has_suggested = HAS_SUGGESTED.swap(true, Relaxed);
@@ -142,19 +154,22 @@ fn suggest_once(occasion: &[u8]) {
     }
 }
 
-/// Whether another program has loaded this one, and would be lost in a new start.
+/// Returns whether valgrind or an explicit `ld.so` has loaded this program. Starting the program
+/// again would lose that loader.
 fn is_under_loader() -> bool {
     let preloaded = variable(c"LD_PRELOAD").unwrap_or_default();
-    // SAFETY: getauxval takes no pointers.
+    // SAFETY: `getauxval` takes no pointers.
     let has_interpreter = unsafe { libc::getauxval(libc::AT_BASE) } != 0;
     !has_interpreter || preloaded.to_string_lossy().contains("/vgpreload_")
 }
 
-/// The command that belongs to this library, or else its name for a search in `PATH`.
+/// Returns the `quorate` command to execute: `QUORATE_COMMAND`, or else the command that is
+/// installed with this library, or else the bare name for a search in `PATH`.
 fn command() -> CString {
     let beside_library = || {
         let name = object_of(command as *const _).dli_fname;
-        // SAFETY: the dynamic linker's name of this library is a string, or null.
+        // SAFETY: `dli_fname` is null, which is checked, or the dynamic linker's string with this
+        // library's path.
         let name = unsafe { CStr::from_ptr(name.as_ref()?) };
         let library = Path::new(OsStr::from_bytes(name.to_bytes()))
             .canonicalize()
@@ -172,11 +187,11 @@ fn c_string(path: PathBuf) -> Option<CString> {
     CString::new(path.into_os_string().into_vec()).ok()
 }
 
-/// Prints one line with the program's name and these parts.
+/// Prints one line to standard error, which consists of the program's name and `parts`.
 fn print(parts: &[&[u8]]) {
     let start = [b"quorate: ", environment::program_name(), b": "];
     for part in start.iter().chain(parts).chain(&[&b"\n"[..]]) {
-        // SAFETY: the bytes are readable.
+        // SAFETY: the pointer and the length describe the slice `part`.
         unsafe { direct!(SYS_write(libc::STDERR_FILENO, part.as_ptr(), part.len())) };
     }
 }
@@ -187,6 +202,6 @@ fn exit_with(parts: &[&[u8]]) -> ! {
 }
 
 fn exit() -> ! {
-    // SAFETY: _exit takes no pointers.
+    // SAFETY: `_exit` takes no pointers.
     unsafe { libc::_exit(CANNOT_RUN) }
 }

@@ -1,6 +1,11 @@
-//! In turns, a signal handler runs only when its thread is released. That of a periodic timer gets the [overruns].
+//! Interposes the functions that install signal handlers and send signals.
 //!
-//! The kernel still chooses the thread and keeps the flags and masks. It calls [`trampoline`] in place of the program's handler.
+//! With a seeded schedule, a handler may run only during its thread's turn. The handler for a
+//! periodic timer also needs the count of [overruns]. So the library installs [`trampoline`] in
+//! place of the program's handler, and hides that from a program that asks for its handler. The
+//! kernel still chooses the thread, and keeps the flags and masks.
+//!
+//! A signal can wake any thread, so the functions that send a signal first tell the simulator.
 
 use std::cell::Cell;
 use std::ffi::c_void;
@@ -17,14 +22,15 @@ use crate::support::interpose::interpose;
 use crate::timers::overruns;
 use crate::tools::backtrace;
 
-/// The program's handlers, by signal.
+/// The program's own signal handlers, which [`trampoline`] calls, indexed by signal number.
 static HANDLERS: [AtomicUsize; 65] = [const { AtomicUsize::new(0) }; 65];
 
-/// How many handlers have run in a thread.
+/// How many signal handlers have run in a thread with a seeded schedule. A wait compares the counts
+/// to learn whether a handler has interrupted it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct HandlerCounts {
     all: u32,
-    /// Those without `SA_RESTART`.
+    /// The number of handlers without `SA_RESTART`.
     pub(crate) interrupting: u32,
 }
 
@@ -32,12 +38,15 @@ thread_local! {
     static COUNTS: Cell<HandlerCounts> = const { Cell::new(HandlerCounts { all: 0, interrupting: 0 }) };
 }
 
+/// Returns how many signal handlers have run in the calling thread.
 pub(crate) fn handler_counts() -> HandlerCounts {
     COUNTS.get()
 }
 
+/// Returns the action that the kernel has for a signal, which may be one of this library's
+/// handlers.
 pub(crate) fn kernel_action(number: c_int) -> libc::sigaction {
-    // SAFETY: sigaction is plain data, and the call only writes one.
+    // SAFETY: all zeros is a valid `sigaction`, and the call only writes to that local variable.
     unsafe {
         let mut action: libc::sigaction = std::mem::zeroed();
         sigaction::original().map(|original| original(number, std::ptr::null(), &mut action));
@@ -45,15 +54,20 @@ pub(crate) fn kernel_action(number: c_int) -> libc::sigaction {
     }
 }
 
-/// A handler with one parameter ignores the others.
+/// A signal handler with `SA_SIGINFO`. A handler with one parameter can be called as this type too,
+/// and ignores the other arguments.
 type Handler = unsafe extern "C-unwind" fn(c_int, *mut siginfo_t, *mut c_void);
 
+/// The handler that the kernel calls in place of the program's handler. It waits for the thread's
+/// turn, fills in a timer's overrun count, and then calls the program's handler.
 unsafe extern "C-unwind" fn trampoline(number: c_int, info: *mut siginfo_t, context: *mut c_void) {
     let reason = errno();
     let handler = HANDLERS
         .get(number as usize)
         .map_or(0, |handler| handler.load(Relaxed));
     let flags = kernel_action(number).sa_flags;
+    // A fault of the thread's own instructions needs no new turn. During a wait, such a signal must
+    // have come from another thread.
     let is_sent = !CRASH_SIGNALS.contains(&number) || wait::is_active();
     if let Some(clock) = is_sent.then(turns::clock).flatten() {
         wait::interrupt(clock);
@@ -65,18 +79,21 @@ unsafe extern "C-unwind" fn trampoline(number: c_int, info: *mut siginfo_t, cont
         });
     }
     if flags & libc::SA_SIGINFO != 0 {
-        // SAFETY: with this flag the kernel has written it.
+        // SAFETY: with `SA_SIGINFO` the kernel passes a valid `siginfo_t`.
         unsafe { overruns::fill_in(number, info) };
     }
     set_errno(reason);
-    // SAFETY: the program has installed this function as a handler.
+    // SAFETY: the value is 0, which becomes `None`, or a function that the program has installed as
+    // a handler.
     if let Some(handler) = unsafe { std::mem::transmute::<usize, Option<Handler>>(handler) } {
-        // SAFETY: the kernel's own arguments.
+        // SAFETY: the handler gets the arguments that the kernel has passed for it.
         unsafe { handler(number, info, context) };
     }
 }
 
-/// Calls `install` with what the kernel gets for a handler. It returns the kernel's previous one, and this the program's.
+/// Installs the program's handler `new`, behind [`trampoline`] if necessary, and returns the
+/// previous handler as the program knows it. `install` gives a handler to the kernel, and returns
+/// the kernel's previous handler. Returns `None` for an invalid signal number.
 fn replace(
     number: c_int,
     new: sighandler_t,
@@ -107,7 +124,8 @@ interpose! {
 
     fn sigaction(number: c_int, new: *const libc::sigaction, old: *mut libc::sigaction) -> c_int {
         let (original, mut result) = (sigaction::original()?, 0);
-        // SAFETY: the caller's own arguments, or a copy with another handler.
+        // SAFETY: the program passes null or valid pointers as `new` and `old`. The original gets a
+        // copy of `new` that may have another handler.
         unsafe {
             let new = new.as_ref().copied();
             let before = replace(number, new.map_or(libc::SIG_DFL, |new| new.sa_sigaction), |sa_sigaction| {
@@ -116,6 +134,8 @@ interpose! {
                 old.as_ref().filter(|_| result == 0).map_or(libc::SIG_DFL, |old| old.sa_sigaction)
             })?;
             if result == 0 && !old.is_null() {
+                // The crash handler stands in for the default action, so hide its flags and mask
+                // too.
                 if (*old).sa_sigaction == backtrace::handler() {
                     old.write(std::mem::zeroed());
                 }
@@ -129,13 +149,14 @@ interpose! {
     }
 }
 
+/// Interposes `signal` and the other functions that install a handler without a `struct sigaction`.
 macro_rules! interpose_installers {
     ($($name:ident)*) => {
         interpose! {
             missing libc::SIG_ERR;
             $(fn $name(number: c_int, new: sighandler_t) -> sighandler_t {
                 let original = $name::original()?;
-                // SAFETY: the caller's own arguments, or another handler.
+                // SAFETY: `new` is the program's valid handler or disposition, or `trampoline`.
                 let old = replace(number, new, |new| unsafe { original(number, new) });
                 if new == libc::SIG_DFL {
                     backtrace::after_reset(number);
@@ -148,7 +169,8 @@ macro_rules! interpose_installers {
 
 interpose_installers!(signal bsd_signal sysv_signal __sysv_signal sigset);
 
-/// Precedes a call that may send a signal, which can wake any thread. Returns `None`, so that the original is called.
+/// Waits for the thread's turn, and tells the simulator if the thread `sends` a signal, because a
+/// signal can wake any thread. Returns `None`, so that the original function is called.
 pub(crate) fn announce<R>(sends: bool) -> Option<R> {
     let (clock, reason) = (turns::regain()?, errno());
     if sends {
@@ -158,6 +180,7 @@ pub(crate) fn announce<R>(sends: bool) -> Option<R> {
     None
 }
 
+/// Interposes functions that send a signal, so that they first call [`announce`].
 macro_rules! interpose_senders {
     ($($name:ident($($argument:ident: $type:ty),*);)*) => {
         interpose! {

@@ -1,4 +1,6 @@
-//! New threads and processes wait for their first turn.
+//! Interposes `pthread_create` and `fork`. With a seeded schedule, a new thread or process waits
+//! for its first turn before it runs the program's code. A forked child also drops the state that
+//! belongs to its parent.
 
 use std::ffi::c_void;
 
@@ -12,14 +14,18 @@ use crate::support::interpose::interpose;
 use crate::time::cpu_time;
 use crate::tools::debugger;
 
-/// The function of `thrd_create` returns an `int` in the same register.
+/// The start function of a thread. The function of `thrd_create` returns an `int`, but in the same
+/// register.
 pub(crate) type Routine = unsafe extern "C-unwind" fn(*mut c_void) -> *mut c_void;
 
+/// The program's start function for a new thread, and its argument.
 type Start = (Routine, *mut c_void);
 
+/// Runs first in a new thread: waits for a turn, and then calls the program's start function.
 unsafe extern "C-unwind" fn begin(start: *mut c_void) -> *mut c_void {
     turns::ask(WaitKind::Turn, "pthread_create");
-    // SAFETY: the allocation of `create`, with the program's own function and argument.
+    // SAFETY: `start` is the allocation from `create`, which this thread owns, and which contains
+    // the program's function and its argument.
     unsafe {
         let (routine, argument) = start.cast::<Start>().read();
         libc::free(start);
@@ -27,10 +33,12 @@ unsafe extern "C-unwind" fn begin(start: *mut c_void) -> *mut c_void {
     }
 }
 
-/// Starts a thread by `original`, which returns 0 for success. Like it, this allocates.
+/// With a seeded schedule, starts a thread that first waits for its turn. `original` creates the
+/// thread, and returns 0 for success. Like the original, this function allocates.
 fn create(start: Start, original: impl FnOnce(Routine, *mut c_void) -> c_int) -> Option<c_int> {
     turns::regain()?;
-    // SAFETY: the new allocation has room for this, and belongs to the thread if there is one.
+    // SAFETY: the new allocation has room for a `Start`. The new thread frees it, or this code does
+    // if no thread was created.
     let result = unsafe {
         let copy = std::ptr::NonNull::new(libc::malloc(size_of::<Start>()))?;
         copy.cast::<Start>().write(start);
@@ -49,7 +57,8 @@ fn create(start: Start, original: impl FnOnce(Routine, *mut c_void) -> c_int) ->
 static WATCH_FORKS: extern "C" fn() = watch_forks;
 
 extern "C" fn watch_forks() {
-    // SAFETY: the handlers live as long as the process.
+    // SAFETY: the handlers are functions of this library, which stays loaded for the life of the
+    // process.
     unsafe { libc::pthread_atfork(Some(before_fork), None, Some(in_child)) };
 }
 
@@ -57,6 +66,7 @@ extern "C" fn before_fork() {
     random_stream::before_fork();
 }
 
+/// Resets the library's state in the child of a `fork`, and waits for the child's first turn.
 extern "C" fn in_child() {
     random_stream::in_child();
     connection::forget_all();
@@ -65,7 +75,8 @@ extern "C" fn in_child() {
     turns::ask(WaitKind::Turn, "fork");
 }
 
-/// Forks by a function that runs no handlers.
+/// Calls `fork`, a way of forking that skips the handlers of `pthread_atfork`, and runs this
+/// library's handlers around it.
 pub(crate) fn fork_with<R: Copy + Into<i64>>(fork: impl FnOnce() -> R) -> R {
     before_fork();
     let process = fork();
@@ -80,13 +91,15 @@ interpose! {
 
     fn pthread_create(thread: *mut pthread_t, attributes: *const pthread_attr_t, routine: Routine, argument: *mut c_void) -> c_int {
         let original = pthread_create::original()?;
-        // SAFETY: the caller's own arguments, which `begin` passes on.
+        // SAFETY: the program's arguments are valid for the original, and `begin` passes the
+        // program's argument on to the program's function.
         create((routine, argument), |routine, argument| unsafe { original(thread, attributes, routine, argument) })
     }
 
     fn thrd_create(thread: *mut pthread_t, routine: Routine, argument: *mut c_void) -> c_int {
         let original = thrd_create::original()?;
-        // SAFETY: the caller's own arguments, which `begin` passes on.
+        // SAFETY: the program's arguments are valid for the original, and `begin` passes the
+        // program's argument on to the program's function.
         create((routine, argument), |routine, argument| unsafe { original(thread, routine, argument) })
     }
 }
@@ -96,7 +109,7 @@ interpose! {
 
     fn fork() -> pid_t {
         turns::regain()?;
-        // SAFETY: no arguments.
+        // SAFETY: the function takes no arguments, and the program has asked for the fork.
         let process = unsafe { fork::original()?() };
         turns::may_stall("fork");
         Some(process)
@@ -104,7 +117,7 @@ interpose! {
 
     fn _Fork() -> pid_t {
         let original = _Fork::original()?;
-        // SAFETY: no arguments.
+        // SAFETY: the function takes no arguments, and the program has asked for the fork.
         Some(fork_with(|| unsafe { original() }))
     }
 }

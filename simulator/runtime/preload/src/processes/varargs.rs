@@ -1,8 +1,9 @@
 //! Reads the variadic arguments of `execl` and its variants.
 //!
-//! Rust cannot define a variadic function, so these are declared with more arguments than most programs pass: where a
-//! function expects a pointer does not depend on their number, and what follows the null is not used. A longer list
-//! continues in the caller's frame, which the unwinder finds.
+//! Rust cannot define a variadic function, so these functions are declared with 64 arguments, more
+//! than most programs pass. That works because the place of a pointer argument does not depend on
+//! the number of arguments, and whatever follows the terminating null is ignored. A longer list
+//! continues on the stack in the caller's frame, which the unwinder finds.
 
 use std::ffi::{c_char, c_int, c_void};
 
@@ -10,8 +11,8 @@ use crate::processes::environment::Strings;
 use crate::support::errno::fail;
 use crate::support::scratch::with_words;
 
-/// The index in the list of the argument that would be at the canonical frame address (CFA), by the ABI. The path
-/// precedes the list.
+/// The index in `execl`'s argument list of the argument that the ABI would put at the canonical
+/// frame address (CFA). The index does not count the path, which precedes the list.
 const INDEX_AT_CFA: isize = if cfg!(target_arch = "x86_64") {
     5
 } else if cfg!(target_arch = "s390x") {
@@ -22,7 +23,7 @@ const INDEX_AT_CFA: isize = if cfg!(target_arch = "x86_64") {
     7
 };
 
-/// From this index on, arguments are on the stack with every ABI.
+/// The index in `execl`'s argument list from which the arguments are on the stack with every ABI.
 const ON_STACK: usize = 7;
 
 unsafe extern "C" {
@@ -33,12 +34,13 @@ unsafe extern "C" {
     fn _Unwind_GetCFA(context: *mut c_void) -> usize;
 }
 
-/// The CFA of the frame that contains an address.
+/// Returns the canonical frame address (CFA) of the stack frame that contains the address `local`.
 fn frame_address(local: usize) -> usize {
     const CONTINUE: c_int = 0;
     const STOP: c_int = 4;
     extern "C" fn visit(context: *mut c_void, address: *mut c_void) -> c_int {
-        // SAFETY: the unwinder's context, and the variable below.
+        // SAFETY: the unwinder passes a valid context, and the pointer to `address` from the call
+        // below.
         let (frame, address) = unsafe { (_Unwind_GetCFA(context), &mut *address.cast::<usize>()) };
         if frame <= *address {
             return CONTINUE;
@@ -47,16 +49,18 @@ fn frame_address(local: usize) -> usize {
         STOP
     }
     let mut address = local;
-    // SAFETY: `visit` gets the type of argument that it expects.
+    // SAFETY: `visit` casts its argument back to a `usize`, and `address` outlives the call.
     unsafe { _Unwind_Backtrace(visit, (&raw mut address).cast()) };
     address
 }
 
-/// Calls `start` with the whole list, and with the address of the argument that follows its null.
+/// Calls `start` with the whole argument list of a function like `execl` as an array, and with the
+/// address of the argument that follows the list's null.
 ///
 /// # Safety
 ///
-/// `declared` is a local variable of the variadic function, and has its declared arguments after the path.
+/// `declared` must be a local variable of the variadic function, and contain that function's
+/// declared arguments after the path.
 pub(crate) unsafe fn with_list(
     declared: &[*const c_char; 64],
     start: impl FnOnce(Strings, *const Strings) -> c_int,
@@ -64,10 +68,12 @@ pub(crate) unsafe fn with_list(
     if let Some(end) = declared.windows(2).position(|pair| pair[0].is_null()) {
         return start(declared.as_ptr(), declared[end + 1..].as_ptr().cast());
     }
+    // The list is longer than the declaration, so find its continuation on the stack.
     let frame = frame_address(declared.as_ptr().addr());
     let list: Strings = std::ptr::with_exposed_provenance(frame);
     let list = list.wrapping_offset(-INDEX_AT_CFA);
-    // SAFETY: the stack is read as far as for the declared arguments. If those are there, the list continues to its null.
+    // SAFETY: at first the stack is read only as far as the declared arguments reach. If those are
+    // found there, the program's list continues up to its null.
     let on_stack = |at: usize| unsafe { list.wrapping_add(at).read_volatile() };
     if (ON_STACK..declared.len()).any(|at| on_stack(at) != declared[at]) {
         return fail(libc::E2BIG);
@@ -76,7 +82,7 @@ pub(crate) unsafe fn with_list(
     let count = (0..).take_while(|at| !argument(*at).is_null()).count();
     let started = with_words(count + 1, |copy| {
         let copy = copy.cast::<*const c_char>();
-        // SAFETY: the copy has this many words before its null.
+        // SAFETY: `copy` has `count + 1` zeroed words, so the last word stays null.
         (0..count).for_each(|at| unsafe { copy.add(at).write(argument(at)) });
         start(copy, list.wrapping_add(count + 1).cast())
     });

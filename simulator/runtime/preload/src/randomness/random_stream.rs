@@ -1,8 +1,13 @@
 //! Derives each process's random numbers from `QUORATE_RANDOM_SEED`.
 //!
-//! A process has a key, and counts its uses: for a request of random bytes, or for the key of a child or of a new program.
-//! So the numbers depend on the seed and on what the process and its ancestors did, and not on process ids. A new program
-//! gets its key in `QUORATE_RANDOM_STREAM`, after the seed that the key belongs to.
+//! The numbers must differ between processes, but must not depend on process ids, which differ
+//! between runs. So each process has a *key*, and counts how often it has used the key. Each use
+//! derives a new key from these two numbers: for a request of random bytes, for a forked child, or
+//! for a new program. The numbers thus depend only on the seed, and on what the process and its
+//! ancestors have done.
+//!
+//! A new program gets its key in `QUORATE_RANDOM_STREAM`, as `SEED:KEY`. It ignores a key that
+//! belongs to another seed.
 
 use std::cell::Cell;
 use std::ffi::CStr;
@@ -19,28 +24,34 @@ const UNKNOWN: u8 = 0;
 const UNSEEDED: u8 = 1;
 const SEEDED: u8 = 2;
 
+/// Whether this process has a seed: [`UNKNOWN`], [`UNSEEDED`] or [`SEEDED`].
 static STATE: AtomicU8 = AtomicU8::new(UNKNOWN);
 static SEED: AtomicU64 = AtomicU64::new(0);
+/// The key from which this process derives its random numbers and the keys of its children.
 static KEY: AtomicU64 = AtomicU64::new(0);
+/// How many keys this process has derived from [`KEY`].
 static USES: AtomicU64 = AtomicU64::new(0);
 
 thread_local! {
-    /// The key of the child that this thread is forking.
+    /// The random key for the child that this thread is forking.
     static CHILD_KEY: Cell<u64> = const { Cell::new(0) };
 }
 
+/// Derives the random key for the child that this thread is about to fork.
 pub(crate) fn before_fork() {
     if is_seeded() {
         CHILD_KEY.set(next_key());
     }
 }
 
+/// Switches a forked child to the random key that its parent has derived for it.
 pub(crate) fn in_child() {
     KEY.store(CHILD_KEY.get(), Ordering::Relaxed);
     USES.store(0, Ordering::Relaxed);
 }
 
-/// Whether there is a seed. Constructors of other libraries may ask before this library's has run.
+/// Returns whether this process has a random seed. The seed is read on first use, because the
+/// constructors of other libraries may ask before this library's constructors have run.
 pub(crate) fn is_seeded() -> bool {
     if STATE.load(Ordering::Acquire) == UNKNOWN {
         let state = load().map_or(UNSEEDED, |()| SEEDED);
@@ -49,6 +60,7 @@ pub(crate) fn is_seeded() -> bool {
     STATE.load(Ordering::Acquire) == SEEDED
 }
 
+/// Reads the seed and this process's key from the environment. Returns `None` without a seed.
 fn load() -> Option<()> {
     let seed: u64 = RANDOM_SEED.get()?.to_str().ok()?.parse().ok()?;
     let inherited = || {
@@ -60,19 +72,21 @@ fn load() -> Option<()> {
     Some(())
 }
 
+/// Derives a new key from this process's key and its number of uses.
 fn next_key() -> u64 {
-    // Mixed first, so that related seeds do not share keys.
+    // Mix the key first, so that related seeds do not share keys.
     let key = Rng::new(KEY.load(Ordering::Relaxed)).next_u64();
     Rng::new(key ^ USES.fetch_add(1, Ordering::Relaxed)).next_u64()
 }
 
-/// The bytes for one request; `None` without a seed.
+/// Returns an endless sequence of bytes for one request of random data, or `None` without a seed.
 pub(crate) fn bytes() -> Option<impl Iterator<Item = u8>> {
     let mut rng = Rng::new(is_seeded().then(next_key)?);
     Some(std::iter::repeat_with(move || rng.next_u64()).flat_map(u64::to_le_bytes))
 }
 
-/// Calls `start` with the variable for a new program.
+/// Calls `start` with the environment variable that gives a new program its random key, or with
+/// `None` without a seed.
 pub(crate) fn with_variable<R>(start: impl FnOnce(Extra<'_>) -> R) -> R {
     if !is_seeded() {
         return start(None);

@@ -1,6 +1,8 @@
-//! `connect`: connections to the sockets of corosync's services, and to `/dev/log`, go to the simulated node.
+//! Interposes `connect`, so that connections to corosync's services and to `/dev/log` go to the
+//! simulated node.
 //!
-//! Programs that were confined separately cannot reach each other's abstract sockets. The cluster's server connects them.
+//! Programs that were sandboxed separately cannot reach each other's abstract sockets. If such a
+//! connection fails with `EPERM`, the library asks the cluster's server to make it.
 
 use std::ffi::CStr;
 
@@ -10,28 +12,31 @@ use quorate_preload_protocol::programs::{CONNECTOR, SERVICES, SOCKET_DIRECTORIES
 use crate::limits::{network, polling, refusals};
 use crate::processes::environment::run_dir;
 use crate::processes::own_cluster;
-use crate::sockets::node_socket::{self, PATH_OFFSET, PATH_LEN};
-use crate::support::fd::{close, send_with_descriptor};
+use crate::sockets::node_socket::{self, PATH_LEN, PATH_OFFSET};
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, fail, result_of};
+use crate::support::fd::{close, send_with_descriptor};
 use crate::support::interpose::interpose;
 
-/// Makes libqb use sockets in the file system.
+/// The file whose existence makes libqb use sockets in the file system in place of abstract
+/// sockets.
 const FORCE_FILESYSTEM: &CStr = c"/etc/libqb/force-filesystem-sockets";
 
 interpose! {
     missing fail(libc::ENOSYS);
 
     fn connect(fd: c_int, address: *const sockaddr, len: socklen_t) -> c_int {
-        // SAFETY: by the contract of `connect`, the address has `len` readable bytes.
+        // SAFETY: the program passes an address with `len` readable bytes, as connect(2) requires.
         let Some(path) = (unsafe { unix_path(address, len) }) else {
-            // SAFETY: as above.
+            // SAFETY: the program passes an address with `len` readable bytes, as connect(2)
+            // requires.
             return unsafe { network::refuse_or_report(fd, address, len) };
         };
+        // Outside a cluster, only a connection to the machine's corosync needs attention.
         let Some(dir) = run_dir() else {
             service_of(path)?;
             own_cluster::forbid_corosync();
-            // SAFETY: the caller's own arguments.
+            // SAFETY: the program's arguments are valid for `connect`, and are passed on unchanged.
             let connected = unsafe { connect::original()?(fd, address, len) };
             if connected < 0 && matches!(errno(), libc::ECONNREFUSED | libc::ENOENT) {
                 own_cluster::suggest_scenario();
@@ -44,7 +49,7 @@ interpose! {
         }
         if let Some(name) = name_in_node(path, dir) {
             let original = connect::original()?;
-            // SAFETY: the caller's own arguments.
+            // SAFETY: the program's arguments are valid for `connect`, and are passed on unchanged.
             return Some(to_daemon(name, || unsafe { original(fd, address, len) }));
         }
         if path.split(|byte| *byte == 0).next() == Some(b"/dev/log") {
@@ -52,8 +57,9 @@ interpose! {
             let has_socket = connected == 0 || errno() != libc::ECONNREFUSED;
             return has_socket.then_some(connected);
         }
+        // Of the remaining addresses, only an abstract name may need the server's help.
         let name = path.strip_prefix(b"\0")?;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for `connect`, and are passed on unchanged.
         let connected = unsafe { connect::original()?(fd, address, len) };
         if connected < 0 && errno() == libc::EPERM {
             return Some(result_of(without_cancellation(|| connect_by_server(fd, dir, name))));
@@ -62,7 +68,8 @@ interpose! {
     }
 }
 
-/// Connects to the node's socket with this name.
+/// Calls `connect`, which connects to the node's socket `name`. Charges virtual time for the
+/// attempt, and reports it if the node's corosync is down.
 fn to_daemon(name: &[u8], connect: impl FnOnce() -> c_int) -> c_int {
     polling::charge_connection();
     let result = connect();
@@ -74,29 +81,32 @@ fn to_daemon(name: &[u8], connect: impl FnOnce() -> c_int) -> c_int {
     result
 }
 
-/// The name of a socket in the node's directory, to which Quorate's libraries connect by its path.
+/// Returns the socket's name if `path` is in the node's directory `dir`. Quorate's own client
+/// libraries connect by such a path.
 fn name_in_node<'a>(path: &'a [u8], dir: &CStr) -> Option<&'a [u8]> {
     let name = path.strip_prefix(dir.to_bytes())?.strip_prefix(b"/")?;
     name.split(|byte| *byte == 0).next()
 }
 
-/// The bytes of `sun_path`, if this is the address of a Unix socket.
+/// Returns the bytes of `sun_path` if `address` is the address of a Unix socket.
 ///
 /// # Safety
 ///
-/// `address` is null or has `len` readable bytes.
+/// `address` must be null or have `len` readable bytes.
 unsafe fn unix_path<'a>(address: *const sockaddr, len: socklen_t) -> Option<&'a [u8]> {
     if address.is_null() || len as usize > size_of::<sockaddr_un>() {
         return None;
     }
-    // SAFETY: by the contract.
+    // SAFETY: `address` is not null, so the caller guarantees `len` readable bytes.
     let bytes = unsafe { std::slice::from_raw_parts(address.cast::<u8>(), len as usize) };
     let (family, path) = bytes.split_first_chunk::<PATH_OFFSET>()?;
     (c_int::from(libc::sa_family_t::from_ne_bytes(*family)) == libc::AF_UNIX).then_some(path)
 }
 
-/// The service whose socket this is. For an abstract one libqb gives the whole structure, padded with NULs, and the kernel
-/// compares all of it: a shorter address names another socket.
+/// Returns the corosync service that listens at a Unix socket's path, if any.
+///
+/// For an abstract socket, libqb passes the whole `sockaddr_un`, padded with NULs, and the kernel
+/// compares all of it. So a shorter address names another socket.
 fn service_of(path: &[u8]) -> Option<&'static str> {
     let is_named = |name: &[u8], service: &str| {
         let rest = name.strip_prefix(service.as_bytes());
@@ -110,13 +120,14 @@ fn service_of(path: &[u8]) -> Option<&'static str> {
     let mut directories = SOCKET_DIRECTORIES.iter();
     let service =
         named(directories.find_map(|directory| path.strip_prefix(directory.as_bytes()))?)?;
-    // SAFETY: the path is terminated.
+    // SAFETY: the path is a NUL-terminated string.
     (unsafe { libc::access(FORCE_FILESYSTEM.as_ptr(), libc::F_OK) } == 0).then_some(service)
 }
 
-/// Passes the socket to the cluster's server, which connects it. Returns an errno, or 0.
+/// Passes the socket `fd` to the cluster's server, which connects it to the abstract socket `name`.
+/// Returns 0 or an error number.
 fn connect_by_server(fd: c_int, dir: &CStr, name: &[u8]) -> c_int {
-    // SAFETY: socket takes no pointers.
+    // SAFETY: `socket` takes no pointers.
     let server =
         unsafe { libc::socket(libc::AF_UNIX, libc::SOCK_SEQPACKET | libc::SOCK_CLOEXEC, 0) };
     if server < 0 {
@@ -127,7 +138,7 @@ fn connect_by_server(fd: c_int, dir: &CStr, name: &[u8]) -> c_int {
         && send_with_descriptor(server, name, fd)
     {
         let reply = (&raw mut error).cast();
-        // SAFETY: a local variable of this size.
+        // SAFETY: `reply` points to the local `error`, and the read is limited to its size.
         while unsafe { libc::recv(server, reply, size_of::<c_int>(), 0) } < 0
             && errno() == libc::EINTR
         {}

@@ -1,25 +1,27 @@
-//! Asks the kernel about sockets and addresses of IPv4 and IPv6. All functions keep `errno`.
+//! Parses IPv4 and IPv6 addresses, and asks the kernel about the sockets that use them. All
+//! functions leave `errno` unchanged.
 
 use std::net::{IpAddr, SocketAddr};
 
 use libc::{c_int, sockaddr, sockaddr_in, sockaddr_in6, socklen_t};
 use quorate_preload_protocol::reports::Protocol;
 
-use crate::support::fd::close;
 use super::socket_timeouts::option;
 use crate::support::errno::{errno, keeping_errno};
+use crate::support::fd::close;
 use crate::support::kernel::direct;
 
-/// The address, if it is one of IPv4 or IPv6. An IPv4 address loses its IPv6 form.
+/// Parses an IPv4 or IPv6 socket address, and converts an IPv4-mapped IPv6 address to IPv4. Returns
+/// `None` for other families.
 ///
 /// # Safety
 ///
-/// `address` is null or has `len` readable bytes.
+/// `address` must be null or have `len` readable bytes.
 pub(crate) unsafe fn parse(address: *const sockaddr, len: socklen_t) -> Option<SocketAddr> {
     if address.is_null() || (len as usize) < size_of::<sockaddr_in>() {
         return None;
     }
-    // SAFETY: by the contract.
+    // SAFETY: `address` is not null, so the caller guarantees `len` readable bytes.
     let bytes = unsafe { std::slice::from_raw_parts(address.cast::<u8>(), len as usize) };
     let (family, rest) = bytes.split_first_chunk()?;
     let (port, rest) = rest.split_first_chunk()?;
@@ -33,15 +35,16 @@ pub(crate) unsafe fn parse(address: *const sockaddr, len: socklen_t) -> Option<S
     Some(SocketAddr::new(host.to_canonical(), port))
 }
 
-/// Whether the kernel would refuse this pointer with `EFAULT`. The question is a futex operation
-/// that wakes nobody, because nearly every seccomp filter permits futexes.
+/// Returns whether the kernel would reject this pointer with `EFAULT`. The test is a futex
+/// operation that wakes nobody, because nearly every seccomp filter permits futexes.
 pub(crate) fn is_unmapped(address: *const sockaddr) -> bool {
     const COMPARE: c_int = libc::FUTEX_CMP_REQUEUE | libc::FUTEX_PRIVATE_FLAG;
     let word = address.addr() & !3;
-    // SAFETY: the kernel only reads the word.
+    // SAFETY: the kernel only reads the word, and reports an invalid address as an error.
     keeping_errno(|| unsafe { direct!(SYS_futex(word, COMPARE, 0, 0, word, 0)) } < 0 && errno() == libc::EFAULT)
 }
 
+/// Returns whether a socket uses TCP or UDP, or `None` for any other descriptor.
 pub(crate) fn protocol_of(fd: c_int) -> Option<Protocol> {
     match option(fd, libc::SO_PROTOCOL, 0) {
         libc::IPPROTO_TCP => Some(Protocol::Tcp),
@@ -50,17 +53,19 @@ pub(crate) fn protocol_of(fd: c_int) -> Option<Protocol> {
     }
 }
 
-/// The address to which a socket is bound.
+/// Returns the local address to which an IPv4 or IPv6 socket is bound.
 pub(crate) fn address_of(fd: c_int) -> Option<SocketAddr> {
     let (address, len) = raw_address_of(fd);
-    // SAFETY: a local variable of at least this size.
+    // SAFETY: `raw_address_of` limits `len` to the size of the local `address`.
     unsafe { parse((&raw const address).cast(), len) }
 }
 
-/// As [`address_of`], with its length. The port is at the same place for IPv4.
+/// Returns a socket's local address as `getsockname` writes it, with its length. An IPv4 address
+/// has its port at the same place as `sin6_port`.
 pub(crate) fn raw_address_of(fd: c_int) -> (sockaddr_in6, socklen_t) {
     const SIZE: socklen_t = size_of::<sockaddr_in6>() as socklen_t;
-    // SAFETY: the address is plain data, and a local variable of this size.
+    // SAFETY: all zeros is a valid `sockaddr_in6`, and `len` tells the kernel the size of
+    // `address`.
     keeping_errno(|| unsafe {
         let mut address: sockaddr_in6 = std::mem::zeroed();
         let mut len = SIZE;
@@ -69,19 +74,21 @@ pub(crate) fn raw_address_of(fd: c_int) -> (sockaddr_in6, socklen_t) {
     })
 }
 
-/// Whether an interface of this machine has the address. Nothing is sent. A `bind` would not tell,
-/// because cluster nodes often set `ip_nonlocal_bind`.
+/// Returns whether a network interface of this machine has the address `host`. The test sends no
+/// packet. It does not use `bind`, because cluster nodes often set `ip_nonlocal_bind`.
 pub(crate) fn is_local(host: IpAddr) -> bool {
     let family = if host.is_ipv4() {
         libc::AF_INET
     } else {
         libc::AF_INET6
     };
-    // SAFETY: the addresses are plain data, and local variables of these sizes.
+    // SAFETY: all zeros is a valid `sockaddr_in6`, and each pointer is to a local variable of the
+    // given size.
     keeping_errno(|| unsafe {
         let probe = direct!(SYS_socket(family, libc::SOCK_DGRAM | libc::SOCK_CLOEXEC));
         let is_local = match host {
             IpAddr::V4(host) => {
+                // The kernel accepts this option only with the address of a local interface.
                 let bytes = host.octets();
                 direct!(SYS_setsockopt(
                     probe,
@@ -91,7 +98,8 @@ pub(crate) fn is_local(host: IpAddr) -> bool {
                     bytes.len()
                 )) == 0
             }
-            // The kernel chooses a local address as the source for itself.
+            // For a connection to a local address, the kernel chooses that same address as the
+            // source.
             IpAddr::V6(ipv6) => {
                 let mut peer: sockaddr_in6 = std::mem::zeroed();
                 peer.sin6_family = family as u16;

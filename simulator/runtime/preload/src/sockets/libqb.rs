@@ -1,8 +1,10 @@
-//! Notices two threads that multicast on one handle of corosync's own libcpg at once, and
-//! multicasts that libcpg refuses.
+//! Interposes libqb's `qb_ipcc_sendv`, to detect two threads that multicast on one handle of
+//! corosync's own libcpg at once, and to report the multicasts that libcpg refuses.
 //!
-//! libqb writes a request into its ring without a lock, so that on a real machine the two messages can overwrite each other.
-//! In turns that never happens. A thread can only be stalled inside of the call, which another one then finds.
+//! libqb writes a request into its ring buffer without a lock, so on a real machine two concurrent
+//! messages can overwrite each other. With a seeded schedule only one thread runs, so that never
+//! happens. But the simulator can pause a thread inside the call, and a second thread that then
+//! enters the call reports the race.
 
 use std::ffi::{CStr, c_void};
 use std::sync::atomic::{AtomicPtr, Ordering::Relaxed};
@@ -16,20 +18,24 @@ use crate::scheduling::turns;
 use crate::support::cleanup::with_cleanup;
 use crate::support::interpose::find_in_library;
 
-/// The id in the header of a multicast.
+/// The id in the header of libcpg's multicast request.
 const MULTICAST: i32 = 2;
 
-/// The connections on which a thread is multicasting.
+/// The libqb connections on which a thread is in the middle of a multicast. Unused entries are
+/// null.
 static SENDING: [AtomicPtr<c_void>; 16] = [const { AtomicPtr::new(std::ptr::null_mut()) }; 16];
 
+/// Clears an entry of [`SENDING`] when its multicast has ended. This is a cleanup handler.
 extern "C-unwind" fn leave(slot: *mut c_void) {
-    // SAFETY: an element of `SENDING`.
+    // SAFETY: `multicast` passes a pointer to an element of the static `SENDING`.
     unsafe { &*slot.cast::<AtomicPtr<c_void>>() }.store(std::ptr::null_mut(), Relaxed);
 }
 
+/// Replaces the function by which libqb sends a request that consists of several buffers.
+///
 /// # Safety
 ///
-/// As for libqb's function.
+/// The arguments must be valid for `qb_ipcc_sendv`.
 #[unsafe(no_mangle)]
 unsafe extern "C-unwind" fn qb_ipcc_sendv(
     connection: *mut c_void,
@@ -40,17 +46,20 @@ unsafe extern "C-unwind" fn qb_ipcc_sendv(
     static ORIGINAL: AtomicPtr<c_void> = AtomicPtr::new(std::ptr::null_mut());
     const LIBQB: [&CStr; 2] = [c"libqb.so.100", c"libqb.so.0"];
     let original = find_in_library(&LIBQB, c"qb_ipcc_sendv", &ORIGINAL);
-    // SAFETY: the address is null, or that of the function of this name.
+    // SAFETY: the address is null, which becomes `None`, or is the address of libqb's function,
+    // which has this type.
     let Some(original) = (unsafe { std::mem::transmute::<*mut c_void, Option<Send>>(original) })
     else {
         return -libc::ENOSYS as ssize_t;
     };
     let send = || {
         turns::may_stall("qb_ipcc_sendv");
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for `qb_ipcc_sendv`, and are passed on
+        // unchanged.
         unsafe { original(connection, parts, count) }
     };
-    // SAFETY: the caller's own parts. Of corosync's requests with this id, only a multicast has several.
+    // SAFETY: the caller passes `count` valid parts, and the first part is checked to have 4 bytes.
+    // Of corosync's requests with this id, only a multicast has several parts.
     let is_multicast = || unsafe {
         count > 1
             && (*parts).iov_len >= 4
@@ -66,6 +75,8 @@ unsafe extern "C-unwind" fn qb_ipcc_sendv(
     sent
 }
 
+/// Calls `send`. With a seeded schedule, first tells the simulator if another thread is
+/// multicasting on the same connection.
 fn multicast(connection: *mut c_void, send: impl FnOnce() -> ssize_t + Copy) -> ssize_t {
     let Some(clock) = turns::regain() else {
         return send();

@@ -1,6 +1,8 @@
-//! Connects to the sockets of the simulated node of `QUORATE_RUN_DIR`.
+//! Connects to the sockets, and opens the files, of the simulated node that `QUORATE_RUN_DIR` names
+//! and of its cluster.
 //!
-//! A socket is trusted if only this user or root can create one in its directory.
+//! The cluster's directory is the parent of the node's directory. A directory is trusted only if
+//! nobody but this user or root can create a socket in it.
 
 use std::ffi::CStr;
 use std::mem::offset_of;
@@ -11,18 +13,19 @@ use crate::support::errno::{errno, fail};
 use crate::support::fd::{close, status};
 use crate::support::kernel::direct;
 
+/// The offset of the path in a `sockaddr_un`.
 pub(crate) const PATH_OFFSET: usize = offset_of!(sockaddr_un, sun_path);
-/// The size of a socket's path, with its NUL.
+/// The capacity of the path in a `sockaddr_un`, including its NUL.
 pub(crate) const PATH_LEN: usize = size_of::<sockaddr_un>() - PATH_OFFSET;
 
-/// Opens the node's directory, or the cluster's, which contains it (`parent`). Returns -1 and sets `errno` if
-/// it is not trusted.
+/// Opens the node's directory `dir`, or the cluster's directory if `parent` is true. Returns -1 and
+/// sets `errno` if that fails, or if the directory is not trusted.
 fn open_dir(dir: &CStr, parent: bool) -> c_int {
     let flags = libc::O_PATH | libc::O_DIRECTORY | libc::O_CLOEXEC;
-    // SAFETY: the path is terminated.
+    // SAFETY: `dir` is a NUL-terminated string.
     let mut handle = unsafe { direct!(SYS_openat(libc::AT_FDCWD, dir.as_ptr(), flags)) };
     if parent && handle >= 0 {
-        // SAFETY: the path is terminated; the descriptor was opened here.
+        // SAFETY: the path is a NUL-terminated literal, and `handle` was opened above.
         let above = unsafe { direct!(SYS_openat(handle, c"..".as_ptr(), flags)) };
         close(handle);
         handle = above;
@@ -34,7 +37,8 @@ fn open_dir(dir: &CStr, parent: bool) -> c_int {
     handle
 }
 
-/// Opens a file in the directory of the cluster to which a node's directory belongs; -1 if that fails.
+/// Opens the file `name` in the cluster's directory, given the node's directory `dir`. Returns -1
+/// if that fails.
 pub(crate) fn open_in_cluster(dir: &CStr, name: &str, flags: c_int) -> c_int {
     let cluster = open_dir(dir, true);
     if cluster < 0 {
@@ -46,14 +50,14 @@ pub(crate) fn open_in_cluster(dir: &CStr, name: &str, flags: c_int) -> c_int {
         .zip(name.bytes())
         .for_each(|(to, from)| *to = from);
     let flags = flags | libc::O_CLOEXEC | libc::O_NOFOLLOW;
-    // SAFETY: the path is terminated; the descriptor was opened above.
+    // SAFETY: the last byte of `path` stays NUL, and `cluster` was opened above.
     let file = unsafe { direct!(SYS_openat(cluster, path.as_ptr(), flags, 0o600)) };
     close(cluster);
     file
 }
 
-/// Connects to the socket `name` in the node's directory, or in the cluster's (`parent`). Without a listener
-/// it fails with `ECONNREFUSED`, as for an abstract socket.
+/// Connects `fd` to the socket `name` in the node's directory, or in the cluster's directory if
+/// `parent` is true. A missing socket gives `ECONNREFUSED`, as it would for an abstract socket.
 pub(crate) fn connect(fd: c_int, dir: &CStr, parent: bool, name: &[u8]) -> c_int {
     let refused = |reason| match reason {
         libc::ENOENT => libc::ECONNREFUSED,
@@ -71,18 +75,21 @@ pub(crate) fn connect(fd: c_int, dir: &CStr, parent: bool, name: &[u8]) -> c_int
     connected
 }
 
-/// Whether only this user or root can create a socket in the directory.
+/// Returns whether only this user or root can create a socket in the open directory `dir`.
 fn is_trusted(dir: c_int) -> bool {
     let meta = status(dir);
-    // SAFETY: geteuid takes nothing and cannot fail. Like the status it is the kernel's, also under fakeroot.
+    // SAFETY: `geteuid` takes no pointers. The direct call returns the kernel's value, like
+    // `status`, even under fakeroot.
     let own = unsafe { direct!(SYS_geteuid(0)) } as libc::uid_t;
     let is_open = meta.st_mode != 0;
     is_open && (meta.st_uid == 0 || meta.st_uid == own) && meta.st_mode & 0o022 == 0
 }
 
+/// Connects `fd` to the socket `name` in the directory that is open as `handle`. If the directory's
+/// path is too long for a socket address, the address goes through `/proc/self/fd`.
 fn connect_below(fd: c_int, dir: &CStr, handle: c_int, parent: bool, name: &[u8]) -> c_int {
     let mut path = SocketPath {
-        // SAFETY: sockaddr_un is plain data; all zeros is a valid value.
+        // SAFETY: `sockaddr_un` consists of integers, so all zeros is a valid value.
         address: unsafe { std::mem::zeroed() },
         len: 0,
     };
@@ -102,18 +109,19 @@ fn connect_below(fd: c_int, dir: &CStr, handle: c_int, parent: bool, name: &[u8]
     let Some(connect) = crate::sockets::connect::connect::original() else {
         return fail(libc::ENOSYS);
     };
-    // SAFETY: the address is initialized and longer than `len` says.
+    // SAFETY: the address is initialized, and has at least `len` bytes.
     unsafe { connect(fd, address, len as socklen_t) }
 }
 
-/// A socket address under construction.
+/// The address of a Unix socket while its path is being built.
 struct SocketPath {
     address: sockaddr_un,
     len: usize,
 }
 
 impl SocketPath {
-    /// Appends bytes, truncated to the capacity, which callers do not exceed.
+    /// Appends bytes to the path. Bytes that do not fit are dropped, but callers stay within the
+    /// capacity.
     fn push(&mut self, bytes: &[u8]) {
         let room = &mut self.address.sun_path[self.len..PATH_LEN - 1];
         for (slot, byte) in room.iter_mut().zip(bytes) {

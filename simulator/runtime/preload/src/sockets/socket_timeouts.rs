@@ -1,7 +1,13 @@
-//! `SO_RCVTIMEO` and `SO_SNDTIMEO`: the functions that block on a socket with a timeout.
+//! Interposes the functions that send, receive and accept on sockets, so that `SO_RCVTIMEO` and
+//! `SO_SNDTIMEO` run in virtual time.
 //!
-//! Each is made of calls that do not block, and of polls in virtual time. Sockets are examined only after the program has
-//! set a timeout. Other waits, such as `connect` or a stream of stdio, take real time, which the simulation reports.
+//! A call on a socket with such a timeout is replaced by non-blocking calls, with polls in virtual
+//! time between them. To keep other programs fast, sockets are checked for a timeout only after the
+//! program has set one. Other waits on such a socket, as in `connect` or through stdio, take real
+//! time, which the simulator reports.
+//!
+//! With a seeded schedule, these functions also keep the calls without a timeout within their
+//! thread's turn.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -14,7 +20,7 @@ use crate::descriptors::awaited;
 use crate::files::read;
 use crate::limits::network::refuse_or_report;
 use crate::scheduling::turns;
-use crate::scheduling::wait::{Wait, poll_result, kernel_poll};
+use crate::scheduling::wait::{Wait, kernel_poll, poll_result};
 use crate::support::errno::{errno, fail, keeping_errno, set_errno};
 use crate::support::interpose::interpose;
 use crate::time::clock::{Clock, nanoseconds_at, timespec_of, timeval_of};
@@ -24,6 +30,7 @@ use crate::waits::unannounced;
 /// The virtual time between attempts if a socket polls as ready although the call would block.
 const RETRY_NS: u64 = 1_000_000;
 
+/// Whether this process has ever set `SO_RCVTIMEO` or `SO_SNDTIMEO` on a socket.
 static HAS_TIMEOUTS: AtomicBool = AtomicBool::new(false);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -34,16 +41,19 @@ pub(crate) enum Direction {
 
 use Direction::{Receive, Send};
 
-/// An option of a socket. Keeps `errno`.
+/// Returns the socket option `name` at the level `SOL_SOCKET`, or `value` if the option cannot be
+/// read. Leaves `errno` unchanged.
 pub(crate) fn option<T>(fd: c_int, name: c_int, mut value: T) -> T {
     let mut len = size_of::<T>() as socklen_t;
     let buffer = (&raw mut value).cast();
-    // SAFETY: a local variable of this size; the types of options are plain data.
+    // SAFETY: `buffer` points to `value`, which has `len` bytes. Callers use only types for which
+    // any bytes are valid.
     keeping_errno(|| unsafe { libc::getsockopt(fd, libc::SOL_SOCKET, name, buffer, &mut len) });
     value
 }
 
-/// A call that may block until a deadline.
+/// A blocking call on a socket that has a timeout, with the virtual time at which the call times
+/// out.
 #[derive(Clone, Copy)]
 struct TimedCall {
     clock: Clock,
@@ -52,7 +62,8 @@ struct TimedCall {
 }
 
 impl TimedCall {
-    /// `None` if the call has no timeout.
+    /// Starts the timeout of a call on `fd`. Returns `None` in real time, if the call does not
+    /// block or has no timeout, and for flags that non-blocking calls cannot imitate.
     fn new(direction: Direction, fd: c_int, flags: c_int) -> Option<Self> {
         let special = match direction {
             Receive if flags & libc::MSG_WAITALL != 0 => {
@@ -73,7 +84,7 @@ impl TimedCall {
         let timeout = (time.tv_sec as u64)
             .saturating_mul(1_000_000_000)
             .saturating_add(time.tv_usec as u64 * 1000);
-        // SAFETY: no pointers.
+        // SAFETY: `F_GETFL` takes no pointers.
         let blocks =
             timeout > 0 && unsafe { libc::fcntl(fd, libc::F_GETFL) } & libc::O_NONBLOCK == 0;
         blocks.then(|| Self {
@@ -83,7 +94,8 @@ impl TimedCall {
         })
     }
 
-    /// Waits until the socket is ready. Otherwise sets `errno`.
+    /// Waits until the socket is ready, and returns true. After the timeout or a signal, sets
+    /// `errno` and returns false.
     fn wait(self, fd: c_int) -> bool {
         let events = match self.direction {
             Receive => libc::POLLIN,
@@ -107,7 +119,8 @@ impl TimedCall {
         ready > 0
     }
 
-    /// Repeats a call that does not block until it has a result, or the wait ends.
+    /// Repeats the non-blocking call `attempt` until it has a result, the timeout passes, or a
+    /// signal handler runs. `fd` returns the socket's current descriptor.
     fn repeat(self, fd: &dyn Fn() -> c_int, attempt: impl Fn(c_int) -> ssize_t) -> ssize_t {
         let reason = errno();
         let mut was_ready = false;
@@ -119,6 +132,8 @@ impl TimedCall {
             if result >= 0 || errno() != libc::EAGAIN || self.clock.now() >= self.deadline {
                 return result;
             }
+            // If the socket polled as ready and the call would still block, polling again would
+            // spin.
             let retry = self.deadline.min(self.clock.now() + RETRY_NS);
             if was_ready && sleep_until(self.clock, retry) != 0 {
                 return fail(libc::EINTR) as ssize_t;
@@ -131,8 +146,9 @@ impl TimedCall {
     }
 }
 
+/// Returns a message that has these buffers, and no address or control data.
 fn message_of(parts: *const iovec, count: usize) -> msghdr {
-    // SAFETY: msghdr is plain data.
+    // SAFETY: `msghdr` consists of integers and pointers, so all zeros is a valid value.
     let mut message: msghdr = unsafe { std::mem::zeroed() };
     (message.msg_iov, message.msg_iovlen) = (parts.cast_mut(), count);
     message
@@ -145,11 +161,12 @@ pub(crate) fn part_of(buffer: *const c_void, size: size_t) -> iovec {
     }
 }
 
-/// `recvmsg` or `sendmsg`; `None` if the call has no timeout.
+/// Implements `recvmsg` or `sendmsg` with the socket's timeout in virtual time. Returns `None` if
+/// the call has no timeout.
 ///
 /// # Safety
 ///
-/// As for these functions.
+/// The arguments must be valid for `recvmsg` or `sendmsg`, depending on `direction`.
 unsafe fn transfer(
     direction: Direction,
     fd: c_int,
@@ -157,15 +174,18 @@ unsafe fn transfer(
     flags: c_int,
 ) -> Option<ssize_t> {
     let call = TimedCall::new(direction, fd, flags)?;
-    // SAFETY: by the contract.
+    // SAFETY: the caller passes a message that is valid for this direction.
     awaited::holding(fd, |fd| unsafe {
         transfer_in_time(call, fd, message, flags)
     })
 }
 
+/// Does the work of [`transfer`] while the socket is kept open. `fd` returns the socket's current
+/// descriptor.
+///
 /// # Safety
 ///
-/// As for [`transfer`].
+/// `message` must be valid for `recvmsg` or `sendmsg`, depending on the direction of `call`.
 unsafe fn transfer_in_time(
     call: TimedCall,
     fd: &dyn Fn() -> c_int,
@@ -175,7 +195,8 @@ unsafe fn transfer_in_time(
     let direction = call.direction;
     let (receive, send) = (recvmsg::original()?, sendmsg::original()?);
     let transfer = |message: *mut msghdr, flags: c_int| {
-        // SAFETY: the caller's message, or one with a part of its buffers.
+        // SAFETY: `message` is the caller's valid message, or a local message with a part of the
+        // caller's buffers.
         call.repeat(fd, |fd| unsafe {
             match direction {
                 Receive => receive(fd, message, flags | libc::MSG_DONTWAIT),
@@ -188,9 +209,10 @@ unsafe fn transfer_in_time(
     if first <= 0 || !is_whole || option(fd(), libc::SO_TYPE, 0) != libc::SOCK_STREAM {
         return Some(first);
     }
-    // A stream may have taken or delivered only the first bytes.
+    // A blocking call on a stream transfers all bytes, but the non-blocking call may have
+    // transferred only the first bytes. Continue with the rest, buffer by buffer.
     let (mut done, mut start) = (first as usize, 0);
-    // SAFETY: the kernel has accepted the message.
+    // SAFETY: the kernel has just accepted the message, so it has `msg_iovlen` valid parts.
     for part in unsafe { std::slice::from_raw_parts((*message).msg_iov, (*message).msg_iovlen) } {
         while done < start + part.iov_len {
             let rest = part_of(
@@ -207,11 +229,12 @@ unsafe fn transfer_in_time(
     Some(done as ssize_t)
 }
 
-/// `readv` or `writev`; `None` if the call has no timeout.
+/// Implements `readv` or `writev` on a socket with its timeout in virtual time. Returns `None` if
+/// the call has no timeout.
 ///
 /// # Safety
 ///
-/// As for these functions.
+/// The arguments must be valid for `readv` or `writev`, depending on `direction`.
 pub(crate) unsafe fn transfer_parts(
     direction: Direction,
     fd: c_int,
@@ -221,15 +244,16 @@ pub(crate) unsafe fn transfer_parts(
     let count = usize::try_from(count)
         .ok()
         .filter(|count| (1..=libc::UIO_MAXIOV as usize).contains(count))?;
-    // SAFETY: by the contract.
+    // SAFETY: the caller passes `count` valid parts, and the message refers to nothing else.
     unsafe { transfer(direction, fd, &mut message_of(parts, count), 0) }
 }
 
-/// `recvmmsg` or `sendmmsg`, by a call for each message, which also returns whether to continue.
+/// Implements `recvmmsg` or `sendmmsg` by calling `transfer` with each message and its index.
+/// `transfer` returns the result for that message, and whether to continue with the next.
 ///
 /// # Safety
 ///
-/// As for these functions.
+/// `messages` must point to `count` valid entries.
 unsafe fn transfer_many(
     messages: *mut mmsghdr,
     count: c_uint,
@@ -237,7 +261,7 @@ unsafe fn transfer_many(
 ) -> c_int {
     let count = count.min(libc::UIO_MAXIOV as c_uint) as usize;
     for index in 0..count {
-        // SAFETY: inside of the caller's array.
+        // SAFETY: `index` is less than `count`, and the caller passes that many entries.
         let message = unsafe { &mut *messages.add(index) };
         let (size, continues) = transfer(&mut message.msg_hdr, index);
         if size < 0 {
@@ -251,7 +275,8 @@ unsafe fn transfer_many(
     count as c_int
 }
 
-/// Accepts a connection by `original` when there is one; `None` if the original can wait.
+/// Waits until a listening socket has a connection, and then accepts it by calling `original`.
+/// Returns `None` if the original can do the waiting.
 fn await_connection(fd: c_int, original: impl Fn(c_int) -> c_int) -> Option<c_int> {
     let timed = TimedCall::new(Receive, fd, 0);
     if !(timed.is_some() || turns::are_enabled()) || option(fd, libc::SO_ACCEPTCONN, 0) == 0 {
@@ -263,7 +288,8 @@ fn await_connection(fd: c_int, original: impl Fn(c_int) -> c_int) -> Option<c_in
     })
 }
 
-/// Receives in turns; `None` if the original can be called.
+/// With a seeded schedule, receives by calling `original` with a descriptor and flags, after
+/// waiting for data. Returns `None` if the original can get the call unchanged.
 fn receive(
     call: &'static str,
     fd: c_int,
@@ -282,20 +308,22 @@ fn receive(
         .or_else(|| Some(unannounced::call(|| original(fd, flags))))
 }
 
-/// As [`refuse_or_report`], for the address of a message.
+/// Checks the destination address of a message with [`refuse_or_report`].
 ///
 /// # Safety
 ///
-/// `message` is null or valid.
+/// `message` must be null or valid for `sendmsg`.
 unsafe fn refuse_message(fd: c_int, message: *const msghdr) -> Option<c_int> {
-    // SAFETY: by the contract.
+    // SAFETY: the caller passes null or a valid message, whose `msg_name` is null or has
+    // `msg_namelen` bytes.
     unsafe {
         let message = message.as_ref()?;
         refuse_or_report(fd, message.msg_name.cast(), message.msg_namelen)
     }
 }
 
-/// Sends in turns; `None` if the original can be called.
+/// With a seeded schedule, sends by calling `original` during the thread's turn. Otherwise returns
+/// `None`, so that the original gets the call unchanged.
 fn send_by(call: &'static str, original: impl FnOnce() -> ssize_t) -> Option<ssize_t> {
     turns::may_stall(call)?;
     Some(unannounced::call(original))
@@ -313,19 +341,19 @@ interpose! {
 
     fn accept(fd: c_int, address: *mut sockaddr, len: *mut socklen_t) -> c_int {
         let original = accept::original()?;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for `accept`, and are passed on unchanged.
         await_connection(fd, |fd| unsafe { original(fd, address, len) })
     }
 
     fn accept4(fd: c_int, address: *mut sockaddr, len: *mut socklen_t, flags: c_int) -> c_int {
         let original = accept4::original()?;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for `accept4`, and are passed on unchanged.
         await_connection(fd, |fd| unsafe { original(fd, address, len, flags) })
     }
 
     fn recv(fd: c_int, buffer: *mut c_void, size: size_t, flags: c_int) -> ssize_t {
         let original = recv::original()?;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program passes a writable buffer of `size` bytes, as recv(2) requires.
         unsafe {
             transfer(Receive, fd, &mut message_of(&part_of(buffer, size), 1), flags)
                 .or_else(|| receive("recv", fd, flags, |fd, flags| original(fd, buffer, size, flags)))
@@ -335,12 +363,14 @@ interpose! {
     fn recvfrom(fd: c_int, buffer: *mut c_void, size: size_t, flags: c_int, address: *mut sockaddr, len: *mut socklen_t) -> ssize_t {
         if TimedCall::new(Receive, fd, flags).is_none() {
             let original = recvfrom::original()?;
-            // SAFETY: the caller's own arguments.
+            // SAFETY: the program's arguments are valid for `recvfrom`, and are passed on
+            // unchanged.
             return receive("recvfrom", fd, flags, |fd, flags| unsafe { original(fd, buffer, size, flags, address, len) });
         }
         let part = part_of(buffer, size);
         let mut message = message_of(&part, 1);
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's pointers are valid for `recvfrom`, and `len` is written only after
+        // it was found not to be null.
         unsafe {
             if !address.is_null() {
                 (message.msg_name, message.msg_namelen) = (address.cast(), *len.as_ref()?);
@@ -353,55 +383,57 @@ interpose! {
         }
     }
 
-    /// `recv` in programs compiled with `_FORTIFY_SOURCE`.
+    /// Replaces `recv` in programs that are compiled with `_FORTIFY_SOURCE`.
     ///
     fn __recv_chk(fd: c_int, buffer: *mut c_void, size: size_t, capacity: size_t, flags: c_int) -> ssize_t {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for `recv`, and are passed on unchanged.
         (size <= capacity).then(|| unsafe { recv(fd, buffer, size, flags) })
     }
 
-    /// `recvfrom` in such programs.
+    /// Replaces `recvfrom` in programs that are compiled with `_FORTIFY_SOURCE`.
     ///
     fn __recvfrom_chk(
         fd: c_int, buffer: *mut c_void, size: size_t, capacity: size_t, flags: c_int, address: *mut sockaddr, len: *mut socklen_t
     ) -> ssize_t {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for `recvfrom`, and are passed on unchanged.
         (size <= capacity).then(|| unsafe { recvfrom(fd, buffer, size, flags, address, len) })
     }
 
     fn recvmsg(fd: c_int, message: *mut msghdr, flags: c_int) -> ssize_t {
         let original = recvmsg::original()?;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for `recvmsg`, and are passed on unchanged.
         unsafe { transfer(Receive, fd, message, flags).or_else(|| receive("recvmsg", fd, flags, |fd, flags| original(fd, message, flags))) }
     }
 
     fn recvmmsg(fd: c_int, messages: *mut mmsghdr, count: c_uint, flags: c_int, timeout: *mut timespec) -> c_int {
         let clock = Clock::current()?;
-        // Linux compares this timeout with the clock after each message, and not while it waits for one.
+        // Linux compares this timeout with the clock after each message, and not while it waits for
+        // a message.
         let deadline = if timeout.is_null() {
             TimedCall::new(Receive, fd, flags)?;
             None
         } else {
-            // SAFETY: the caller's own argument.
+            // SAFETY: `timeout` is not null, so the program must have passed a valid `timespec`.
             Some(clock.now().saturating_add(unsafe { nanoseconds_at(timeout) }?))
         };
         let receive = |message, index| {
             let later = if index > 0 && flags & libc::MSG_WAITFORONE != 0 { libc::MSG_DONTWAIT } else { 0 };
-            // SAFETY: the caller's own arguments.
+            // SAFETY: `message` is one of the program's valid messages.
             let size = unsafe { recvmsg(fd, message, flags & !libc::MSG_WAITFORONE | later) };
             if let Some(deadline) = deadline.filter(|_| size >= 0) {
-                // SAFETY: the caller's own argument, not null.
+                // SAFETY: there is a deadline, so `timeout` is not null, and `recvmmsg` may write
+                // to it.
                 unsafe { timeout.write(clock.until(deadline)) };
             }
             (size, deadline.is_none_or(|deadline| clock.now() < deadline))
         };
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program passes `count` valid messages.
         Some(unsafe { transfer_many(messages, count, receive) })
     }
 
     fn send(fd: c_int, buffer: *const c_void, size: size_t, flags: c_int) -> ssize_t {
         let original = send::original()?;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program passes a readable buffer of `size` bytes, as send(2) requires.
         unsafe {
             transfer(Send, fd, &mut message_of(&part_of(buffer, size), 1), flags)
                 .or_else(|| send_by("send", || original(fd, buffer, size, flags)))
@@ -409,7 +441,7 @@ interpose! {
     }
 
     fn sendto(fd: c_int, buffer: *const c_void, size: size_t, flags: c_int, address: *const sockaddr, len: socklen_t) -> ssize_t {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program passes null or an address of `len` bytes, as sendto(2) requires.
         if let Some(refused) = unsafe { refuse_or_report(fd, address, len) } {
             return Some(refused as ssize_t);
         }
@@ -417,30 +449,32 @@ interpose! {
         let mut message = message_of(&part, 1);
         (message.msg_name, message.msg_namelen) = (address.cast_mut().cast(), len);
         let original = sendto::original()?;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for `sendto`, and `message` refers only to
+        // them.
         unsafe { transfer(Send, fd, &mut message, flags).or_else(|| send_by("sendto", || original(fd, buffer, size, flags, address, len))) }
     }
 
     fn sendmsg(fd: c_int, message: *const msghdr, flags: c_int) -> ssize_t {
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program passes a valid message, as sendmsg(2) requires.
         if let Some(refused) = unsafe { refuse_message(fd, message) } {
             return Some(refused as ssize_t);
         }
         let original = sendmsg::original()?;
-        // SAFETY: the caller's own arguments, which are not written.
+        // SAFETY: the program passes a valid message, and sending never writes through the mutable
+        // pointer.
         unsafe { transfer(Send, fd, message.cast_mut(), flags).or_else(|| send_by("sendmsg", || original(fd, message, flags))) }
     }
 
     fn sendmmsg(fd: c_int, messages: *mut mmsghdr, count: c_uint, flags: c_int) -> c_int {
         let mut all = 0..count.min(libc::UIO_MAXIOV as c_uint) as usize;
         std::ptr::NonNull::new(messages)?;
-        // SAFETY: the caller's own array.
+        // SAFETY: `messages` is not null, and `at` is less than the program's `count`.
         if let Some(refused) = all.find_map(|at| unsafe { refuse_message(fd, &(*messages.add(at)).msg_hdr) }) {
             return Some(refused);
         }
-        // On a stream, a message may be sent in part.
+        // Leave streams to the original, because a stream may accept only a part of a message.
         TimedCall::new(Send, fd, flags).filter(|_| option(fd, libc::SO_TYPE, 0) != libc::SOCK_STREAM)?;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program passes `count` valid messages.
         Some(unsafe { transfer_many(messages, count, |message, _| (sendmsg(fd, message, flags), true)) })
     }
 }

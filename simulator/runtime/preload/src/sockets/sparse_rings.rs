@@ -1,7 +1,7 @@
-//! `posix_fallocate` and `mlockall`: the rings of a simulated node stay sparse.
+//! Interposes `posix_fallocate` and `mlockall`, so that libqb's ring buffers stay sparse files.
 //!
-//! libqb allocates every ring that it opens, 3 MiB for a connection. Pacemaker on five nodes would not fit into the 64 MB
-//! of a container's `/dev/shm`.
+//! libqb allocates all pages of every ring buffer that it opens, 3 MiB for each connection.
+//! Pacemaker on five nodes would then not fit into the 64 MB of a container's `/dev/shm`.
 
 use libc::{c_int, off_t};
 
@@ -16,12 +16,13 @@ interpose! {
 
     fn posix_fallocate(fd: c_int, offset: off_t, len: off_t) -> c_int {
         let original = posix_fallocate::original()?;
-        // SAFETY: no pointers.
+        // SAFETY: `posix_fallocate` takes no pointers.
         is_ring(fd).then_some(0).or_else(|| allocate(fd, 0, offset, len, || unsafe { original(fd, offset, len) }))
     }
 
     fn posix_fallocate64(fd: c_int, offset: off_t, len: off_t) -> c_int {
-        // SAFETY: no pointers; the functions are equal on 64-bit CPUs.
+        // SAFETY: `posix_fallocate` takes no pointers. On 64-bit CPUs both names are the same
+        // function.
         Some(unsafe { posix_fallocate(fd, offset, len) })
     }
 }
@@ -29,15 +30,17 @@ interpose! {
 interpose! {
     missing fail(libc::ENOSYS);
 
-    /// Locks each page at its first use. Otherwise the kernel would allocate every mapped ring.
+    /// Locks each page only at its first use. Otherwise the kernel would allocate all pages of
+    /// every mapped ring buffer.
     fn mlockall(flags: c_int) -> c_int {
         let original = mlockall::original()?;
-        // SAFETY: no pointers.
+        // SAFETY: `mlockall` takes no pointers.
         Some(unsafe { original(flags | libc::MCL_ONFAULT) })
     }
 }
 
-/// Whether the file is `CLUSTER/CONNECTION/qb-*-data`, whose length the node has set.
+/// Returns whether `fd` is the ring buffer of a connection to a simulated node, that is, a file
+/// `CLUSTER/CONNECTION/qb-*-data`. The node has already set the length of such a file.
 fn is_ring(fd: c_int) -> bool {
     let Some(run_dir) = run_dir() else {
         return false;
@@ -45,10 +48,12 @@ fn is_ring(fd: c_int) -> bool {
     let link = Text::new(format_args!("/proc/self/fd/{}", fd.unsigned_abs()));
     let link = link.as_c_str().as_ptr();
     let mut path = [0_u8; 512];
-    // SAFETY: `link` is terminated, and `path` is writable.
-    let len = keeping_errno(|| unsafe { libc::readlink(link, path.as_mut_ptr().cast(), path.len()) });
+    // SAFETY: `link` is a NUL-terminated string, and the call is limited to the length of `path`.
+    let len =
+        keeping_errno(|| unsafe { libc::readlink(link, path.as_mut_ptr().cast(), path.len()) });
     let path = path.get(..len as usize).unwrap_or_default();
-    // Only the name of the cluster's directory is compared, because its path may have links.
+    // Compare only the name of the cluster's directory, because its path may contain symbolic
+    // links.
     let cluster = run_dir.to_bytes().rsplit(|byte| *byte == b'/').nth(1);
     let mut parts = path.rsplit(|byte| *byte == b'/');
     let is_data = |name: &[u8]| name.starts_with(b"qb-") && name.ends_with(b"-data");

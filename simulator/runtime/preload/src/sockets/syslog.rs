@@ -1,10 +1,13 @@
-//! `syslog`: messages go to the run's output, and not to the machine's journal.
+//! Interposes `syslog`, so that a program's messages go to the run's output and not to the
+//! machine's journal.
 //!
-//! The C library connects to `/dev/log` by an internal call, so its functions are replaced as a whole. Like them, these
-//! allocate. On a node without the socket [`SYSLOG`] the originals run.
+//! The C library connects to `/dev/log` by an internal call that cannot be interposed, so this
+//! module replaces the logging functions as a whole. Like the originals, these functions allocate.
+//! On a node without the socket [`SYSLOG`], the message goes to the original `syslog`.
 //!
-//! Rust cannot define a variadic function. `syslog` is therefore declared with more arguments than a message has, and passes
-//! all of them to `asprintf`, which expects each one in the same register or stack slot.
+//! Rust cannot define a variadic function. `syslog` is therefore declared with more arguments than
+//! a message has, and passes all of them to `asprintf`, which expects each argument in the same
+//! register or stack slot.
 
 use std::ffi::{CStr, c_char, c_int, c_void};
 use std::ptr::null_mut;
@@ -14,13 +17,13 @@ use quorate_preload_protocol::programs::SYSLOG;
 
 use crate::processes::environment::{program_name, run_dir};
 use crate::sockets::node_socket;
-use crate::support::fd::{close, iovec_of};
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, set_errno};
+use crate::support::fd::{close, iovec_of};
 use crate::support::interpose::{declare_original, interpose};
 use crate::support::kernel::direct;
 
-/// A `va_list` is passed as a pointer on all supported CPUs.
+/// A C `va_list`, which is passed as a pointer on all supported CPUs.
 type VaList = *mut c_void;
 
 unsafe extern "C" {
@@ -29,20 +32,24 @@ unsafe extern "C" {
     fn vasprintf(text: *mut *mut c_char, format: *const c_char, list: VaList) -> c_int;
 }
 
-/// The number of words that the variadic functions pass on.
+/// The number of integer arguments after the format that this library's `syslog` declares and
+/// passes on.
 const WORDS: usize = 48;
 
-/// The arguments of `openlog`.
+/// The name that the program has passed to `openlog`, or null.
 static NAME: AtomicPtr<c_char> = AtomicPtr::new(null_mut());
+/// The options that the program has passed to `openlog`.
 static OPTIONS: AtomicI32 = AtomicI32::new(0);
 
 declare_original!(syslog(c_int, *const c_char, ...) -> ());
 
-/// Logs the message that `format` allocates, unless the priority is masked.
+/// Logs a message, unless the log mask excludes its priority. `format` allocates the message's
+/// text, as `asprintf` does.
 fn log(priority: c_int, format: impl FnOnce(*mut *mut c_char) -> c_int) {
     let reason = errno();
     let mut text = null_mut();
-    // SAFETY: the mask 0 changes nothing. After a success, `text` is a string from malloc.
+    // SAFETY: the mask 0 changes nothing. Once `format` has succeeded, `text` is a string from
+    // `malloc`, which is freed once.
     without_cancellation(|| unsafe {
         let is_wanted = libc::setlogmask(0) & (1 << (priority & libc::LOG_PRIMASK)) != 0;
         if !is_wanted || format(&mut text) < 0 {
@@ -59,10 +66,12 @@ fn log(priority: c_int, format: impl FnOnce(*mut *mut c_char) -> c_int) {
     set_errno(reason);
 }
 
+/// Returns a new socket that is connected to the node's log, or `None` if the node has no such
+/// socket.
 fn connect() -> Option<c_int> {
     let directory = run_dir()?;
     let kind = libc::SOCK_DGRAM | libc::SOCK_CLOEXEC;
-    // SAFETY: no pointers.
+    // SAFETY: `socket` takes no pointers.
     let socket = unsafe { direct!(SYS_socket(libc::AF_UNIX, kind, 0)) };
     if node_socket::connect(socket, directory, false, SYSLOG.as_bytes()) == 0 {
         return Some(socket);
@@ -71,10 +80,12 @@ fn connect() -> Option<c_int> {
     None
 }
 
-/// Leaves out the process id, which would differ between two runs of one seed.
+/// Sends a line with the program's name and `text` to the node's log. The line has no process id,
+/// which would differ between two runs of one seed.
 fn send(socket: c_int, text: &[u8]) {
     let name = NAME.load(Relaxed);
-    // SAFETY: the program keeps the string of `openlog` valid, and the C library its own. All parts are readable.
+    // SAFETY: the program must keep the name that it gave to `openlog` valid, and all parts
+    // describe live slices.
     unsafe {
         let name = if name.is_null() {
             program_name()
@@ -90,7 +101,8 @@ fn send(socket: c_int, text: &[u8]) {
     }
 }
 
-/// Whether the arguments of a format surely fit into [`WORDS`]. A `long double` can take three words.
+/// Returns whether the arguments that a format reads certainly fit into [`WORDS`] words. A
+/// `long double` can take three words.
 fn fits(format: &CStr) -> bool {
     let is_modifier = |byte: &&u8| b"0123456789.-+ #'$*L".contains(byte);
     let conversions = format.to_bytes().split(|byte| *byte == b'%').skip(1);
@@ -104,6 +116,8 @@ fn fits(format: &CStr) -> bool {
     words.sum::<usize>() <= WORDS
 }
 
+/// Defines a variant of `syslog` with 48 integer and 8 floating-point arguments, which it passes to
+/// the variant `$print` of `asprintf`.
 macro_rules! define_variadic {
     ($name:ident($($flag:ident)?) by $print:ident) => {
         define_variadic!($name($($flag)?) by $print,
@@ -113,10 +127,11 @@ macro_rules! define_variadic {
     ($name:ident($($flag:ident)?) by $print:ident, $($word:ident)*, $($float:ident)*) => {
         /// # Safety
         ///
-        /// As for the C library's function.
+        /// The arguments must be valid for the C library's function of this name.
         #[unsafe(no_mangle)]
         unsafe extern "C-unwind" fn $name(priority: c_int, $($flag: c_int,)? format: *const c_char, $($word: usize,)* $($float: f64),*) {
-            // SAFETY: the caller's format, with all the arguments that it reads.
+            // SAFETY: `format` is the program's string, and `fits` ensures that all arguments that
+            // it reads are passed on.
             log(priority, |text| unsafe {
                 if fits(CStr::from_ptr(format)) {
                     $print(text, $($flag,)? format, $($word,)* $($float),*)
@@ -148,13 +163,13 @@ interpose! {
     }
 
     fn vsyslog(priority: c_int, format: *const c_char, list: VaList) -> () {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program passes a format and a matching `va_list`, as vsyslog(3) requires.
         log(priority, |text| unsafe { vasprintf(text, format, list) });
         Some(())
     }
 
     fn __vsyslog_chk(priority: c_int, flag: c_int, format: *const c_char, list: VaList) -> () {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program passes a format and a matching `va_list`, as vsyslog(3) requires.
         unsafe { vsyslog(priority, format, list) };
         Some(())
     }

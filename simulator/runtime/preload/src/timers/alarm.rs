@@ -1,9 +1,10 @@
-//! `ITIMER_REAL`: `alarm`, `ualarm`, `setitimer` and `getitimer`.
+//! Interposes the functions for the timer `ITIMER_REAL`: `alarm`, `ualarm`, `setitimer` and
+//! `getitimer`. The simulator keeps the timer, and sends SIGALRM in virtual time.
 
 use std::sync::atomic::{AtomicI32, Ordering};
 
 use libc::{c_int, c_uint, itimerval, timespec, timeval, useconds_t};
-use quorate_preload_protocol::timers::{TimerAction, TimerReply, TimerId};
+use quorate_preload_protocol::timers::{TimerAction, TimerId, TimerReply};
 
 use crate::processes::environment::run_dir;
 use crate::support::errno::fail;
@@ -14,6 +15,8 @@ use crate::timers::timer_requests::{Setting, atomically, request};
 
 const SECOND: u64 = 1_000_000_000;
 
+/// Sets the process's alarm in the simulator, in virtual nanoseconds, and returns its previous
+/// state. Returns `None` if the kernel has to keep the alarm.
 fn set(value: u64, interval: u64) -> Option<TimerReply> {
     let before = Setting {
         value,
@@ -28,11 +31,15 @@ fn set(value: u64, interval: u64) -> Option<TimerReply> {
     before
 }
 
-/// An alarm of the kernel is invisible from outside, unlike a POSIX timer. So a process that cannot reach its cluster
-/// creates one, for which the simulation keeps to real time.
+/// Creates an idle POSIX timer, once per process, if the process belongs to a cluster but cannot
+/// reach the simulator.
+///
+/// Such a process uses the kernel's alarm, which cannot be seen from outside. A POSIX timer can be
+/// seen, and makes the simulator keep to real time.
 fn create_marker_timer() -> Option<()> {
     static PROCESS: AtomicI32 = AtomicI32::new(0);
-    // SAFETY: the path is terminated; sigevent is plain data, and the id is written to a local variable.
+    // SAFETY: the path is a NUL-terminated string, all zeros is a valid `sigevent`, and the timer's
+    // id is written to a temporary.
     unsafe {
         let is_cut_off =
             libc::access(run_dir()?.as_ptr(), libc::X_OK) != 0 || Clock::current().is_some();
@@ -45,6 +52,7 @@ fn create_marker_timer() -> Option<()> {
     Some(())
 }
 
+/// Converts a `timeval` to nanoseconds. Returns `None` for a value that the kernel rejects.
 fn nanoseconds_of(time: timeval) -> Option<u64> {
     nanoseconds(&timespec {
         tv_sec: time.tv_sec,
@@ -52,17 +60,19 @@ fn nanoseconds_of(time: timeval) -> Option<u64> {
     })
 }
 
-/// Writes the setting of the timer, and returns 0.
+/// Writes the timer state from the simulator's reply to the program's `setting`, unless that is
+/// null. Returns 0.
 ///
 /// # Safety
 ///
-/// `setting` is null or valid.
+/// `setting` must be null or valid for writes.
 unsafe fn write_setting(reply: TimerReply, setting: *mut itimerval) -> c_int {
     // A running timer has at least a microsecond left.
-    let rest = reply.remaining.max(if reply.remaining > 0 { 1000 } else { 0 });
+    let least = if reply.remaining > 0 { 1000 } else { 0 };
+    let rest = reply.remaining.max(least);
     let [it_value, it_interval] = [rest, reply.interval].map(|time| timeval_of(timespec_of(time)));
     if !setting.is_null() {
-        // SAFETY: by the contract.
+        // SAFETY: `setting` is not null, so the caller guarantees that it is writable.
         unsafe {
             setting.write(itimerval {
                 it_value,
@@ -94,18 +104,19 @@ interpose! {
 
     fn setitimer(which: c_int, new: *const itimerval, old: *mut itimerval) -> c_int {
         (which == libc::ITIMER_REAL as c_int).then_some(())?;
-        // SAFETY: the caller's own argument. Linux takes null for a stopped timer.
+        // SAFETY: the program passes null or a valid `itimerval`. Linux takes null for a stopped
+        // timer.
         let before = match unsafe { new.as_ref() } {
             Some(new) => set(nanoseconds_of(new.it_value)?, nanoseconds_of(new.it_interval)?)?,
             None => set(0, 0)?,
         };
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program passes null or a writable `itimerval`.
         Some(unsafe { write_setting(before, old) })
     }
 
     fn getitimer(which: c_int, now: *mut itimerval) -> c_int {
         (which == libc::ITIMER_REAL as c_int && !now.is_null()).then_some(())?;
-        // SAFETY: the caller's own argument.
+        // SAFETY: the program passes null or a writable `itimerval`.
         Some(unsafe { write_setting(request(TimerId::Alarm, TimerAction::Get)?, now) })
     }
 }

@@ -1,4 +1,5 @@
-//! Timers, which the simulation keeps.
+//! The functions for alarms, POSIX timers and timerfds. The simulator keeps these timers in the
+//! kernel's place, so that they expire in virtual time.
 
 pub(crate) mod alarm;
 pub(crate) mod overruns;

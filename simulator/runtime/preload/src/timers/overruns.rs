@@ -1,13 +1,15 @@
 //! Fills in `si_overrun` when a program receives the signal of a periodic timer.
 //!
-//! The kernel counts the overruns of its own timers while their signal is pending, but the simulation cannot change a
-//! signal that it has sent. So this library asks for the count wherever a program gets a `siginfo_t`: in a handler, from
-//! `sigwaitinfo`, and from a signalfd. Other signals are left alone.
+//! An *overrun* is an expiration that happens while the timer's signal is still pending. The kernel
+//! updates that count in the pending signal of its own timers, but the simulator cannot change a
+//! signal that it has sent. So this library asks the simulator for the count wherever a program
+//! gets a `siginfo_t`: in a handler, from `sigwaitinfo`, and from a signalfd. Other signals are
+//! left alone.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use libc::{c_int, c_void, siginfo_t, signalfd_siginfo, sigset_t};
-use quorate_preload_protocol::timers::{TimerAction, TimerReply, TimerId};
+use quorate_preload_protocol::timers::{TimerAction, TimerId, TimerReply};
 
 use crate::processes::signals::sigaction;
 use crate::support::errno::fail;
@@ -15,13 +17,13 @@ use crate::support::interpose::interpose;
 use crate::timers::timer_requests::request;
 use crate::waits::unannounced;
 
-/// The file system of signalfds.
+/// The `f_type` that `fstatfs` reports for a signalfd, and for other anonymous inodes.
 const ANON_INODE_FS_MAGIC: u64 = 0x0904_1934;
 
-/// The signals of periodic timers, as in a `sigset_t`.
+/// The signals that periodic timers of this process send, with bit `n - 1` for signal `n`.
 static WATCHED: AtomicU64 = AtomicU64::new(0);
 
-/// The start of a timer's `siginfo_t` on 64-bit Linux.
+/// The first fields of the `siginfo_t` of a timer's signal on 64-bit Linux.
 #[repr(C)]
 struct TimerInfo {
     signal: c_int,
@@ -32,18 +34,19 @@ struct TimerInfo {
     overrun: c_int,
 }
 
-/// Whether the overruns of a signal are filled in.
+/// Returns whether a periodic timer sends this signal, so that its overrun count must be filled in.
 pub(crate) fn is_watched(signal: c_int) -> bool {
     (1..=64).contains(&signal) && WATCHED.load(Ordering::Relaxed) >> (signal - 1) & 1 == 1
 }
 
-/// Fills in the overruns of this signal from now on.
+/// Fills in the overrun count of this signal from now on. If the program already has a handler that
+/// takes a `siginfo_t`, installs the handler again so that this library wraps it.
 pub(crate) fn watch(signal: c_int) {
     if !(1..=64).contains(&signal) || is_watched(signal) {
         return;
     }
     WATCHED.fetch_or(1 << (signal - 1), Ordering::Relaxed);
-    // SAFETY: sigaction is plain data, and is set as it was read.
+    // SAFETY: all zeros is a valid `sigaction`, and the action is installed exactly as it was read.
     unsafe {
         let mut action: libc::sigaction = std::mem::zeroed();
         if sigaction(signal, std::ptr::null(), &mut action) == 0
@@ -55,24 +58,26 @@ pub(crate) fn watch(signal: c_int) {
     }
 }
 
-/// The overruns as the kernel returns them.
+/// Returns the overrun count of a reply, limited to `c_int::MAX` as in the kernel.
 pub(crate) fn count(reply: TimerReply) -> c_int {
     c_int::try_from(reply.overrun).unwrap_or(c_int::MAX)
 }
 
-/// The overruns of a signal that the program has received, if it is from a timer of the simulation.
+/// Tells the simulator that the program has received a timer's signal, and returns the overrun
+/// count. Returns `None` if the signal is not from a periodic timer of the simulator.
 fn received(signal: c_int, code: c_int, timer: u32) -> Option<c_int> {
     (is_watched(signal) && code == libc::SI_TIMER).then_some(())?;
     request(TimerId::Posix(timer), TimerAction::Received).map(count)
 }
 
-/// Completes what a function has written that returned `signal`, and returns that.
+/// Fills in the overrun count in the `info` of a received signal, if the signal is from a periodic
+/// timer. Returns `signal`, which may be -1 after a failed call.
 ///
 /// # Safety
 ///
-/// `info` is null or valid.
+/// `info` must be null or point to a valid `siginfo_t`.
 pub(crate) unsafe fn fill_in(signal: c_int, info: *mut siginfo_t) -> c_int {
-    // SAFETY: by the contract.
+    // SAFETY: the caller passes null or a valid `siginfo_t`, which is larger than `TimerInfo`.
     let timer_info = || unsafe { info.cast::<TimerInfo>().as_mut() };
     if let Some(info) = is_watched(signal).then(timer_info).flatten() {
         info.overrun = received(signal, info.code, info.timer).unwrap_or(info.overrun);
@@ -80,17 +85,18 @@ pub(crate) unsafe fn fill_in(signal: c_int, info: *mut siginfo_t) -> c_int {
     signal
 }
 
-/// Completes what was read, if it came from a signalfd.
+/// Fills in the overrun counts in the bytes that a program has read, if `fd` is a signalfd.
 ///
 /// # Safety
 ///
-/// The buffer has this size.
+/// `buffer` must be valid for reading and writing `size` bytes.
 pub(crate) unsafe fn after_read(fd: c_int, buffer: *mut c_void, size: usize) {
     const ENTRY: usize = size_of::<signalfd_siginfo>();
     if WATCHED.load(Ordering::Relaxed) == 0 || size % ENTRY != 0 {
         return;
     }
-    // SAFETY: statfs is plain data, and the entries are inside of the buffer.
+    // SAFETY: all zeros is a valid `statfs`, and each entry lies within the `size` bytes of
+    // `buffer`.
     unsafe {
         let mut file_system: libc::statfs = std::mem::zeroed();
         if libc::fstatfs(fd, &mut file_system) != 0
@@ -113,7 +119,8 @@ interpose! {
 
     fn sigwaitinfo(set: *const sigset_t, info: *mut siginfo_t) -> c_int {
         let original = sigwaitinfo::original()?;
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for `sigwaitinfo`, so `info` is null or
+        // writable.
         Some(unannounced::call(|| unsafe { fill_in(original(set, info), info) }))
     }
 }

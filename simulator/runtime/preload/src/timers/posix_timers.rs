@@ -1,33 +1,38 @@
-//! POSIX timers: `timer_create` and its relatives.
+//! Interposes `timer_create` and the other functions for POSIX timers.
 //!
-//! The kernel's timer provides the id, and is not started. The simulation keeps the setting and sends the signal.
+//! The library still creates a timer in the kernel, which checks the arguments and provides the id,
+//! but does not start that timer. The simulator keeps the setting, and sends the signal in virtual
+//! time.
 
 use std::sync::atomic::{AtomicI32, Ordering};
 
 use libc::{c_int, clockid_t, itimerspec, sigevent, timer_t};
-use quorate_preload_protocol::timers::{TimerAction, Notification, TimerRequest, TimerId};
+use quorate_preload_protocol::timers::{Notification, TimerAction, TimerId, TimerRequest};
 
-use crate::support::fd::close;
 use crate::support::errno::fail;
+use crate::support::fd::close;
 use crate::support::interpose::interpose;
 use crate::time::clock::{Clock, Epoch};
 use crate::timers::timer_requests::{Setting, atomically, open, request, write_setting};
 use crate::timers::{overruns, timer_thread};
 
-/// The last process that has created a timer. A forked child has none.
+/// The id of the last process that has created a timer. A forked child inherits the value but no
+/// timers, and sees that the id is not its own.
 static OWNER: AtomicI32 = AtomicI32::new(0);
 
 fn own_process() -> libc::pid_t {
-    // SAFETY: no arguments.
+    // SAFETY: `getpid` takes no pointers.
     unsafe { libc::getpid() }
 }
 
-/// The C library's `timer_t` is the kernel's id, or an address.
+/// Returns the simulator's id for a timer. The C library's `timer_t` is the kernel's id, or an
+/// address.
 fn timer(id: timer_t) -> TimerId {
     TimerId::Posix(id.addr() as u32)
 }
 
-/// What a new timer does when it expires.
+/// Returns the signal that the simulator must send when a new timer expires. Without an `event`,
+/// that is SIGALRM with the timer's id as its value.
 fn notification(event: Option<&sigevent>, id: timer_t) -> Option<Notification> {
     let Some(event) = event else {
         // The value is a union, of which `sival_int` is set.
@@ -52,14 +57,15 @@ fn notification(event: Option<&sigevent>, id: timer_t) -> Option<Notification> {
     })
 }
 
-/// Moves a new timer of the kernel to virtual time, if that is possible.
+/// Registers a timer that the kernel has just created with the simulator. Returns `None` if the
+/// timer has to stay in real time.
 ///
 /// # Safety
 ///
-/// `event` is null or valid.
+/// `event` must be null or point to a valid `sigevent`.
 pub(crate) unsafe fn created(clock: clockid_t, event: *const sigevent, id: timer_t) -> Option<()> {
     let is_date = Clock::current().and(Epoch::of(clock))? == Epoch::Unix;
-    // SAFETY: by the contract.
+    // SAFETY: the caller passes null or a valid `sigevent`.
     let notification = notification(unsafe { event.as_ref() }, id)?;
     let create = TimerAction::Create {
         is_date,
@@ -70,11 +76,13 @@ pub(crate) unsafe fn created(clock: clockid_t, event: *const sigevent, id: timer
     Some(())
 }
 
-/// `timer_settime`; `original` is that with another setting.
+/// Implements `timer_settime`. If the simulator does not know the timer, an absolute deadline is
+/// converted to real time and passed to `original`. Returns `None` if the original can get the call
+/// unchanged.
 ///
 /// # Safety
 ///
-/// As for the C library's function.
+/// The arguments must be valid for `timer_settime`.
 pub(crate) unsafe fn set(
     id: timer_t,
     flags: c_int,
@@ -83,7 +91,7 @@ pub(crate) unsafe fn set(
     original: impl FnOnce(&itimerspec) -> c_int,
 ) -> Option<c_int> {
     let clock = Clock::current()?;
-    // SAFETY: the caller's own argument.
+    // SAFETY: the caller passes null or a valid `itimerspec` as `new`.
     let setting = unsafe { Setting::at(new, flags & libc::TIMER_ABSTIME != 0) }?;
     let before = atomically(|| {
         let before = setting.apply(timer(id))?;
@@ -93,36 +101,42 @@ pub(crate) unsafe fn set(
         Some(before)
     });
     match before {
-        // SAFETY: the caller's own argument.
+        // SAFETY: the caller passes null or a writable `itimerspec` as `old`.
         Some(before) => Some(unsafe { write_setting(before, old) }),
         None => setting.in_real_time(clock).map(|moved| original(&moved)),
     }
 }
 
-/// `timer_gettime`.
+/// Implements `timer_gettime` for a timer that the simulator keeps. Returns `None` for any other
+/// timer.
 ///
 /// # Safety
 ///
-/// As for the C library's function.
+/// `now` must be null or valid for writes.
 pub(crate) unsafe fn get(id: timer_t, now: *mut itimerspec) -> Option<c_int> {
     let reply = request(timer(id), TimerAction::Get).filter(|_| !now.is_null())?;
-    // SAFETY: the caller's own argument.
+    // SAFETY: the caller passes a writable `itimerspec`.
     Some(unsafe { write_setting(reply, now) })
 }
 
-/// `timer_getoverrun`.
+/// Implements `timer_getoverrun` for a timer that the simulator keeps. Returns `None` for any other
+/// timer.
 pub(crate) fn overrun(id: timer_t) -> Option<c_int> {
     request(timer(id), TimerAction::Get).map(overruns::count)
 }
 
-/// The part of `timer_delete` that precedes the kernel's.
+/// Deletes a timer in the simulator. The caller must then delete the kernel's timer.
 pub(crate) fn delete(id: timer_t) {
     if Clock::current().is_some() {
         timer_thread::exclusively(|| request(timer(id), TimerAction::Delete));
     }
 }
 
-/// Calls a function that replaces the program, and so deletes its timers unless it returns.
+/// Calls `exec`, and makes the simulator delete the POSIX timers of this process if `exec`
+/// succeeds.
+///
+/// A successful `exec` closes the connection that is opened here. After a failure, one byte on the
+/// connection tells the simulator to keep the timers.
 pub(crate) fn during_exec<R>(exec: impl FnOnce() -> R) -> R {
     let owner = OWNER.load(Ordering::Relaxed);
     let clock = (owner != 0 && owner == own_process())
@@ -134,7 +148,7 @@ pub(crate) fn during_exec<R>(exec: impl FnOnce() -> R) -> R {
     let result = exec();
     if let Some((socket, _)) = connection {
         atomically(|| {
-            // SAFETY: a constant of this size.
+            // SAFETY: the empty C string has one readable byte, its NUL.
             unsafe { libc::send(socket, c"".as_ptr().cast(), 1, libc::MSG_NOSIGNAL) };
             close(socket);
         });
@@ -146,7 +160,8 @@ interpose! {
     missing fail(libc::ENOSYS);
 
     fn timer_create(clock: clockid_t, event: *mut sigevent, id: *mut timer_t) -> c_int {
-        // SAFETY: the caller's own arguments; after success the id has been written.
+        // SAFETY: the program's arguments are valid for `timer_create`, which has written `*id` if
+        // it succeeds.
         unsafe {
             let result = timer_create::original()?(clock, event, id);
             if result == 0 {
@@ -158,12 +173,14 @@ interpose! {
 
     fn timer_settime(id: timer_t, flags: c_int, new: *const itimerspec, old: *mut itimerspec) -> c_int {
         let original = timer_settime::original()?;
-        // SAFETY: the caller's own arguments, but for the time.
+        // SAFETY: the program's arguments are valid for `timer_settime`, and only the timeout is
+        // replaced, by a local value.
         unsafe { set(id, flags, new, old, |moved| original(id, flags, moved, old)) }
     }
 
     fn timer_gettime(id: timer_t, now: *mut itimerspec) -> c_int {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the program's arguments are valid for `timer_gettime`, and are passed on
+        // unchanged.
         unsafe { get(id, now) }
     }
 

@@ -1,30 +1,35 @@
-//! Sends [requests about timers](quorate_preload_protocol::timers) to the simulation.
+//! Sends [requests about timers](quorate_preload_protocol::timers) to the simulator, each on a
+//! connection of its own, and converts the programs' timer settings for them.
 
 use std::mem::MaybeUninit;
 
 use libc::{c_int, itimerspec};
 use quorate_preload_protocol::NEVER;
-use quorate_preload_protocol::timers::{Expiry, TimerAction, LEN, TimerReply, TimerRequest, TimerId};
+use quorate_preload_protocol::timers::{
+    Expiry, LEN, TimerAction, TimerId, TimerReply, TimerRequest,
+};
 
 use crate::processes::environment;
 use crate::scheduling::{connection, turns};
-use crate::support::fd::close;
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, set_errno};
+use crate::support::fd::close;
 use crate::time::clock::{Clock, Epoch, kernel_now, nanoseconds, timespec_of};
 
-/// Calls `act` as if it were one system call: without signal handlers and cancellation. Keeps `errno`.
+/// Calls `act` as if it were one system call: no signal handler runs, the thread cannot be
+/// cancelled, and it does not wait for turns. Leaves `errno` unchanged.
 pub(crate) fn atomically<R>(act: impl FnOnce() -> R) -> R {
     let (mut all, mut before) = (MaybeUninit::uninit(), MaybeUninit::uninit());
     let reason = errno();
-    // SAFETY: each set is initialized by the first function that gets it.
+    // SAFETY: `sigfillset` initializes `all`, and `pthread_sigmask` initializes `before`.
     unsafe {
         libc::sigfillset(all.as_mut_ptr());
         libc::pthread_sigmask(libc::SIG_BLOCK, all.as_ptr(), before.as_mut_ptr());
     }
     let result = turns::unscheduled(|| without_cancellation(act));
     let (how, size) = (libc::SIG_SETMASK as usize, size_of::<u64>());
-    // SAFETY: as above. `pthread_sigmask` would unblock the signal of the thread in `timer_thread`.
+    // SAFETY: `before` was initialized above. This is a raw system call, because `pthread_sigmask`
+    // would unblock the reserved signal that the thread in `timer_thread` waits for.
     unsafe {
         libc::syscall(
             libc::SYS_rt_sigprocmask,
@@ -38,8 +43,12 @@ pub(crate) fn atomically<R>(act: impl FnOnce() -> R) -> R {
     result
 }
 
-/// Sends the request for a new connection, and returns that with the reply. Call it [`atomically`].
-pub(crate) fn open(clock: Clock, request: impl FnOnce(c_int) -> TimerRequest) -> Option<(c_int, TimerReply)> {
+/// Opens a connection to the simulator, sends a timer request, and returns the open socket with the
+/// reply. `request` builds the request, given the socket. Call this function inside [`atomically`].
+pub(crate) fn open(
+    clock: Clock,
+    request: impl FnOnce(c_int) -> TimerRequest,
+) -> Option<(c_int, TimerReply)> {
     let socket = connection::open(clock)?;
     let reply = exchange::<LEN>(socket, &request(socket).to_bytes());
     if reply.is_none() {
@@ -48,11 +57,12 @@ pub(crate) fn open(clock: Clock, request: impl FnOnce(c_int) -> TimerRequest) ->
     Some((socket, TimerReply::from_bytes(&reply?)?))
 }
 
-/// Sends a request, and returns the reply if that has the expected size. Call it [`atomically`].
+/// Sends a request on `socket`, and returns the reply if it has exactly `N` bytes. Call this
+/// function inside [`atomically`].
 pub(crate) fn exchange<const N: usize>(socket: c_int, request: &[u8]) -> Option<[u8; N]> {
     let mut bytes = [0; N];
     let (start, size) = (request.as_ptr().cast(), request.len());
-    // SAFETY: the buffers have these sizes.
+    // SAFETY: `start` and `size` describe `request`, and `bytes` has room for `N` bytes.
     unsafe {
         if libc::send(socket, start, size, libc::MSG_NOSIGNAL) < 0 {
             return None;
@@ -67,7 +77,8 @@ pub(crate) fn exchange<const N: usize>(socket: c_int, request: &[u8]) -> Option<
     }
 }
 
-/// The reply to a request; `None` in real time, and if the timer is the kernel's.
+/// Asks the simulator to act on a timer, and returns the reply. Returns `None` in real time, and if
+/// the simulator does not know the timer.
 pub(crate) fn request(timer: TimerId, action: TimerAction) -> Option<TimerReply> {
     let clock = Clock::regained()?;
     atomically(|| {
@@ -77,25 +88,25 @@ pub(crate) fn request(timer: TimerId, action: TimerAction) -> Option<TimerReply>
     })
 }
 
-/// The arguments of a function that sets a timer, in nanoseconds.
+/// The arguments with which a program sets a timer. Times are nanoseconds.
 #[derive(Clone, Copy)]
 pub(crate) struct Setting {
-    /// 0 stops the timer.
+    /// The time of the first expiration, relative or absolute. The value 0 stops the timer.
     pub(crate) value: u64,
     pub(crate) interval: u64,
     pub(crate) is_absolute: bool,
-    /// `TFD_TIMER_CANCEL_ON_SET`
+    /// Whether a jump of the date cancels the timer (`TFD_TIMER_CANCEL_ON_SET`).
     pub(crate) cancels: bool,
 }
 
 impl Setting {
-    /// `None` if the kernel would refuse it.
+    /// Reads a program's `itimerspec`. Returns `None` if the kernel would reject it.
     ///
     /// # Safety
     ///
-    /// `new` is null or valid.
+    /// `new` must be null or point to a valid `itimerspec`.
     pub(crate) unsafe fn at(new: *const itimerspec, is_absolute: bool) -> Option<Self> {
-        // SAFETY: by the contract.
+        // SAFETY: the caller passes null or a valid `itimerspec`.
         let new = unsafe { new.as_ref() }?;
         let (value, interval) = (nanoseconds(&new.it_value)?, nanoseconds(&new.it_interval)?);
         Some(Self {
@@ -106,6 +117,7 @@ impl Setting {
         })
     }
 
+    /// Returns the virtual time of the first expiration, for a timer whose clock has this epoch.
     fn deadline(self, clock: Clock, epoch: Epoch) -> u64 {
         match self.value {
             0 => NEVER,
@@ -114,7 +126,8 @@ impl Setting {
         }
     }
 
-    /// Sets a timer of the simulation, and returns its previous state.
+    /// Gives this setting to a timer that the simulator keeps, and returns the timer's previous
+    /// state. Returns `None` if the simulator does not keep the timer.
     pub(crate) fn apply(self, timer: TimerId) -> Option<TimerReply> {
         let clock = Clock::current()?;
         let expiry = Expiry {
@@ -131,10 +144,11 @@ impl Setting {
         request(timer, TimerAction::Set(expiry))
     }
 
-    /// For a timer of the kernel, the absolute setting that is as far away as this one is in virtual time. `None` if it
-    /// needs no change.
+    /// Converts an absolute setting for a timer that the kernel keeps: the result is as far away in
+    /// real time as this setting is in virtual time. Returns `None` if the setting needs no
+    /// conversion.
     pub(crate) fn in_real_time(self, clock: Clock) -> Option<itimerspec> {
-        // An earlier time has passed, or is one of CPU time.
+        // An earlier time has already passed, or belongs to a CPU clock.
         (self.is_absolute && self.value > clock.read(Epoch::Boot)).then(|| {
             let epoch = clock.epoch_of(self.value);
             let rest = self.deadline(clock, epoch).saturating_sub(clock.now());
@@ -146,15 +160,16 @@ impl Setting {
     }
 }
 
-/// Writes the setting of a timer, and returns 0.
+/// Writes the timer state from the simulator's reply to the program's `setting`, unless that is
+/// null. Returns 0.
 ///
 /// # Safety
 ///
-/// `setting` is null or valid.
+/// `setting` must be null or valid for writes.
 pub(crate) unsafe fn write_setting(reply: TimerReply, setting: *mut itimerspec) -> c_int {
     if !setting.is_null() {
         let (it_value, it_interval) = (timespec_of(reply.remaining), timespec_of(reply.interval));
-        // SAFETY: by the contract.
+        // SAFETY: `setting` is not null, so the caller guarantees that it is writable.
         unsafe {
             setting.write(itimerspec {
                 it_value,

@@ -1,37 +1,45 @@
-//! POSIX timers that start a thread (`SIGEV_THREAD`).
+//! Supports the POSIX timers that run a function in a new thread (`SIGEV_THREAD`).
 //!
-//! The C library implements them, with a signal whose value only it knows. So the simulation signals a thread of this
-//! library, which makes the kernel's timer expire at once. A process has that thread from its first such timer on.
+//! The C library implements such a timer with a signal whose value only the C library knows, so the
+//! simulator cannot send that signal. Instead the simulator signals a *relay thread* of this
+//! library, which makes the kernel's timer expire at once. A process starts its relay thread when
+//! it creates its first such timer.
 
 use std::ffi::c_void;
 use std::mem::MaybeUninit;
 use std::sync::atomic::{AtomicI32, Ordering};
 
 use libc::{c_int, itimerspec, siginfo_t, timer_t};
-use quorate_preload_protocol::timers::{TimerAction, Notification, TimerId};
+use quorate_preload_protocol::timers::{Notification, TimerAction, TimerId};
 
 use crate::support::kernel::yield_processor;
 use crate::time::clock::timespec_of;
 use crate::timers::posix_timers::{timer_gettime, timer_settime};
 use crate::timers::timer_requests::{atomically, request};
 
-/// The signal that the C library reserves for its own such thread. Programs cannot use it.
+/// The signal by which the simulator wakes the relay thread. The C library reserves it for its own
+/// timer thread, so programs cannot use it.
 const SIGNAL: c_int = 32;
 
-/// Enough for this thread, and for the thread-local variables of most programs.
+/// The stack size of the relay thread. It also has to hold the program's thread-local variables,
+/// and is enough for most programs.
 const STACK: usize = 256 * 1024;
 
-/// The process that has the thread, and the id of the thread.
+/// The id of the process that has started the relay thread. A forked child needs a new relay
+/// thread.
 static PROCESS: AtomicI32 = AtomicI32::new(0);
+/// The id of the relay thread, or 0 until the thread is ready.
 static THREAD: AtomicI32 = AtomicI32::new(0);
 
-/// The process of the thread that is in [`exclusively`], or 0. A forked child ignores its parent's.
+/// The spin lock of [`exclusively`]: the id of the process whose thread holds the lock, or 0. A
+/// forked child thus ignores a lock that its parent held.
 static LOCK: AtomicI32 = AtomicI32::new(0);
 
-/// Calls `act` while no timer is being expired or deleted. No signal handler may create or delete a timer.
+/// Calls `act` while no other thread expires or deletes a timer. Signal handlers are blocked
+/// meanwhile, and no signal handler may create or delete a timer.
 pub(crate) fn exclusively<R>(act: impl FnOnce() -> R) -> R {
     atomically(|| {
-        // SAFETY: no arguments.
+        // SAFETY: `getpid` takes no pointers.
         let process = unsafe { libc::getpid() };
         while LOCK.swap(process, Ordering::Acquire) == process {
             yield_processor();
@@ -42,10 +50,11 @@ pub(crate) fn exclusively<R>(act: impl FnOnce() -> R) -> R {
     })
 }
 
-/// The notification for a new timer; `None` if the thread cannot be started.
+/// Returns the notification by which the simulator wakes the relay thread for a new `SIGEV_THREAD`
+/// timer. Starts the relay thread if necessary, and returns `None` if that fails.
 pub(crate) fn notification(id: timer_t) -> Option<Notification> {
     exclusively(|| {
-        // SAFETY: no arguments.
+        // SAFETY: `getpid` takes no pointers.
         let process = unsafe { libc::getpid() };
         if PROCESS.load(Ordering::Relaxed) != process {
             start()?;
@@ -60,11 +69,13 @@ pub(crate) fn notification(id: timer_t) -> Option<Notification> {
     })
 }
 
-/// Starts the thread, which inherits that all signals are blocked, and waits until it is ready.
+/// Starts the relay thread, and waits until it is ready. The new thread inherits the caller's mask,
+/// which blocks all signals.
 fn start() -> Option<()> {
     THREAD.store(0, Ordering::Relaxed);
     let (mut attributes, mut thread) = (MaybeUninit::uninit(), MaybeUninit::uninit());
-    // SAFETY: every variable is initialized by the first function that gets it.
+    // SAFETY: `pthread_attr_init` initializes `attributes` before its other uses, `thread` is only
+    // written, and `relay` ignores its argument.
     let error = unsafe {
         libc::pthread_attr_init(attributes.as_mut_ptr());
         libc::pthread_attr_setstacksize(attributes.as_mut_ptr(), STACK);
@@ -84,11 +95,14 @@ fn start() -> Option<()> {
     (error == 0).then_some(())
 }
 
+/// The body of the relay thread: for each signal from the simulator, expires the kernel's timer
+/// that the signal names.
 extern "C" fn relay(_: *mut c_void) -> *mut c_void {
     let signals = 1_u64 << (SIGNAL - 1);
     let (set, size) = (&raw const signals, size_of::<u64>());
-    // SAFETY: siginfo_t is plain data, and the pointers are those of local variables. The C library's own functions
-    // would remove the signal from the set.
+    // SAFETY: all zeros is a valid `siginfo_t`, all pointers are to local variables, and `expire`
+    // runs only for a timer that the simulator still knows. The calls are raw, because the C
+    // library's functions would remove the reserved signal from the set.
     unsafe {
         let how = libc::SIG_BLOCK as usize;
         libc::syscall(libc::SYS_rt_sigprocmask, how, set, 0_usize, size);
@@ -99,7 +113,7 @@ extern "C" fn relay(_: *mut c_void) -> *mut c_void {
                 continue;
             }
             let id: timer_t = info.si_value().sival_ptr;
-            // The simulation does not know a timer that has been deleted.
+            // Skip a timer that was deleted meanwhile, which the simulator no longer knows.
             exclusively(|| {
                 request(TimerId::Posix(id.addr() as u32), TimerAction::Get).and_then(|_| expire(id))
             });
@@ -107,17 +121,19 @@ extern "C" fn relay(_: *mut c_void) -> *mut c_void {
     }
 }
 
-/// Returns when the kernel's timer has expired, since virtual time advances once this thread waits.
+/// Makes the kernel's timer expire, and spins until it has expired, because virtual time may
+/// advance as soon as this thread blocks.
 ///
 /// # Safety
 ///
-/// The timer exists.
+/// `id` must be a timer that has not been deleted.
 unsafe fn expire(id: timer_t) -> Option<()> {
     let mut rest = itimerspec {
         it_interval: timespec_of(0),
         it_value: timespec_of(1),
     };
-    // SAFETY: by the contract.
+    // SAFETY: the caller passes an existing timer, and the other pointers are null or point to
+    // `rest`.
     unsafe {
         timer_settime::original()?(id, 0, &rest, std::ptr::null_mut());
         while timer_gettime::original()?(id, &mut rest) == 0 && rest.it_value.tv_nsec != 0 {}

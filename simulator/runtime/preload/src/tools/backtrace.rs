@@ -1,8 +1,10 @@
-//! A process that crashes writes its backtrace to the file of [`BACKTRACE`], or else to its
-//! [`BacktraceFile`], and then dies as it would have.
+//! Makes a crashing process write its backtrace, and then die as it would have died without this
+//! library.
 //!
-//! The handler stands in for the default action only: a program that asks sees `SIG_DFL`, and its own handlers replace this
-//! one. Sanitizers and debuggers make better backtraces, so there is no handler under them.
+//! The backtrace goes to the file that the variable [`BACKTRACE`] names, or else to the process's
+//! [`BacktraceFile`]. The signal handler only stands in for the default action: a program that asks
+//! sees `SIG_DFL`, and the program's own handlers replace this handler. Sanitizers and debuggers
+//! make better backtraces, so no handler is installed under them.
 
 use std::cell::Cell;
 use std::ffi::{CStr, c_int, c_void};
@@ -17,11 +19,11 @@ use crate::limits::crashes::{self, CRASH_SIGNALS};
 use crate::limits::exits;
 use crate::processes::environment::{any_run_dir, node, variable};
 use crate::processes::signals::{kernel_action, sigaction};
-use crate::tools::sanitizers::find_death_callback_setter;
 use crate::scheduling::turns;
 use crate::sockets::node_socket::open_in_cluster;
-use crate::support::text::Text;
 use crate::support::kernel::direct;
+use crate::support::text::Text;
+use crate::tools::sanitizers::find_death_callback_setter;
 
 const MAX_FRAMES: usize = 48;
 
@@ -30,7 +32,8 @@ static IS_ENABLED: AtomicBool = AtomicBool::new(false);
 thread_local! {
     /// The signal for which this thread is writing a backtrace, or 0.
     static CRASH: Cell<c_int> = const { Cell::new(0) };
-    /// Whether this thread has restored a default action, as a program's handler does before it raises its signal again.
+    /// Whether this thread has restored a default action, as a program's handler does before it
+    /// raises its signal again.
     static HAS_RESET: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -46,6 +49,7 @@ unsafe extern "C" {
 #[unsafe(link_section = ".init_array")]
 static START: extern "C" fn() = start;
 
+/// Runs when the library is loaded, and installs the crash handler if backtraces are wanted.
 extern "C" fn start() {
     let is_wanted = variable(BACKTRACE).is_some() || exits::is_unsupervised();
     if !is_wanted || variable(DEBUG_SOCKET).is_some() {
@@ -57,12 +61,13 @@ extern "C" fn start() {
     }
 }
 
-/// The handler, as the kernel reports it.
+/// Returns the address of the crash handler, for comparison with the handler that the kernel
+/// reports.
 pub(crate) fn handler() -> sighandler_t {
     on_crash as unsafe extern "C" fn(_, _, _) as sighandler_t
 }
 
-/// Follows a call by which the program has given a signal its default action.
+/// Installs the crash handler again after the program has given a signal its default action.
 pub(crate) fn after_reset(number: c_int) {
     if CRASH_SIGNALS.contains(&number) && IS_ENABLED.load(Relaxed) {
         HAS_RESET.set(true);
@@ -70,15 +75,18 @@ pub(crate) fn after_reset(number: c_int) {
     }
 }
 
-/// Installs the handler if the signal has its default action.
+/// Installs the crash handler for a signal if the signal has its default action.
 fn watch(number: c_int) {
     if kernel_action(number).sa_sigaction == libc::SIG_DFL {
         install(number, handler());
     }
 }
 
+/// Gives the kernel a handler for a signal. While the handler runs, all signals but SIGSEGV are
+/// blocked.
 fn install(number: c_int, handler: sighandler_t) {
-    // SAFETY: sigaction is plain data, and the handler is SIG_DFL or has three parameters.
+    // SAFETY: all zeros is a valid `sigaction`, and the handler is `SIG_DFL` or has the three
+    // parameters that `SA_SIGINFO` requires.
     unsafe {
         let mut action: libc::sigaction = std::mem::zeroed();
         action.sa_sigaction = handler;
@@ -89,12 +97,16 @@ fn install(number: c_int, handler: sighandler_t) {
     }
 }
 
+/// The crash handler: reports the crash, writes the backtrace, and raises the signal again with its
+/// default action.
 unsafe extern "C" fn on_crash(number: c_int, info: *mut siginfo_t, context: *mut c_void) {
     let first = CRASH.replace(number);
-    // SAFETY: the kernel's own arguments, and a local signal set.
+    // SAFETY: the kernel passes a valid `info` and `context`, and the only other pointer is to the
+    // local `only_first`.
     unsafe {
         if first != 0 {
-            // The unwinder has faulted on a damaged stack. The first signal still decides the exit status.
+            // The unwinder has faulted on a damaged stack. The first signal still decides the exit
+            // status.
             install(first, libc::SIG_DFL);
             let only_first = 1_u64 << (first - 1);
             direct!(SYS_rt_sigprocmask(
@@ -108,7 +120,8 @@ unsafe extern "C" fn on_crash(number: c_int, info: *mut siginfo_t, context: *mut
         install(libc::SIGSEGV, handler());
         crashes::of_self(&*info);
         turns::unscheduled(|| write_from_caller(&*info, context));
-        // The signal arrives when this handler returns, so the core dump shows the instruction that has crashed.
+        // The signal arrives when this handler returns, so the core dump shows the instruction that
+        // has crashed.
         install(number, libc::SIG_DFL);
         let process = libc::getpid();
         let thread = direct!(SYS_gettid(0));
@@ -116,12 +129,18 @@ unsafe extern "C" fn on_crash(number: c_int, info: *mut siginfo_t, context: *mut
     }
 }
 
-/// After a call through an invalid pointer, the unwinder can only begin at the caller.
+/// Writes the backtrace of a crash. After a call through an invalid pointer the unwinder can only
+/// begin at the caller, so the saved registers are changed for the duration of the walk.
+///
+/// # Safety
+///
+/// `context` must be the context that the kernel has passed to a signal handler.
 #[cfg(target_arch = "x86_64")]
 unsafe fn write_from_caller(info: &siginfo_t, context: *mut c_void) {
     const IP: usize = libc::REG_RIP as usize;
     const SP: usize = libc::REG_RSP as usize;
-    // SAFETY: the context of a handler. A call has left its return address at the top of the stack.
+    // SAFETY: `context` is a valid `ucontext_t`. If the faulting address is the instruction
+    // pointer, a call has just left its return address at the top of the stack.
     unsafe {
         let registers = &raw mut (*context.cast::<libc::ucontext_t>()).uc_mcontext.gregs;
         let saved = *registers;
@@ -139,12 +158,16 @@ unsafe fn write_from_caller(_: &siginfo_t, _: *mut c_void) {
     write();
 }
 
+/// The state of the walk over the stack frames of a crashed thread.
 struct Walk {
     file: c_int,
+    /// The number of frames that have been written.
     frames: usize,
+    /// The code address of the current frame.
     address: u64,
 }
 
+/// Writes the calling thread's backtrace to the backtrace file.
 fn write() {
     let Some(file) = open_file() else {
         return;
@@ -154,14 +177,15 @@ fn write() {
         frames: 0,
         address: 0,
     };
-    // SAFETY: `visit_frame` gets the type that it expects.
+    // SAFETY: `visit_frame` casts its argument back to a `Walk`, and `walk` outlives the call.
     unsafe { _Unwind_Backtrace(visit_frame, (&raw mut walk).cast()) };
 }
 
+/// Opens the file for this process's backtrace. Returns `None` if nobody would read the backtrace.
 fn open_file() -> Option<c_int> {
     let flags = libc::O_WRONLY | libc::O_CREAT | libc::O_APPEND | libc::O_CLOEXEC;
     if let Some(path) = variable(BACKTRACE) {
-        // SAFETY: the path is terminated.
+        // SAFETY: `path` is a NUL-terminated string.
         return Some(unsafe { direct!(SYS_openat(libc::AT_FDCWD, path.as_ptr(), flags, 0o600)) });
     }
     if !exits::are_reported() {
@@ -175,19 +199,22 @@ fn open_file() -> Option<c_int> {
     Some(open_in_cluster(any_run_dir()?, name.as_str(), flags))
 }
 
+/// Writes one frame of the backtrace, as a callback of the unwinder. Skips the frames of the crash
+/// handler itself.
 extern "C" fn visit_frame(context: *mut c_void, walk: *mut c_void) -> c_int {
     const CONTINUE: c_int = 0;
     const STOP: c_int = 4;
     let mut is_interrupted = 0;
-    // SAFETY: the unwinder's context, and the variable of `write`.
+    // SAFETY: the unwinder passes a valid context, and the pointer to the `Walk` in `write`.
     unsafe {
         let walk = &mut *walk.cast::<Walk>();
         let address = _Unwind_GetIPInfo(context, &mut is_interrupted) as u64;
         if is_interrupted != 0 && (walk.frames == 0 || HAS_RESET.get()) {
-            // If the program's own handler has raised the signal again, the crash is in the frame that it interrupted.
+            // If the program's own handler has raised the signal again, the crash is in the frame
+            // that this handler interrupted. So begin the file anew.
             direct!(SYS_ftruncate(walk.file, 0));
         } else if walk.frames == 0 {
-            // This is a frame of the handler.
+            // This frame belongs to the crash handler.
             return CONTINUE;
         }
         // A return address is one instruction past the call.
@@ -202,7 +229,8 @@ extern "C" fn visit_frame(context: *mut c_void, walk: *mut c_void) -> c_int {
     }
 }
 
-/// Writes the line of a frame if this loaded file contains its address.
+/// Writes the line for the current frame if the loaded `object` contains the frame's address. This
+/// is a callback of `dl_iterate_phdr`, and returns 1 to stop the search.
 unsafe extern "C" fn write_if_inside(
     object: *mut libc::dl_phdr_info,
     _: usize,
@@ -210,7 +238,8 @@ unsafe extern "C" fn write_if_inside(
 ) -> c_int {
     let mut number = [0; 17];
     let mut program = [0_u8; 1024];
-    // SAFETY: the dynamic linker's description, the variable of `write`, and local buffers.
+    // SAFETY: the dynamic linker passes a valid description of a loaded object, and the pointer to
+    // the `Walk` in `write`. The other buffers are local.
     unsafe {
         let object = &*object;
         let walk = &*walk.cast::<Walk>();
@@ -221,6 +250,7 @@ unsafe extern "C" fn write_if_inside(
             return 0;
         }
         let mut path = CStr::from_ptr(object.dlpi_name).to_bytes();
+        // The dynamic linker has no name for the program itself.
         if path.is_empty() {
             let length = libc::readlink(
                 c"/proc/self/exe".as_ptr(),

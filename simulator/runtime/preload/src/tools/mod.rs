@@ -1,4 +1,4 @@
-//! Backtraces of crashes, and what debuggers and sanitizers need.
+//! Writes the backtraces of crashes, and makes debuggers and sanitizers work with this library.
 
 pub(crate) mod backtrace;
 pub(crate) mod debugger;

@@ -1,9 +1,13 @@
-//! Leads the condition variables of a program that contains ThreadSanitizer's runtime through this library.
+//! Makes a program that contains ThreadSanitizer's runtime use this library's functions for
+//! condition variables.
 //!
-//! That runtime precedes this library, and calls it for most functions. But it finds those of condition variables by
-//! `dlvsym`, which passes over symbols without a version, and a `cdylib` cannot have versions. Their waits would be in real
-//! time, and would unlock mutexes unseen. The runtime keeps the addresses in variables that it does not export, so they
-//! are found by their values.
+//! That runtime precedes this library, and calls this library for most functions. But it finds the
+//! functions for condition variables with `dlvsym`, which skips symbols without a version, and a
+//! `cdylib` cannot have versions. The waits would then run in real time, and would unlock mutexes
+//! without this library's knowledge.
+//!
+//! So this module overwrites the addresses that the runtime has found. The runtime keeps them in
+//! variables that it does not export, so they are recognized by their values.
 
 use std::ffi::{c_int, c_void};
 
@@ -15,21 +19,25 @@ use crate::locking::condvar::{
 use crate::processes::environment::object_of;
 use crate::time::clock::Clock;
 
-/// The C library's functions, each with this library's.
+/// For each function for condition variables, the address of the C library's original and the
+/// address of this library's replacement.
 type Replacements = [(Option<usize>, usize); 4];
 
 #[used]
 #[unsafe(link_section = ".init_array")]
 static REDIRECT: extern "C" fn() = redirect;
 
+/// Runs when the library is loaded, and patches the program if another definition of
+/// `pthread_cond_wait` precedes this library's.
 extern "C" fn redirect() {
-    // SAFETY: the name is terminated.
+    // SAFETY: the name is a NUL-terminated string.
     let first = unsafe { libc::dlsym(libc::RTLD_DEFAULT, c"pthread_cond_wait".as_ptr()) };
     let (first, own) = (object_of(first), object_of(redirect as *const _));
     if first.dli_fbase == own.dli_fbase || Clock::current().is_none() {
         return;
     }
-    // SAFETY: the names are terminated, this library is loaded, and the callback gets the type that it expects.
+    // SAFETY: the names are NUL-terminated strings, `RTLD_NOLOAD` loads no code, and `replace`
+    // casts its argument back to `Replacements`.
     unsafe {
         let library = libc::dlopen(own.dli_fname, libc::RTLD_LAZY | libc::RTLD_NOLOAD);
         macro_rules! pairs {
@@ -45,9 +53,11 @@ extern "C" fn redirect() {
     }
 }
 
-/// Replaces the addresses in the `.bss` of the first object, which is the program.
+/// Replaces the originals' addresses in the program's `.bss`. This is a callback of
+/// `dl_iterate_phdr`, which stops after the first object, the program.
 unsafe extern "C" fn replace(object: *mut dl_phdr_info, _: usize, all: *mut c_void) -> c_int {
-    // SAFETY: the arguments of `dl_iterate_phdr`. The end of a writable segment is mapped, and no code of the program has run.
+    // SAFETY: the dynamic linker passes a valid description, and the pointer from `redirect`. The
+    // end of a writable segment is mapped, and no code of the program has run yet.
     unsafe {
         let (object, all) = (&*object, &*all.cast::<Replacements>());
         let segments = std::slice::from_raw_parts(object.dlpi_phdr, object.dlpi_phnum.into());
