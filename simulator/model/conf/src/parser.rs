@@ -376,7 +376,9 @@ impl Parser<'_> {
         match section {
             Section::Node => {
                 let mut key = format!("nodelist.node.{}.{name}", self.node_position);
-                key.truncate(KEY_BUFFER - 1);
+                // A character that corosync cuts in two stays whole, and still makes the key invalid.
+                let end = (KEY_BUFFER - 1..key.len()).find(|at| key.is_char_boundary(*at));
+                key.truncate(end.unwrap_or(key.len()));
                 self.set_typed(&key, type_in(section, name), text, &place)
             }
             Section::Interface => {

@@ -117,6 +117,13 @@ fn file(totem: &str, nodes: &str, quorum: &str) -> String {
 
 const NODE: &str = "node {\nring0_addr: 192.168.0.1\nnodeid: 1\n}\n";
 
+/// Corosync keeps 254 bytes of a key, and refuses half a character as it does a whole one.
+#[test]
+fn key_that_is_cut_within_character_is_refused() {
+    let key = format!("name: alpha\n{}é: 1", "a".repeat(237));
+    assert!(ClusterConfig::parse("f", &FULL.replace("name: alpha", &key)).is_err());
+}
+
 #[test]
 fn udpu_nodes_without_id_use_their_address() {
     let node = "node {\nring0_addr: 192.168.0.1\n}\n";
