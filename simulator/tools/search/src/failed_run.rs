@@ -5,7 +5,7 @@ use quorate_scenario::{Check, FailedProgram, Failure, ProgramEnd, Scenario, Sche
 use quorate_timeline::{ListedStep, Synopsis};
 
 use crate::command;
-use crate::gist::gist;
+use crate::signature::gist;
 use crate::histories::History;
 
 /// The number of last lines of output that an error about a run quotes.

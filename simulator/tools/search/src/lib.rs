@@ -18,7 +18,7 @@
 //! | `retry` | runs a stored history with other seeds and timings |
 //! | `time_limit` | divides `--duration` |
 //! | `parallel` | runs the histories of `reduce` and `retry` on all jobs |
-//! | `identity`, `gist` | decide when two finds are the same |
+//! | `identity`, `signature` | decide when two finds are the same |
 //! | `campaign` | retries, adds and shrinks the finds of `--finds` |
 //! | `find`, [`find_text`] | read and write the files of a find |
 #![forbid(unsafe_code)]
@@ -33,7 +33,6 @@ mod explore;
 mod failed_run;
 mod find;
 pub mod find_text;
-mod gist;
 pub mod histories;
 mod identity;
 mod observer;
@@ -44,6 +43,7 @@ mod retry;
 pub mod runner;
 mod search;
 mod shortcuts;
+mod signature;
 mod statistics;
 pub mod stored;
 mod time_limit;

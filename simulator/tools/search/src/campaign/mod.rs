@@ -13,7 +13,7 @@
 //!
 //! A shrunk find is never removed. `recheck` decides whether it still fails.
 
-mod drawing;
+mod artifacts;
 mod recheck;
 
 use std::path::{Path, PathBuf};
@@ -334,7 +334,7 @@ impl Campaign {
     ) -> Result<(), SearchError> {
         let find = &self.finds[index];
         if !directory::is_drawn(&find.directory) {
-            match drawing::draw(cx, &self.directory, find, found) {
+            match artifacts::draw(cx, &self.directory, find, found) {
                 Err(SearchError::Broken(reason)) => cx
                     .observer
                     .notify(Event::Incomplete(&format!("{reason:#}"))),

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::failed_run::{FailedRun, synopsis_of};
 use crate::find_text::RELEASE;
-use crate::gist::gist;
+use crate::signature::gist;
 use crate::identity::Identity;
 use crate::stored::Remark;
 

@@ -27,7 +27,7 @@ pub use interrupt::Interrupt;
 
 use crate::error::SearchError;
 use crate::failed_run::last_lines;
-use crate::gist::gist;
+use crate::signature::gist;
 use crate::histories::History;
 
 /// The file from which a run reads its history.
