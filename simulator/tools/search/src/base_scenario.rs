@@ -12,7 +12,7 @@ use quorate_scenario::{
 use toml::{Table, Value};
 
 /// Parses a scenario's text into a self-contained TOML table, which includes the files that the
-/// scenario names and the further words of `compat`.
+/// scenario names. The words in `compat` are appended to the key `cluster.compat`.
 ///
 /// # Errors
 ///
@@ -95,14 +95,14 @@ fn bytes_of(value: &Value) -> Vec<u8> {
 pub fn set_main(table: &mut Table, main: Option<&Main>) {
     table.remove("main");
     if let Some(Main { words, node }) = main {
-        let mut keys = Table::from_iter([("command".to_owned(), command(words))]);
+        let mut keys = table_of([("command", command(words))]);
         keys.extend(node.map(|node| ("node".to_owned(), node.0.into())));
         table.insert("main".to_owned(), keys.into());
     }
 }
 
 /// Records on which node checks and properties run, unless that follows from the scenario anyway.
-/// `[main]` has the node itself.
+/// A scenario with `[main]` names the node in that table instead.
 pub fn set_default_node(table: &mut Table, scenario: &Scenario, node: NodeId, has_main: bool) {
     table.remove("default_node");
     if !has_main && scenario.nodes().first() != Some(&node) {
@@ -110,8 +110,8 @@ pub fn set_default_node(table: &mut Table, scenario: &Scenario, node: NodeId, ha
     }
 }
 
-/// Writes the present command of each `[[program]]` that the command line may have replaced into
-/// the scenario's table.
+/// Copies the name and command of each replaceable `[[program]]` from `scenario` into `table`,
+/// because the command line may have replaced that program.
 pub fn update_replaceable(table: &mut Table, scenario: &Scenario) {
     for (keys, program) in tables(table, "program").zip(&scenario.programs) {
         if program.is_replaceable {
@@ -131,6 +131,11 @@ pub(crate) fn tables<'a>(
     list.into_iter().flatten().filter_map(Value::as_table_mut)
 }
 
+/// Builds a TOML table from pairs of a key and a value.
+pub(crate) fn table_of<const N: usize>(keys: [(&str, Value); N]) -> Table {
+    Table::from_iter(keys.map(|(key, value)| (key.to_owned(), value)))
+}
+
 /// Replaces the properties in a scenario's table, because options may have changed them.
 pub fn set_properties(table: &mut Table, properties: &Properties) {
     let value = |property: &Property| {
@@ -138,11 +143,9 @@ pub fn set_properties(table: &mut Table, properties: &Properties) {
         let nodes = match &property.nodes {
             PropertyNodes::Default => return command,
             PropertyNodes::All => "all".into(),
-            PropertyNodes::Listed(nodes) => {
-                Value::Array(nodes.iter().map(|node| node.0.into()).collect())
-            }
+            PropertyNodes::Listed(nodes) => node_list(nodes),
         };
-        Table::from_iter([("command".to_owned(), command), ("nodes".to_owned(), nodes)]).into()
+        table_of([("command", command), ("nodes", nodes)]).into()
     };
     for (key, list) in properties.lists() {
         table.remove(key);
@@ -153,6 +156,10 @@ pub fn set_properties(table: &mut Table, properties: &Properties) {
         let within = humantime::format_duration(properties.within).to_string();
         table.insert("within".to_owned(), within.into());
     }
+}
+
+fn node_list(nodes: &[NodeId]) -> Value {
+    Value::Array(nodes.iter().map(|node| node.0.into()).collect())
 }
 
 /// Appends values to a TOML key, which may be missing, a single value or an array.
@@ -178,35 +185,29 @@ pub fn add_programs(table: &mut Table, scenario: &Scenario, programs: &[Program]
         let numbered = (2..).map(|number| format!("{}-{number}", program.name));
         let mut names = [program.name.clone()].into_iter().chain(numbered);
         let is_free = |name: &String| {
-            program
-                .nodes
-                .iter()
-                .all(|node| !taken.contains(&(*node, name.clone())))
+            let is_taken = |node: &NodeId| taken.contains(&(*node, name.clone()));
+            !program.nodes.iter().any(is_taken)
         };
         let name = names.find(is_free).unwrap_or_default();
         taken.extend(program.nodes.iter().map(|node| (*node, name.clone())));
-        let nodes = match program.nodes == scenario.nodes() {
-            true => "all".into(),
-            false => Value::Array(program.nodes.iter().map(|node| node.0.into()).collect()),
+        let nodes = if program.nodes == scenario.nodes() {
+            "all".into()
+        } else {
+            node_list(&program.nodes)
         };
-        let keys = [
+        let keys = table_of([
             ("name", name.into()),
             ("command", command(&program.words)),
             ("nodes", nodes),
             ("replaceable", program.is_replaceable.into()),
-        ];
-        append(
-            table,
-            "program",
-            &[Table::from_iter(
-                keys.map(|(key, value)| (key.to_owned(), value)),
-            )],
-        );
+        ]);
+        append(table, "program", &[keys]);
     }
 }
 
 /// Converts a command line to the value of a key `command`: a list of words, or a line for the
-/// shell if the words are not UTF-8.
+/// shell if the words are not UTF-8. TOML cannot hold such bytes, so the line produces each of them
+/// with `printf`.
 pub(crate) fn command(words: &[OsString]) -> Value {
     let texts: Option<Vec<_>> = words.iter().map(|word| word.to_str()).collect();
     if let Some(texts) = texts {
@@ -251,7 +252,7 @@ fn file_names(table: &mut Table) -> Vec<&mut String> {
     names
 }
 
-/// Adds a word to the list `allow` of a table `[expect]`, unless the list has it.
+/// Adds a word to the list `allow` of a table `[expect]`, unless the list contains the word.
 pub(crate) fn allow(expect: &mut Table, allowed: Allowed) {
     let word = allowed.name().into();
     match expect.entry("allow").or_insert(Value::Array(Vec::new())) {

@@ -38,12 +38,14 @@ fn is_script(word: &str) -> bool {
         .is_some_and(|(_, end)| SCRIPT_EXTENSIONS.contains(&end))
 }
 
+/// Splits a shell command into words, roughly: quotes and operators separate words as spaces do.
 fn words(command: &str) -> Vec<&str> {
     let parts = command.split(|it: char| it.is_whitespace() || "'\";&|()".contains(it));
     parts.filter(|word| !word.is_empty()).collect()
 }
 
-/// The path of the program or script that a command starts, if it is evident.
+/// Returns the path of the program or script that a command starts, if that is evident. Wrappers,
+/// their options, and everything before the last `exec` are skipped.
 fn subject(command: &str) -> Option<&str> {
     let words = words(command);
     let start = words.iter().rposition(|word| *word == "exec").unwrap_or(0);
@@ -61,7 +63,7 @@ fn subject(command: &str) -> Option<&str> {
     None
 }
 
-/// The file name of the program or script that a command starts.
+/// Returns the file name of the program or script that a command starts.
 pub(crate) fn name(command: &str) -> Option<&str> {
     subject(command).map(file_name)
 }
@@ -77,6 +79,7 @@ pub(crate) fn wrapped_by<'a>(wrapper: &str, command: &'a str) -> Option<&'a str>
     }
 }
 
+/// Returns whether two commands have the same words, apart from the directories in paths.
 pub(crate) fn differ_only_in_paths(one: &str, other: &str) -> bool {
     words(one)
         .into_iter()
@@ -84,12 +87,14 @@ pub(crate) fn differ_only_in_paths(one: &str, other: &str) -> bool {
         .eq(words(other).into_iter().map(file_name))
 }
 
+/// Returns whether two commands are equal, or start a program or script with the same file name.
 pub(crate) fn are_versions(one: &str, other: &str) -> bool {
     one == other || name(one).is_some_and(|own| name(other) == Some(own))
 }
 
-/// Returns whether two properties or checks are versions of one rule. A tool such as grep serves
-/// many rules, so with a tool they may differ only in files that have moved.
+/// Returns whether the commands of two properties or checks test the same rule. Two commands do if
+/// they start the same program or script of the user. A system tool such as grep serves many rules,
+/// so two commands that start such a tool may differ only in the paths of files that have moved.
 pub(crate) fn are_same_rule(stored: &str, present: &str) -> bool {
     let has_directory = |word: &str| Path::new(".").join(word).parent().is_some_and(Path::exists);
     let has_moved = |old: &str, new: &str| {
@@ -98,11 +103,8 @@ pub(crate) fn are_same_rule(stored: &str, present: &str) -> bool {
             || (!has_directory(old) && has_directory(new))
     };
     let mut pairs = words(stored).into_iter().zip(words(present));
-    (are_versions(stored, present)
-        && [stored, present]
-            .into_iter()
-            .filter_map(subject)
-            .any(is_own_file))
+    let starts_own_file = |command| subject(command).is_some_and(is_own_file);
+    (are_versions(stored, present) && (starts_own_file(stored) || starts_own_file(present)))
         || (differ_only_in_paths(stored, present)
             && pairs.all(|(old, new)| old == new || has_moved(old, new)))
 }
@@ -121,6 +123,7 @@ pub(crate) fn is_gone(command: &str, directory: Option<&Path>) -> bool {
     let Some(file) = subject(command) else {
         return false;
     };
+    // After an expansion or a `cd`, only the shell knows which file the command means.
     let before = command.split(file).next().unwrap_or_default();
     let is_plain =
         !file.contains(['$', '~', '*']) && !before.contains('$') && !words(before).contains(&"cd");

@@ -8,6 +8,8 @@ use crate::observer::Observer;
 use crate::options::Options;
 use crate::runner::HistoryRunner;
 
+/// What a task of the search needs to run histories: the options, the runner, the observer, and the
+/// task's own limits on parallel runs and real time.
 #[derive(Clone, Copy)]
 pub(crate) struct Context<'a> {
     pub(crate) options: &'a Options,
@@ -20,30 +22,25 @@ pub(crate) struct Context<'a> {
 }
 
 impl Context<'_> {
-    /// Returns the context for repeating a stored history. One with a `check` gets one job, because
-    /// that command may look at files which parallel runs share.
-    pub(crate) fn for_history(self, history: &History) -> Self {
-        Self {
-            jobs: if history.has_stored_check() {
-                1
-            } else {
-                self.jobs
-            },
-            ..self
+    /// Returns the context for repeating a stored history. A history with a `check` gets a single
+    /// job, because the check's command may look at files which parallel runs share.
+    pub(crate) fn for_history(mut self, history: &History) -> Self {
+        if history.has_stored_check() {
+            self.jobs = 1;
         }
+        self
     }
 
     /// Returns the context for repeating a failure. A hang is judged by the wall clock, so its runs
     /// get one job and cannot slow each other down.
-    pub(crate) fn for_failure(self, failed: &FailedRun) -> Self {
-        Self {
-            jobs: if failed.hangs() { 1 } else { self.jobs },
-            ..self
+    pub(crate) fn for_failure(mut self, failed: &FailedRun) -> Self {
+        if failed.hangs() {
+            self.jobs = 1;
         }
-        .for_history(&failed.history)
+        self.for_history(&failed.history)
     }
 
-    /// Returns a context whose runs are cancelled after this real time from now.
+    /// Returns a context whose runs are cancelled once `time` has passed, if not earlier.
     pub(crate) fn within(self, time: Option<Duration>) -> Self {
         let end = time.map(|time| Instant::now() + time);
         Self {

@@ -22,7 +22,7 @@ const MAX_SLOW: usize = 10;
 
 /// The state that the worker threads share. Runs are numbered from 0 within this shard of the
 /// search.
-struct Shared<'a> {
+struct Exploration<'a> {
     explorer: Explorer<'a>,
     /// The number of the first run that must not start.
     end: u64,
@@ -30,19 +30,23 @@ struct Shared<'a> {
 }
 
 /// Holds back the results of runs until all earlier runs have ended.
-struct Order {
+struct ReorderBuffer {
+    /// The number of the first run whose result has not been passed on.
     next: u64,
+    /// The results that are held back, by the number of the run. A run that has passed has `None`.
     ended: BTreeMap<u64, Option<FailedRun>>,
     failures: SyncSender<FailedRun>,
 }
 
+/// The threads that run random histories, with everything that they share.
 struct Workers<'a> {
     cx: Context<'a>,
     ends_at_failure: bool,
-    /// No history but the first starts after this moment.
+    /// The moment after which no history starts, except for the search's first history.
     deadline: Option<Instant>,
     progress: Box<dyn Progress>,
-    shared: Mutex<Shared<'a>>,
+    shared: Mutex<Exploration<'a>>,
+    /// Wakes the workers that wait for the result of an earlier run, or for the end of the search.
     has_changed: Condvar,
 }
 
@@ -61,7 +65,7 @@ pub(crate) fn explore(
         ends_at_failure,
         deadline: cx.options.time.map(TimeLimit::end_of_exploring),
         progress: cx.observer.begin(limit),
-        shared: Mutex::new(Shared {
+        shared: Mutex::new(Exploration {
             explorer: Explorer::new(generator),
             end: limit.unwrap_or(u64::MAX),
             explored: Explored::default(),
@@ -71,20 +75,21 @@ pub(crate) fn explore(
     // The channel has no buffer, so the workers pause at a second failure while the first is being
     // shrunk. A queued failure would be lost if the search were killed.
     let (failures, received) = sync_channel(0);
-    let order = Mutex::new(Order {
+    let order = Mutex::new(ReorderBuffer {
         next: 0,
         ended: BTreeMap::new(),
         failures,
     });
     std::thread::scope(|scope| {
         scope.spawn(|| {
+            // Move the sender into this thread, so that the loop below ends when the thread does.
             let order = order;
             std::thread::scope(|scope| {
                 for _ in 0..cx.options.jobs {
                     scope.spawn(|| workers.work(&order));
                 }
             });
-            let Order {
+            let ReorderBuffer {
                 ended, failures, ..
             } = order.into_inner();
             // Pass on the failures that are still held back, because after an interrupt earlier
@@ -100,7 +105,7 @@ pub(crate) fn explore(
             }
         }
     });
-    let Shared {
+    let Exploration {
         explorer, explored, ..
     } = workers.shared.into_inner();
     let mut novelty = explorer.finish();
@@ -113,7 +118,8 @@ pub(crate) fn explore(
 }
 
 impl Workers<'_> {
-    fn work(&self, order: &Mutex<Order>) {
+    /// Runs one history after another on the calling thread, until no further run may start.
+    fn work(&self, order: &Mutex<ReorderBuffer>) {
         while let Some(planned) = self.next() {
             let run = planned.run;
             let verdict = self
@@ -142,6 +148,8 @@ impl Workers<'_> {
         options.seed.wrapping_add(options.shard.number(run))
     }
 
+    /// Plans the next run, or returns `None` if no further run may start. Blocks until the earlier
+    /// runs on which the plan depends have ended.
     fn next(&self) -> Option<Planned> {
         let mut shared = self.shared.lock();
         loop {
@@ -157,6 +165,7 @@ impl Workers<'_> {
         }
     }
 
+    /// Cancels all runs because of an error. Only the first error is kept.
     fn stop(&self, error: SearchError) {
         let mut shared = self.shared.lock();
         shared.end = 0;
@@ -166,7 +175,7 @@ impl Workers<'_> {
 
     /// Adds a run to the search's statistics, and returns the run if it has failed.
     fn count(&self, planned: Planned, verdict: Verdict) -> Option<FailedRun> {
-        let Shared {
+        let Exploration {
             explorer,
             end,
             explored,

@@ -5,8 +5,8 @@ use quorate_scenario::{Check, FailedProgram, Failure, ProgramEnd, Scenario, Sche
 use quorate_timeline::{ListedStep, Synopsis};
 
 use crate::command;
-use crate::signature::gist;
 use crate::histories::History;
+use crate::signature::signature;
 
 /// The number of last lines of output that an error about a run quotes.
 const LAST_LINES: usize = 20;
@@ -14,7 +14,7 @@ const LAST_LINES: usize = 20;
 /// The exit statuses of a shell for a command that it cannot execute or find.
 const NOT_EXECUTED: [i32; 2] = [126, 127];
 
-/// A history that has failed, with the verdict of its run. Once it is stored, it is a find.
+/// A history that has failed, with the verdict of its run. A stored failed run is called a find.
 #[derive(Clone, Debug)]
 pub struct FailedRun {
     pub history: History,
@@ -41,7 +41,7 @@ impl FailedRun {
         })
     }
 
-    /// Returns the run of another history if its verdict contains a failure like this run's
+    /// Pairs another history with its verdict, if that verdict contains a failure like this run's
     /// failure.
     pub(crate) fn recurrence(&self, history: &History, verdict: Verdict) -> Option<Self> {
         let mut failures = verdict
@@ -73,7 +73,7 @@ impl FailedRun {
     }
 
     /// Returns whether the run has waited for a timeout in real time, as it does for a program that
-    /// ignores SIGTERM. Each repetition takes as long.
+    /// ignores SIGTERM. Each repetition of such a run waits for the timeout again.
     pub(crate) fn hangs(&self) -> bool {
         self.verdict.has_timed_out()
             || self
@@ -81,12 +81,12 @@ impl FailedRun {
                 .is_some_and(|it| it.has_outlasted_stop)
     }
 
-    /// Returns what the failed program or command has printed, without the words that differ from
-    /// run to run.
-    pub(crate) fn gist(&self) -> String {
+    /// Returns the failure's signature: what the failed program or command has printed, without the
+    /// words that differ from run to run.
+    pub(crate) fn signature(&self) -> String {
         match (self.program_at_fault(), &self.first_failed_check().command) {
-            (Some(program), _) => gist(&program.last_line),
-            (None, Some(command)) => gist(&command.output),
+            (Some(program), _) => signature(&program.last_line),
+            (None, Some(command)) => signature(&command.output),
             (None, None) => String::new(),
         }
     }
@@ -250,6 +250,8 @@ fn failure_of(check: &Check, history: &History) -> Option<Failure> {
     Some(failure)
 }
 
+/// Returns the file name of the real program, if the program called `name` is only a wrapper such
+/// as `sh`. Returns `None` if several programs have that name.
 fn wrapped_name(name: &str, scenario: &Scenario) -> Option<String> {
     let mut namesakes = scenario.programs.iter().filter(|it| it.name == name);
     let words = match (namesakes.next(), namesakes.next()) {
@@ -261,7 +263,8 @@ fn wrapped_name(name: &str, scenario: &Scenario) -> Option<String> {
     command::wrapped_by(name, line.to_str()?).map(str::to_owned)
 }
 
-/// The synopsis of a find that has not failed in this search, and so has no times or last words.
+/// Summarizes the steps and delays of a find that has not failed in this search. Without a run, the
+/// summary lacks the times of the steps and the programs' last lines.
 #[must_use]
 pub fn synopsis_of(scenario: &Scenario) -> Synopsis {
     Synopsis {
@@ -271,6 +274,8 @@ pub fn synopsis_of(scenario: &Scenario) -> Synopsis {
     }
 }
 
+/// Returns the sentences that tell the user which delays of the scheduler a find depends on. `verb`
+/// is "needs" if the find is known to pass without the delays, and otherwise "uses".
 fn delays(scenario: &Scenario, verb: &str) -> Vec<String> {
     let mut sentences = Vec::new();
     if scenario.has_slow_children {
@@ -288,8 +293,8 @@ fn delays(scenario: &Scenario, verb: &str) -> Vec<String> {
     sentences
 }
 
-/// Whether an interpreter has not found its script. Python, dash, awk and Perl all exit with 2
-/// then.
+/// Returns whether an exit status and output show that an interpreter has not found its script.
+/// Python, dash, awk and Perl all exit with 2 then.
 fn lacks_script(status: i32, output: &str) -> bool {
     let names_script = |line: &str| {
         let mut words = line.split([' ', '\'', '"', ':']);

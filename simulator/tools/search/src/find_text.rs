@@ -21,8 +21,8 @@ pub const RELEASE: &str = concat!("quorate ", env!("CARGO_PKG_VERSION"));
 /// The comment line by which the finds of all releases can be recognized.
 const RUN: &str = "#   quorate run --scenario FILE";
 
-/// The release that has written a scenario with this text, if it is a find. Finds of 0.1.0 lack the
-/// key `found_by`.
+/// Returns the release that has written a scenario, or `None` if the scenario is no find. Finds of
+/// 0.1.0 lack the key `found_by`, and are recognized by a comment in their `text`.
 #[must_use]
 pub fn release_of(scenario: &Scenario, text: &str) -> Option<String> {
     let is_find = text.lines().any(|line| line.starts_with(RUN));
@@ -54,10 +54,8 @@ pub fn text(
         text += &format!("directory = {}\n", Value::from(directory));
     }
     if hangs {
-        text += &format!(
-            "timeout = \"{}\"\n",
-            humantime::format_duration(history.settings().timeout.unwrap_or(options.timeout))
-        );
+        let timeout = history.settings().timeout.unwrap_or(options.timeout);
+        text += &format!("timeout = \"{}\"\n", humantime::format_duration(timeout));
     }
     text += &history.to_toml();
     let scenario = Scenario::parse("", &text, &|name| Err(name.to_owned())).ok();
@@ -76,22 +74,21 @@ pub fn text(
         let timeout = if hangs { " --timeout 600" } else { "" };
         real = format!("#\n# To try it on real daemons:\n#\n{RUN} --real{timeout}\n");
     }
-    let report = found.map_or("", FailedRun::crash_report);
-    let delays = found
-        .map(|found| found.synopsis().delays)
-        .unwrap_or_default();
-    let report = delays
-        .iter()
-        .map(String::as_str)
-        .chain(report.trim_end().lines());
-    let report = String::from_iter(
-        report.map(|line| format!("# {}", escape(line)).trim_end().to_owned() + "\n"),
-    );
+    let report = found.map(report_comment).unwrap_or_default();
     format!(
         "# {}.\n{report}#\n{RUN}{}\n{real}\n{text}",
         escape(why),
         replay_options(options)
     )
+}
+
+/// Returns the comment lines that explain a failure in a find's file: the scheduler's delays, and
+/// the backtrace or a sanitizer's report.
+fn report_comment(found: &FailedRun) -> String {
+    let delays = found.synopsis().delays;
+    let crash = found.crash_report().trim_end().lines();
+    let lines = delays.iter().map(String::as_str).chain(crash);
+    String::from_iter(lines.map(|line| format!("# {}", escape(line)).trim_end().to_owned() + "\n"))
 }
 
 /// Names the file of a find, and the command that replays it.
@@ -103,7 +100,7 @@ pub fn whereabouts(options: &Options, file: &Path) -> String {
     )
 }
 
-/// The command that replays the find in this file.
+/// Returns the shell command that replays the find in `file`.
 #[must_use]
 pub fn replay_command(options: &Options, file: &Path) -> String {
     format!(
@@ -167,6 +164,7 @@ fn printable(mut text: String) -> String {
         strings(&DeValue::Table(table.into_inner()), 0..0, &mut all);
     }
     all.sort_by_key(|(span, _)| span.start);
+    // Replace from the end of the text, so that the earlier spans stay valid.
     for (span, string) in all.into_iter().rev() {
         if text[span.clone()]
             .split('\n')

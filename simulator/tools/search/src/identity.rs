@@ -5,17 +5,17 @@
 //! 1. Their first failures are [alike](Failure::is_like). For example, the same invariant fails, or
 //!    the same program ends with the same signal.
 //! 2. If they are crashes, they happen at the same place in the program.
-//! 3. Their *gist* is equal: the first twelve words of the message, without the words that contain
-//!    digits. The message is the first line of a failed command, the end of a Python traceback, or
-//!    the last line of a program.
+//! 3. Their *signatures* are equal: the first twelve words of the message, without the words that
+//!    contain digits. The message is the first line of a failed command, the end of a Python
+//!    traceback, or the last line of a program.
 //! 4. Unless they are crashes, the new history has all
 //!    [effects](crate::histories::History::effects) that the shrunk history of the find needs. An
 //!    effect is a kind of damage, such as a change of the membership or lost writes.
 //!
 //! Once eight finds agree in the first two points, the first of them explains all further ones.
 //!
-//! A stored find takes part with the failure and the gist that it has in this search, and only if
-//! it still fails.
+//! A stored find is compared only if it still fails, and then by the failure and the signature that
+//! it has shown in this search.
 
 use std::collections::BTreeSet;
 
@@ -27,28 +27,28 @@ use crate::failed_run::FailedRun;
 /// that differ in every run. Further runs count for the first of these finds.
 const MAX_VARIANTS: usize = 8;
 
+/// The most words in the name of a find's directory, before the hash.
 const NAME_WORDS: usize = 5;
 
+/// The features of a failure by which a search decides whether two failures show the same bug.
 #[derive(Clone, Debug)]
 pub(crate) struct Identity {
     pub(crate) failure: Failure,
-    pub(crate) gist: String,
+    /// The words of the failure's message that stay the same in every run.
+    pub(crate) signature: String,
     pub(crate) crash_site: Option<String>,
+    /// The kinds of damage that the history's steps do, such as `lost_member`.
     pub(crate) effects: BTreeSet<String>,
 }
 
 impl Identity {
     pub(crate) fn of(found: &FailedRun) -> Self {
+        let effects = found.history.effects();
         Self {
             failure: found.failure.clone(),
-            gist: found.gist(),
+            signature: found.signature(),
             crash_site: found.crash_site(),
-            effects: found
-                .history
-                .effects()
-                .into_iter()
-                .map(str::to_owned)
-                .collect(),
+            effects: effects.into_iter().map(str::to_owned).collect(),
         }
     }
 
@@ -58,7 +58,7 @@ impl Identity {
             other.failure.is_like(&self.failure) && other.crash_site == self.crash_site
         }));
         let explains = |(other, _): &(Self, T)| {
-            other.gist == self.gist
+            other.signature == self.signature
                 && (self.crash_site.is_some() || other.effects.is_subset(&self.effects))
         };
         let fallback = (variants.len() >= MAX_VARIANTS).then_some(0);
@@ -66,28 +66,26 @@ impl Identity {
         Some(variants.swap_remove(index).1)
     }
 
-    /// The name of a find's directory: a few words, and the hash of the identity. Jobs that find
-    /// the same bug choose the same name, so their directories merge by copying.
+    /// Returns the name of a find's directory: a few words, and the hash of the identity. Searches
+    /// that find the same bug choose the same name, so their directories merge by copying.
     pub(crate) fn name(&self) -> String {
         let failure = self.failure.to_string();
-        let mut parts = vec![&failure, &self.gist];
+        let mut parts = vec![&failure, &self.signature];
         match &self.crash_site {
             Some(site) => parts.push(site),
             None => parts.extend(&self.effects),
         }
         let bytes = parts.into_iter().flat_map(|text| text.bytes().chain([0]));
         let hash = hash(bytes);
-        let text = match (
-            &self.failure,
-            self.crash_site.as_deref().unwrap_or(&self.gist),
-        ) {
+        let detail = self.crash_site.as_deref().unwrap_or(&self.signature);
+        let text = match (&self.failure, detail) {
             (Failure::Program { name, end }, "") => format!("{name} {end}"),
             (Failure::ExitStatus { found, .. }, "") => format!("exit status {found}"),
             (_, "") => failure,
-            (Failure::Program { name, .. } | Failure::Property { key: name, .. }, gist) => {
-                format!("{name} {gist}")
+            (Failure::Program { name, .. } | Failure::Property { key: name, .. }, _) => {
+                format!("{name} {detail}")
             }
-            (_, gist) => gist.to_owned(),
+            _ => detail.to_owned(),
         };
         let words = text.split(|letter: char| !letter.is_ascii_alphanumeric());
         let words = words

@@ -1,8 +1,7 @@
 //! Defines how a search reports its progress and its results to the command, which prints them.
 
-use crate::find::Find;
-
 use crate::failed_run::FailedRun;
+use crate::find::Find;
 use crate::histories::{Generator, History};
 use crate::statistics::{Confirmation, Explored, Replays};
 

@@ -12,7 +12,7 @@ use crate::time_limit::TimeLimit;
 pub struct Options {
     /// The seed of the first run.
     pub seed: u64,
-    /// The number of runs of all shards together, if it has a limit.
+    /// The number of runs of all shards together, or `None` for no limit.
     pub runs: Option<u64>,
     /// The share of the runs that this process makes, according to `--shard`.
     pub shard: Shard,
@@ -33,7 +33,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// Whether the search runs new histories, unlike `--runs 0`.
+    /// Returns whether the search runs new histories, which it does unless `--runs` is 0.
     #[must_use]
     pub fn explores(&self) -> bool {
         self.runs != Some(0)
@@ -45,7 +45,7 @@ impl Options {
         if self.explores() { self.time } else { None }
     }
 
-    /// The number of runs of this shard, if it has a limit.
+    /// Returns the number of runs that this shard makes, or `None` if the runs are unlimited.
     #[must_use]
     pub fn own_runs(&self) -> Option<u64> {
         self.runs.map(|runs| self.shard.share(runs))

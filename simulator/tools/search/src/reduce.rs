@@ -1,4 +1,10 @@
 //! Shrinks a history that fails, replays the result, and tries it on real daemons.
+//!
+//! `histories::shrink` proposes shorter histories, and this module runs them. A shorter history may
+//! fail only by chance, and would then be useless as a find. So the result is always replayed. A
+//! seeded history is first shrunk with one run for each proposal. If fewer than half of the replays
+//! fail, shrinking starts over from the original history: first without shortcuts, if it has
+//! taken any, and then demanding two failures of each proposal.
 
 use std::ffi::OsString;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -17,9 +23,9 @@ use crate::runner::IsObsolete;
 use crate::shortcuts::{self, Shortcuts};
 use crate::statistics::{Confirmation, Replays};
 
-/// How often a failure is replayed. Hangs and runs on real daemons take long, and get the smaller
-/// number.
+/// How often a failure is replayed, to see how reliably it appears.
 const REPLAYS: usize = 10;
+/// How often a failure is replayed if each run takes long, because it hangs or uses real daemons.
 const SLOW_REPLAYS: usize = 3;
 
 /// The shortest timeout for a run on real daemons.
@@ -28,8 +34,9 @@ const REAL_TIMEOUT: Duration = Duration::from_secs(600);
 /// Says how closely the failure of a shorter history must match the original failure.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Likeness {
+    /// Only the kind of failure must match.
     Failure,
-    /// Besides the kind of failure, the gist of the message and the place of a crash must match.
+    /// Besides the kind of failure, the message's signature and the place of a crash must match.
     Symptom,
 }
 
@@ -65,9 +72,10 @@ struct Shrinker<'a> {
     evidence: Evidence,
     shortcuts: Shortcuts,
     progress: Box<dyn Progress>,
-    /// The number of shorter histories whose result was used. It does not depend on the number of
-    /// jobs.
+    /// The number of shorter histories whose result was used. The count does not depend on the
+    /// number of jobs.
     candidates: usize,
+    /// The error that has stopped the runs. All further histories then count as passing.
     error: Option<SearchError>,
 }
 
@@ -97,6 +105,8 @@ impl Shrinker<'_> {
         })
     }
 
+    /// Runs shorter histories with shortcuts, and also tests whether the shortcuts are harmless. If
+    /// they are not, switches them off and runs the histories again.
     fn run_and_try_shortcuts(
         &mut self,
         histories: &[History],
@@ -108,10 +118,8 @@ impl Shrinker<'_> {
         } else {
             std::thread::scope(|scope| {
                 let comparison = scope.spawn(try_shortcuts);
-                (
-                    self.run(histories),
-                    comparison.join().expect("a run does not panic"),
-                )
+                let first = self.run(histories);
+                (first, comparison.join().expect("a run does not panic"))
             })
         };
         if are_harmless? {
@@ -122,6 +130,8 @@ impl Shrinker<'_> {
         self.run(histories)
     }
 
+    /// Runs a shorter history as often as the required [`Evidence`] demands, and returns the last
+    /// run if the history has shown the original failure often enough.
     fn failure_of(
         &self,
         history: &History,
@@ -130,7 +140,8 @@ impl Shrinker<'_> {
         let known = &*self.found;
         let has_symptom = |failed: &FailedRun| {
             self.likeness == Likeness::Failure
-                || (failed.gist() == known.gist() && failed.crash_site() == known.crash_site())
+                || (failed.signature() == known.signature()
+                    && failed.crash_site() == known.crash_site())
         };
         let Evidence {
             mut failures,
@@ -140,6 +151,7 @@ impl Shrinker<'_> {
             Shortcuts::Off => Vec::new(),
             Shortcuts::OnTrial | Shortcuts::On => shortcuts::options(history, known),
         };
+        // Give up as soon as the remaining runs cannot supply the missing failures.
         while runs >= failures {
             runs -= 1;
             let failed =
@@ -169,12 +181,9 @@ pub(crate) fn shrink_and_replay(
     // it hangs, and so takes the whole timeout.
     if found.hangs() || (found.history.is_seeded() && !cx.options.is_real) {
         let original = found.clone();
-        let may_save = found.history.has_invariants() && !found.hangs();
-        for shortcuts in may_save
-            .then_some(Shortcuts::OnTrial)
-            .into_iter()
-            .chain([Shortcuts::Off])
-        {
+        let may_skip = found.history.has_invariants() && !found.hangs();
+        let trial = may_skip.then_some(Shortcuts::OnTrial);
+        for shortcuts in trial.into_iter().chain([Shortcuts::Off]) {
             let taken = shrink_failure(cx, found, likeness, Evidence::EXACT, shortcuts)?;
             let replays = replay(cx, found)?;
             if is_explained_by_load(found, replays) {
@@ -192,19 +201,16 @@ pub(crate) fn shrink_and_replay(
             }
         }
     }
+    // Demand two failures of each shorter history. If even the original history does not fail
+    // again at once, allow more runs for these failures.
     let again = fails_like(cx, &found.history, &[], found, &|| cx.is_out_of_time())?;
-    shrink_failure(
-        cx,
-        found,
-        likeness,
-        again.map_or(Evidence::FLAKY, |_| Evidence::REPEATED),
-        Shortcuts::Off,
-    )?;
+    let evidence = again.map_or(Evidence::FLAKY, |_| Evidence::REPEATED);
+    shrink_failure(cx, found, likeness, evidence, Shortcuts::Off)?;
     replay(cx, found)
 }
 
 /// Returns whether a failure is a timeout that no replay has shown again. A busy machine explains
-/// that, so it is no find.
+/// such a timeout, so the search does not report it as a find.
 pub(crate) fn is_explained_by_load(found: &FailedRun, replays: Replays) -> bool {
     found.verdict.may_be_load() && replays.failed == 0
 }
@@ -236,23 +242,18 @@ pub(crate) fn run_and_rule_out_load(
 /// Removes the steps, lost files and triggers that a failure does not need. Returns whether the
 /// runs have skipped properties to save time.
 fn shrink_failure(
-    cx: Context<'_>,
+    mut cx: Context<'_>,
     found: &mut FailedRun,
     likeness: Likeness,
     evidence: Evidence,
     shortcuts: Shortcuts,
 ) -> Result<Shortcuts, SearchError> {
-    // Use no more jobs than processors. Each further job tries a history that an earlier result may
-    // make obsolete, which pays only on an idle processor.
+    // Simulate with no more jobs than processors. Each further job tries a history that an earlier
+    // result may make obsolete, which pays only on an idle processor.
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
-    let cx = Context {
-        jobs: if cx.options.is_real {
-            cx.jobs
-        } else {
-            cx.jobs.min(processors)
-        },
-        ..cx
-    };
+    if !cx.options.is_real {
+        cx.jobs = cx.jobs.min(processors);
+    }
     let from = found.history.len();
     let mut shrinker = Shrinker {
         cx: cx.for_failure(found),
@@ -279,6 +280,7 @@ fn shrink_failure(
         &shrinker.found.verdict.observations.waits,
     );
     shrinker.first_failing(timed.as_slice());
+    // Shrinking has tried to switch the scheduler's delays off, so any that remain are needed.
     shrinker.found.needs_delays =
         shrinker.error.is_none() && shrinker.found.history.has_added_delays();
     drop(shrinker.progress);
@@ -317,6 +319,7 @@ pub(crate) fn confirm(cx: Context<'_>, found: &FailedRun) -> Result<Confirmation
     let confirmation = if let Some(part) = simulated_only(&scenario, &found.failure) {
         Confirmation::SimulatedOnly(part)
     } else {
+        // Ignore the timeout of the stored find, which is too short for real daemons.
         let settings = RunSettings {
             timeout: None,
             ..found.history.settings().clone()
@@ -325,18 +328,13 @@ pub(crate) fn confirm(cx: Context<'_>, found: &FailedRun) -> Result<Confirmation
             history: found.history.clone().with_settings(settings),
             ..found.clone()
         };
-        let runner = &cx
-            .runner
-            .with(vec!["--real".into()], cx.options.timeout.max(REAL_TIMEOUT));
-        match count_failures(
-            Context {
-                runner,
-                jobs: 1,
-                ..cx
-            },
-            found,
-            SLOW_REPLAYS,
-        ) {
+        let timeout = cx.options.timeout.max(REAL_TIMEOUT);
+        let real = Context {
+            runner: &cx.runner.with(vec!["--real".into()], timeout),
+            jobs: 1,
+            ..cx
+        };
+        match count_failures(real, found, SLOW_REPLAYS) {
             Ok(replays) => Confirmation::Tried(replays),
             Err(SearchError::Broken(reason)) => Confirmation::Broken(format!("{reason:#}")),
             Err(error) => return Err(error),
@@ -360,6 +358,7 @@ fn simulated_only(scenario: &Scenario, failure: &Failure) -> Option<String> {
     }
 }
 
+/// Runs a failing history `runs` times, and counts the runs that show the same failure.
 fn count_failures(cx: Context<'_>, found: &FailedRun, runs: usize) -> Result<Replays, SearchError> {
     let progress = cx.observer.begin(None);
     let failures = AtomicUsize::new(0);

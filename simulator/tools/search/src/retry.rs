@@ -15,14 +15,17 @@ use crate::histories::{History, Stalls};
 use crate::observer::Activity;
 use crate::{parallel, reduce};
 
-/// The numbers of variants that must pass before a find counts as fixed. Races that need a stalled
-/// thread are the rarest. The seed decides little without a seeded schedule, and nothing on real
-/// daemons.
+/// The number of variants that must pass before a find with stalled threads counts as fixed. Races
+/// that need a stalled thread are the rarest.
 const STALLED_VARIANTS: usize = 500;
+/// The number of variants that must pass before a seeded find without stalls counts as fixed.
 const SEEDED_VARIANTS: usize = 100;
+/// The number of variants that must pass without a seeded schedule, where the seed decides little.
 const PLAIN_VARIANTS: usize = 20;
+/// The number of variants that must pass on real daemons, where the seed decides nothing.
 const REAL_VARIANTS: usize = 3;
 
+/// The name by which messages refer to the run of a stored history with its own seed.
 pub(crate) const OWN_SEED: &str = "the stored scenario";
 
 /// The result of `--retry` for a stored history that no longer fails.
@@ -45,7 +48,7 @@ pub(crate) struct Variants {
     pub(crate) is_cut_short: bool,
 }
 
-/// The number of variants that must pass before a history counts as fixed.
+/// Returns the number of variants that must pass before a history counts as fixed.
 pub(crate) fn thorough_count(cx: Context<'_>, history: &History) -> usize {
     match history.base_scenario().schedule {
         _ if cx.options.is_real => REAL_VARIANTS,
@@ -55,10 +58,11 @@ pub(crate) fn thorough_count(cx: Context<'_>, history: &History) -> usize {
     }
 }
 
-/// Runs the variants with these numbers until one has a failure that `is_wanted`.
+/// Runs the variants with the given `numbers` until a variant has a failure that `is_wanted`.
 ///
-/// Half of the variants get stalls. If such a variant fails, a variant without them is preferred,
-/// because real daemons cannot run a find with stalls, and its fix takes five times the runs.
+/// Half of the variants get stalls (threads held in the middle of their work). If such a variant
+/// fails, a failing variant without stalls is sought and preferred. Real daemons cannot run a find
+/// with stalls, and confirming the fix of such a find takes five times as many runs.
 pub(crate) fn run_variants(
     cx: Context<'_>,
     history: &History,
@@ -82,11 +86,8 @@ pub(crate) fn run_variants(
             is_wanted: &is_same,
             ..series
         };
-        match series.run(
-            found.history.seed(),
-            thorough_count(cx, history),
-            Stalls::AsStored,
-        ) {
+        let count = thorough_count(cx, history);
+        match series.run(found.history.seed(), count, Stalls::AsStored) {
             Ok(Variants {
                 wanted: Some(simpler),
                 ..
@@ -101,6 +102,7 @@ pub(crate) fn run_variants(
     Ok(variants)
 }
 
+/// Runs variants of one stored history, in search of a certain failure.
 struct Series<'a> {
     cx: Context<'a>,
     history: &'a History,
@@ -108,6 +110,7 @@ struct Series<'a> {
 }
 
 impl Series<'_> {
+    /// Runs up to `count` variants with consecutive seeds, and stops at the first wanted failure.
     fn run(&self, first_seed: u64, count: usize, stalls: Stalls) -> Result<Variants, SearchError> {
         let progress = self.cx.observer.begin(None);
         let passed = AtomicUsize::new(0);

@@ -67,7 +67,8 @@ impl<'a> Search<'a> {
         self.cx.runner.long_runs()
     }
 
-    /// Whether a history or a stored find has failed, or if either could not be examined.
+    /// Returns whether the search must report a failure: a history has failed, a stored find still
+    /// fails or could not be examined, or the random histories have tested nothing.
     #[must_use]
     pub fn has_failure(&self) -> bool {
         self.found.is_some()
@@ -99,7 +100,7 @@ impl<'a> Search<'a> {
             if !found.hangs() {
                 reduce::replay(cx, found)?;
             }
-            return keep(cx, found);
+            return save_node_files(cx, found);
         }
         if cx.options.explores() {
             self.explore_and_shrink(&generator)?;
@@ -111,7 +112,7 @@ impl<'a> Search<'a> {
             reduce::confirm(cx, found)?;
         }
         cx.observer.notify(Event::Reduced(found));
-        keep(cx, found)
+        save_node_files(cx, found)
     }
 
     /// Implements `--retry`: runs a stored history as it is, and then with other seeds and timings
@@ -141,7 +142,7 @@ impl<'a> Search<'a> {
         if cx.options.confirms {
             reduce::confirm(cx, found)?;
         }
-        keep(cx, found)
+        save_node_files(cx, found)
     }
 
     /// Runs the programs without random steps, and returns the run if it fails. If it passes, the
@@ -192,6 +193,8 @@ impl<'a> Search<'a> {
         }
     }
 
+    /// Runs random histories, and reports their statistics. A campaign stores every failure.
+    /// Without a campaign, the first failure ends the runs.
     fn explore(&mut self, generator: &Generator) -> Result<(), SearchError> {
         let cx = self.cx;
         cx.observer.notify(Event::Exploring);
@@ -203,9 +206,9 @@ impl<'a> Search<'a> {
             }
             Ok(())
         });
-        explored.failures = explored
-            .failures
-            .saturating_sub(self.campaign.as_ref().map_or(0, |it| it.withdrawn));
+        // Do not count the timeouts that have turned out to be caused by a busy machine.
+        let withdrawn = self.campaign.as_ref().map_or(0, |it| it.withdrawn);
+        explored.failures = explored.failures.saturating_sub(withdrawn);
         let result = explored.error.take().map_or(Ok(()), Err);
         explored.is_complete = result.is_ok();
         if matches!(result, Err(SearchError::Broken(_) | SearchError::Usage(_)))
@@ -213,6 +216,7 @@ impl<'a> Search<'a> {
         {
             return result;
         }
+        // List each enabled kind of step in the coverage, even if it has never run.
         for kind in generator.operations() {
             explored.coverage.operations.add(kind, 0);
         }
@@ -227,13 +231,10 @@ impl<'a> Search<'a> {
 }
 
 /// Runs the failing history once more to save the nodes' files, if `--keep` asks for them.
-fn keep(cx: Context<'_>, found: &FailedRun) -> Result<(), SearchError> {
+fn save_node_files(cx: Context<'_>, found: &FailedRun) -> Result<(), SearchError> {
     if let Some(directory) = &cx.options.keep {
-        cx.runner.run_once(
-            &found.history,
-            &["--keep".into(), directory.into()],
-            &|| false,
-        )?;
+        let options = ["--keep".into(), directory.into()];
+        cx.runner.run_once(&found.history, &options, &|| false)?;
     }
     Ok(())
 }

@@ -1,8 +1,9 @@
 //! Speeds up shrinking by *shortcuts*: a run skips the properties that cannot show the failure,
 //! which are often half of its cost.
 //!
-//! A failed invariant is examined only from the last step on, and any other failure needs no
-//! invariants. After `progress` has held, it cannot fail any more.
+//! If an invariant has failed, the runs check invariants only from the step of that failure on. For
+//! any other failure, the runs skip the invariants. If `progress` has failed, a run also ends as
+//! soon as `progress` has held, because that property cannot fail later.
 
 use std::ffi::OsString;
 
@@ -29,9 +30,8 @@ pub(crate) fn options(history: &History, known: &FailedRun) -> Vec<OsString> {
     let invariants_from = |steps: usize| format!("--invariants-from={steps}").into();
     match &known.failure {
         Failure::Property { key, .. } if key == "invariant" => {
-            vec![invariants_from(
-                known.steps_run().min(history.first_step() + history.len()),
-            )]
+            let all_steps = history.first_step() + history.len();
+            vec![invariants_from(known.steps_run().min(all_steps))]
         }
         Failure::Property { key, .. } if key == "progress" => {
             vec![invariants_from(usize::MAX), "--ends-after-progress".into()]
@@ -41,15 +41,13 @@ pub(crate) fn options(history: &History, known: &FailedRun) -> Vec<OsString> {
 }
 
 /// Returns whether the failure and the programs' output stay the same when properties are skipped.
-/// They may not, because an invariant can keep state or talk to a program.
+/// Both can change, because an invariant can keep state or talk to a program.
 pub(crate) fn are_harmless(cx: Context<'_>, found: &FailedRun) -> Result<bool, SearchError> {
     let history = &found.history;
     let verdict = cx
         .runner
         .run_once(history, &options(history, found), &|| cx.is_out_of_time())?;
     let again = FailedRun::of(history, &verdict, &found.origin);
-    Ok(
-        again.is_some_and(|again| again.failure.is_like(&found.failure))
-            && verdict.output == found.verdict.output,
-    )
+    let fails_alike = again.is_some_and(|again| again.failure.is_like(&found.failure));
+    Ok(fails_alike && verdict.output == found.verdict.output)
 }

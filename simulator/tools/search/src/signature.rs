@@ -1,10 +1,22 @@
-//! Extracts the *gist* of a failure: the words of its message that do not change from run to run.
+//! Extracts the *signature* of a failure: the words of its message that stay the same in every run.
+//!
+//! Messages contain process ids, times and node ids, so two runs that show the same bug seldom
+//! print the same text. Words with digits are therefore masked before messages are compared:
+//!
+//! ```text
+//! message:    node 2 lost lock 17 at 3.25s (pid=4711)
+//! signature:  node # lost lock # at #
+//! ```
+//!
+//! `find.json` stores the signature under the key `gist`.
 
-const GIST_WORDS: usize = 12;
+/// The number of words after which a signature is cut off.
+const MAX_WORDS: usize = 12;
 
-/// Reduces the output of a failure to the words that are the same in every run. It mostly takes the
-/// first line, in which words with digits become `#`.
-pub(crate) fn gist(text: &str) -> String {
+/// Reduces the output of a failure to the words that are the same in every run. The words come from
+/// the message of a Python traceback, or else from the first line that has a word without digits.
+/// Words with digits become `#`, and equal neighbours count once.
+pub(crate) fn signature(text: &str) -> String {
     let has_digit = |word: &str| word.contains(|letter: char| letter.is_ascii_digit());
     let first_line = text
         .lines()
@@ -15,7 +27,7 @@ pub(crate) fn gist(text: &str) -> String {
         .split_whitespace();
     let mut words = Vec::from_iter(words.map(|word| if has_digit(word) { "#" } else { word }));
     words.dedup();
-    words[..words.len().min(GIST_WORDS)].join(" ")
+    words[..words.len().min(MAX_WORDS)].join(" ")
 }
 
 /// Extracts the message from a Python traceback. A bare `AssertionError` says nothing, so the

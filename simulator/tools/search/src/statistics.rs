@@ -37,7 +37,7 @@ pub struct Explored {
 }
 
 impl Explored {
-    /// Whether the runs have passed only because nothing has happened to the programs.
+    /// Returns whether the runs have passed only because nothing has happened to the programs.
     #[must_use]
     pub fn has_tested_nothing(&self) -> bool {
         self.is_complete && self.runs > 0 && self.failures == 0 && !self.has_tested_programs
@@ -55,11 +55,11 @@ pub struct Replays {
 /// The result of `--confirm`, which tries a simulated find on real daemons.
 #[derive(Clone, Debug)]
 pub enum Confirmation {
-    /// The find has run on real daemons, and has failed this often.
+    /// The find has run on real daemons, with the given numbers of runs and failures.
     Tried(Replays),
-    /// The find cannot run on real daemons, because it needs this feature of the simulation.
+    /// The find cannot run on real daemons, because it needs the named feature of the simulation.
     SimulatedOnly(String),
-    /// The real daemons could not run, for this reason.
+    /// The real daemons could not run, for the given reason.
     Broken(String),
 }
 

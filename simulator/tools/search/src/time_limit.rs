@@ -8,8 +8,9 @@
 
 use std::time::{Duration, Instant};
 
-/// After `--duration`, a search may spend a tenth more on its finds, within these bounds.
+/// The lower bound of the extra time, a tenth of `--duration`, that a search may spend on finds.
 const LEAST_OVERTIME: Duration = Duration::from_secs(10);
+/// The upper bound of the time that a search may spend on its finds after `--duration`.
 const MOST_OVERTIME: Duration = Duration::from_secs(300);
 
 /// The budget of real time of a search with `--duration`.
@@ -29,10 +30,12 @@ impl TimeLimit {
         }
     }
 
+    /// Returns the time for running stored finds with other seeds and timings.
     pub(crate) fn for_stored_finds(self) -> Duration {
         self.duration / 4
     }
 
+    /// Returns the time for shrinking, replaying and confirming the finds of `--finds`.
     pub(crate) fn for_shrinking(self) -> Duration {
         self.duration / 2
     }

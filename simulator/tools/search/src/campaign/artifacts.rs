@@ -1,4 +1,5 @@
-//! Runs a find once more, for its log, the nodes' files and the timelines.
+//! Runs a find once more to produce its *artifacts*: the event log, the nodes' files and the
+//! timelines.
 
 use std::path::Path;
 use std::time::Duration;
@@ -16,7 +17,9 @@ use crate::find::directory::{self, Draft, FILES, PAGE, PICTURE, replace_file};
 use crate::find::overview::OVERVIEW_LINK;
 use crate::find_text;
 
-pub(super) fn draw(
+/// Runs the history of `found` with an event log, draws the timelines from that log, and moves all
+/// artifacts into the find's directory.
+pub(super) fn create(
     cx: Context<'_>,
     campaign: &Path,
     find: &Find,
@@ -39,12 +42,13 @@ pub(super) fn draw(
     write_timelines(&draft.0, &drawn, &replay).with_context(task)?;
     let _lock = directory::lock(campaign);
     // Another search may have drawn the same find meanwhile.
-    if !directory::is_drawn(&find.directory) {
-        directory::install_drawing(&draft, &find.directory).with_context(task)?;
+    if !directory::has_artifacts(&find.directory) {
+        directory::install_artifacts(&draft, &find.directory).with_context(task)?;
     }
     Ok(())
 }
 
+/// Reads the event log in the directory `draft`, and writes the HTML and SVG timelines beside it.
 fn write_timelines(draft: &Path, found: &FailedRun, replay: &str) -> anyhow::Result<()> {
     let synopsis = &found.synopsis();
     let mut picture = Builder::new(Duration::ZERO..=Duration::MAX);

@@ -41,6 +41,7 @@ use crate::stored::Given;
 #[derive(Debug)]
 pub struct Campaign {
     directory: PathBuf,
+    /// The programs, properties and settings of the command line, with which stored finds run.
     given: Given,
     pub(crate) finds: Vec<Find>,
     /// The real time that shrinking, replaying and confirming have taken.
@@ -69,8 +70,8 @@ impl Campaign {
             .iter()
             .map(|path| Find::open(path))
             .collect::<Result<Vec<_>, _>>()?;
-        // Handle shrunk finds first, because an unshrunk find may turn out to be a duplicate of
-        // one.
+        // Handle shrunk finds first, because an unshrunk find may turn out to be a duplicate of a
+        // shrunk find.
         finds.sort_by_key(|find| (!find.is_shrunk(), find.directory.clone()));
         Ok(Self {
             directory: directory.to_owned(),
@@ -81,7 +82,7 @@ impl Campaign {
         })
     }
 
-    /// The subdirectories that have a scenario, but do not run because they lack `find.json`.
+    /// Returns the subdirectories that have a scenario, but do not run for lack of `find.json`.
     #[must_use]
     pub fn ignored(&self) -> Vec<PathBuf> {
         let mut paths = directory::subdirectories(&self.directory).unwrap_or_default();
@@ -105,6 +106,8 @@ impl Campaign {
             }
         }
         let others = others?;
+        // Look each find up by its path, because shrinking or merging a find can remove it from the
+        // list.
         for path in Vec::from_iter(self.finds.iter().map(|find| find.directory.clone())) {
             let Some(index) = self.finds.iter().position(|find| find.directory == path) else {
                 continue;
@@ -193,16 +196,16 @@ impl Campaign {
         if !expected.describes(&found) {
             return Ok(());
         }
-        if let Some(known) = explaining(
-            self.finds.iter_mut().filter(|find| find.is_shrunk()),
-            &found,
-        ) {
+        let shrunk = self.finds.iter_mut().filter(|find| find.is_shrunk());
+        if let Some(known) = find_of_same_bug(shrunk, &found) {
             known.runs += 1;
             let known = known.directory.clone();
             let merged = self.finds.remove(index).directory;
             let _lock = directory::lock(&self.directory);
             return directory::supersede(&merged, &known).map_err(broken(&merged));
         }
+        // Only generated steps can be shrunk, so separate them from the user's steps, and use the
+        // result if it still shows the stored failure.
         if let Some(history) = generator.reopen(&found.history) {
             let Some(verdict) =
                 self.spend(cx, |cx| cx.runner.run(&history, &|| cx.is_out_of_time()))?
@@ -218,7 +221,7 @@ impl Campaign {
     /// Adds a failed run to the campaign. If a find has the same bug, the run is only counted;
     /// otherwise it is stored and shrunk.
     pub(crate) fn add(&mut self, cx: Context<'_>, found: FailedRun) -> Result<(), SearchError> {
-        if let Some(known) = explaining(self.finds.iter_mut(), &found) {
+        if let Some(known) = find_of_same_bug(self.finds.iter_mut(), &found) {
             known.runs += 1;
             return Ok(());
         }
@@ -269,8 +272,8 @@ impl Campaign {
         result
     }
 
-    /// Clears an unshrunk find away: deletes it if it is still as this search has `written` it, and
-    /// otherwise moves it into its successor.
+    /// Clears an unshrunk find away. The find is deleted if its files still match the snapshot
+    /// `written`. Otherwise the find moves into the directory of its `successor`, if there is one.
     fn retire(
         &self,
         find: &Path,
@@ -284,6 +287,9 @@ impl Campaign {
         successor.map_or(Ok(()), |successor| directory::supersede(find, successor))
     }
 
+    /// Writes a failed run into a new directory, and returns the find. Without `replays`, the find
+    /// is marked as unshrunk. If another search has just stored the same shrunk find, that
+    /// directory is used instead.
     fn store(
         &self,
         cx: Context<'_>,
@@ -314,7 +320,8 @@ impl Campaign {
         })
     }
 
-    /// Whether a search of the same programs has stored a find at this path since this one began.
+    /// Returns whether another search of the same programs has stored a find at `path` since this
+    /// search began.
     fn has_other_search_stored(&self, path: &Path, found: &FailedRun) -> bool {
         let own = found.history.base_scenario();
         let has_same_programs = |find: Find| {
@@ -333,8 +340,8 @@ impl Campaign {
         found: &FailedRun,
     ) -> Result<(), SearchError> {
         let find = &self.finds[index];
-        if !directory::is_drawn(&find.directory) {
-            match artifacts::draw(cx, &self.directory, find, found) {
+        if !directory::has_artifacts(&find.directory) {
+            match artifacts::create(cx, &self.directory, find, found) {
                 Err(SearchError::Broken(reason)) => cx
                     .observer
                     .notify(Event::Incomplete(&format!("{reason:#}"))),
@@ -360,7 +367,7 @@ impl Campaign {
 
 /// Returns the find that shows the same bug as a failed run, among the finds of the present
 /// programs.
-fn explaining<'a>(
+fn find_of_same_bug<'a>(
     finds: impl Iterator<Item = &'a mut Find>,
     found: &FailedRun,
 ) -> Option<&'a mut Find> {
@@ -368,6 +375,7 @@ fn explaining<'a>(
     Identity::of(found).explained_by(own.filter_map(|find| Some((find.identity()?, find))))
 }
 
+/// Returns a function that converts an I/O error to a search error which names the find.
 fn broken(find: &Path) -> impl Fn(io::Error) -> SearchError {
     move |error| SearchError::Broken(anyhow!(error).context(format!("--finds: {}", find.display())))
 }

@@ -8,14 +8,15 @@
 //!
 //! Each find first runs with its own seed, however little time is left. If that passes, its
 //! *variants* follow: the same steps with other seeds and timings, since a fix may only have moved
-//! a race. `--runs 0` runs all variants every time. Searches that also explore run them only once
-//! after the find has last failed, sharing that work if time is short, and then a few fresh ones.
+//! a race. `--runs 0` runs all variants every time. Searches that also try new histories run all
+//! variants only once after the find has last failed. If time is short, several searches share that
+//! work. Afterwards each search runs only a few fresh variants.
 
 use crate::context::Context;
 use crate::error::SearchError;
 use crate::failed_run::FailedRun;
 use crate::find::description::Description;
-use crate::find::overview::Memory;
+use crate::find::overview::PassRecord;
 use crate::find::{Find, FindStatus, Passes};
 use crate::histories::History;
 use crate::observer::Event;
@@ -23,8 +24,8 @@ use crate::stored::{Given, Remark};
 use crate::time_limit::TimeLimit;
 use crate::{reduce, retry};
 
-/// The number of new variants that each search still runs of a find whose fix has been examined
-/// thoroughly.
+/// The number of new variants (other seeds and timings) that each search still runs of a find after
+/// enough variants have passed for the find to count as fixed.
 const FRESH_VARIANTS: usize = 3;
 
 /// A find that has passed with its own seed, and has yet to be tried with other seeds and timings.
@@ -33,7 +34,7 @@ struct Candidate<'a> {
     history: History,
     /// The failure that would show that the bug is still there.
     expected: Description,
-    memory: Memory,
+    record: PassRecord,
 }
 
 /// Runs each stored find, and records whether it still fails. Returns the runs that have shown
@@ -49,7 +50,7 @@ pub(super) fn recheck(
         candidates.extend(run_own_seed(cx, given, find, &mut others)?);
     }
     // If time is short, the finds that have passed least often go first.
-    candidates.sort_by_cached_key(|candidate| candidate.memory.passed());
+    candidates.sort_by_cached_key(|candidate| candidate.record.passed());
     let cx = cx.within(cx.options.shared_time().map(TimeLimit::for_stored_finds));
     for candidate in candidates {
         candidate.find.status = run_variants(cx, &candidate, &mut others)?;
@@ -78,23 +79,20 @@ fn run_own_seed<'a>(
     find.remarks = adopted.remarks;
     let history = adopted.history;
     if let (Some(part), true) = (history.base_scenario().simulated_only(), cx.options.is_real) {
-        return decide(
-            find,
-            FindStatus::NotExamined(format!("only the simulation has {}", part.key)),
-        );
+        let reason = format!("only the simulation has {}", part.key);
+        return decide(find, FindStatus::NotExamined(reason));
     }
     let expected = find
         .description
         .with_present_commands(&find.stored.scenario, &find.remarks);
-    let memory = Memory::of(&find.directory, &history, cx.options.is_real);
+    let record = PassRecord::of(&find.directory, &history, cx.options.is_real);
     let verdict = reduce::run_and_rule_out_load(cx, &history, retry::OWN_SEED, &|| false)?;
     let Some(found) = FailedRun::of(&history, &verdict, retry::OWN_SEED) else {
         if matches!(find.remarks.last(), Some(Remark::Unused(_))) {
-            return decide(
-                find,
-                FindStatus::NotExamined("only its stored programs have passed".to_owned()),
-            );
+            let reason = "only its stored programs have passed".to_owned();
+            return decide(find, FindStatus::NotExamined(reason));
         }
+        // A pass proves nothing if the run has skipped the command that had failed in the find.
         let command = expected.failed_command(history.base_scenario());
         let is_of_command = |what: &String| command.is_some_and(|it| what.contains(it));
         return match verdict.unexamined().find(is_of_command) {
@@ -103,11 +101,11 @@ fn run_own_seed<'a>(
                 find,
                 history,
                 expected,
-                memory,
+                record,
             })),
         };
     };
-    memory.forget();
+    record.forget();
 
     let status = match found.usage_error() {
         Some(error) if !expected.describes(&found) => FindStatus::NotExamined(error),
@@ -120,7 +118,8 @@ fn run_own_seed<'a>(
     decide(find, status)
 }
 
-/// Runs a find that has passed with other seeds and timings, and returns whether it still fails.
+/// Tries other seeds and timings for a find that has passed with its own seed, and returns the
+/// find's status. Runs that show another failure than the find's are appended to `others`.
 fn run_variants(
     cx: Context<'_>,
     candidate: &Candidate<'_>,
@@ -130,11 +129,11 @@ fn run_variants(
         find,
         history,
         expected,
-        memory,
+        record,
     } = candidate;
     let thorough = retry::thorough_count(cx, history);
     let earlier = if cx.options.explores() {
-        memory.passed()
+        record.passed()
     } else {
         0
     };
@@ -142,16 +141,16 @@ fn run_variants(
     let is_wanted = |failed: &_| expected.describes(failed) || find.is_of_other_programs();
     let mut variants = retry::run_variants(cx, history, numbers, &is_wanted)?;
     if let Some(found) = variants.wanted {
-        memory.forget();
+        record.forget();
         return Ok(FindStatus::Refreshed(found));
     }
     if let Some(first) = variants.others.first().cloned() {
-        memory.forget();
+        record.forget();
         others.append(&mut variants.others);
         return Ok(FindStatus::FailsOtherwise(first));
     }
     let now = variants.passed;
-    memory.remember(earlier + now);
+    record.remember(earlier + now);
     if variants.is_cut_short && !cx.options.explores() {
         return Ok(FindStatus::NotExamined(format!(
             "it passed with its own seed, but --duration left time for only {now} of {thorough} other seeds"

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::failed_run::{FailedRun, synopsis_of};
 use crate::find_text::RELEASE;
-use crate::signature::gist;
 use crate::identity::Identity;
+use crate::signature::signature;
 use crate::stored::Remark;
 
 /// The content of `find.json`.
@@ -20,11 +20,12 @@ pub struct Description {
     pub release: String,
     /// The failure that the find shows, as text.
     pub failure: String,
-    /// The message of the failure, without the words that contain digits.
+    /// The signature of the failure: its message, without the words that contain digits.
     pub gist: String,
     /// The function and source line at which the program has crashed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crash_site: Option<String>,
+    /// The kinds of damage that the find's steps do, such as `lost_member`.
     pub(crate) effects: BTreeSet<String>,
     /// How often the shrunk scenario has failed again; `None` until the find is shrunk.
     pub replays: Option<String>,
@@ -33,7 +34,8 @@ pub struct Description {
     /// The last lines that programs have printed before the failure.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) last_words: String,
-    /// Tells the user's own steps from the generated steps. Releases up to 0.1.1 lack this key.
+    /// The numbers of steps, which separate the user's own steps from the generated steps. Finds of
+    /// releases up to 0.1.1 lack this key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) step_counts: Option<StepCounts>,
     /// The keys that the user or a later release has added to `find.json`. They are preserved.
@@ -53,19 +55,14 @@ pub(crate) struct StepCounts {
 
 impl Description {
     pub(crate) fn of(found: &FailedRun) -> Self {
-        let Identity {
-            failure,
-            gist,
-            crash_site,
-            effects,
-        } = Identity::of(found);
+        let identity = Identity::of(found);
         Self {
             version: 1,
             release: RELEASE.to_owned(),
-            failure: failure.to_string(),
-            gist,
-            crash_site,
-            effects,
+            failure: identity.failure.to_string(),
+            gist: identity.signature,
+            crash_site: identity.crash_site,
+            effects: identity.effects,
             replays: None,
             real: None,
             last_words: found.verdict.last_words.clone(),
@@ -81,19 +78,14 @@ impl Description {
 
     /// Returns a copy of the description in which the failure names the present command of its
     /// property, in place of the stored command.
-    pub(crate) fn with_present_commands(&self, stored: &Scenario, remarks: &[Remark]) -> Self {
+    pub(crate) fn with_present_commands(&self, scenario: &Scenario, remarks: &[Remark]) -> Self {
         let mut description = self.clone();
         for remark in remarks {
             match remark {
-                Remark::Replaced {
-                    stored: old,
-                    present,
-                }
-                | Remark::Rewritten {
-                    stored: old,
-                    present,
-                } if self.failed_command(stored) == Some(old) => {
-                    description.failure = self.failure.replace(old, present);
+                Remark::Replaced { stored, present } | Remark::Rewritten { stored, present }
+                    if self.failed_command(scenario) == Some(stored) =>
+                {
+                    description.failure = self.failure.replace(stored, present);
                 }
                 _ => {}
             }
@@ -101,6 +93,7 @@ impl Description {
         description
     }
 
+    /// Returns whether the stored failure is that of a property, such as an invariant.
     pub(crate) fn is_of_property(&self) -> bool {
         self.failure.ends_with(" does not hold")
     }
@@ -137,23 +130,23 @@ impl Description {
     }
 
     /// Returns whether a run shows the stored failure: the same kind of failure, crashing function
-    /// and gist of the message. The program's path and line numbers may have changed since.
+    /// and signature of the message. The program's path and line numbers may have changed since.
     pub(crate) fn describes(&self, failed: &FailedRun) -> bool {
         let has_failure = match &failed.failure {
             Failure::Program { end, .. } => {
-                gist(&end.to_string())
-                    == gist(self.failure.rsplit(", but it ").next().unwrap_or_default())
+                signature(&end.to_string())
+                    == signature(self.failure.rsplit(", but it ").next().unwrap_or_default())
             }
             Failure::Misuse { misuse, .. } => self.failure.contains(misuse.rule()),
-            other => gist(&other.to_string()) == gist(&self.failure),
+            other => signature(&other.to_string()) == signature(&self.failure),
         };
-        let function = |site: &Option<String>| site.as_deref().map(gist);
+        let function = |site: &Option<String>| site.as_deref().map(signature);
         let has_site = self.crash_site.is_none()
             || function(&self.crash_site) == function(&failed.crash_site());
-        // Release 0.1.0 stored the first line of a Python traceback as the gist, which matches any
-        // message.
+        // Release 0.1.0 stored the first line of a Python traceback as the signature, so such a
+        // signature matches any message.
         has_failure
             && has_site
-            && (self.gist == failed.gist() || self.gist.starts_with("Traceback"))
+            && (self.gist == failed.signature() || self.gist.starts_with("Traceback"))
     }
 }

@@ -25,7 +25,8 @@ pub(crate) const FILES: &str = "files";
 pub(crate) const PAGE: &str = "timeline.html";
 const EARLIER: &str = "earlier";
 
-/// The picture of the timeline is written last, so a find that has it is complete.
+/// The file with the picture of the timeline. This file is written last, so a find that contains it
+/// has all its artifacts.
 pub(crate) const PICTURE: &str = "timeline.svg";
 
 /// The file that keeps a find's original scenario once a search has replaced its seed or timing.
@@ -61,11 +62,12 @@ fn entries(directory: &Path) -> io::Result<Vec<PathBuf>> {
     }
 }
 
-fn name_of(path: &Path) -> &std::ffi::OsStr {
+pub(super) fn name_of(path: &Path) -> &std::ffi::OsStr {
     path.file_name().unwrap_or_default()
 }
 
-/// A hidden directory for files that are not complete yet. Dropping it removes what is left of it.
+/// A hidden directory for files that are not complete yet. Dropping the draft removes the directory
+/// with any files that have not been moved out.
 pub(crate) struct Draft(pub(crate) PathBuf);
 
 impl Draft {
@@ -82,7 +84,7 @@ impl Drop for Draft {
     }
 }
 
-/// Creates a find in `parent`. If its name is taken, it gets a number.
+/// Creates a find in `parent`, and returns its path. If `name` is taken, a number is appended.
 pub(crate) fn create(
     parent: &Path,
     name: &str,
@@ -117,7 +119,8 @@ fn next_earlier(find: &Path) -> PathBuf {
     )
 }
 
-/// Replaces the scenario of a find by one that fails today.
+/// Replaces the scenario of a find by a variant that still fails. The replaced files are kept in
+/// `earlier/N`.
 pub(crate) fn refresh(
     find: &Path,
     options: &Options,
@@ -134,7 +137,7 @@ pub(crate) fn refresh(
     for name in [SCENARIO, DESCRIPTION] {
         replace_file(&earlier.join(name), fs::read(find.join(name))?)?;
     }
-    move_drawing(find, &earlier)?;
+    move_artifacts(find, &earlier)?;
     move_if_present(&find.join(OUTPUT), &earlier.join(OUTPUT))?;
     write_find(find, options, found, description)
 }
@@ -146,10 +149,8 @@ fn write_find(
     description: &Description,
 ) -> io::Result<()> {
     let scenario = find.join(SCENARIO);
-    replace_file(
-        &scenario,
-        find_text::of_failure(options, found, Some(&scenario)),
-    )?;
+    let text = find_text::of_failure(options, found, Some(&scenario));
+    replace_file(&scenario, text)?;
     replace_file(&find.join(OUTPUT), found.full_output())?;
     describe(find, description)
 }
@@ -165,10 +166,8 @@ pub(crate) fn describe(find: &Path, description: &Description) -> io::Result<()>
     if find.join(DESCRIPTION).exists() {
         description.other_keys = read_description(find)?.other_keys;
     }
-    replace_file(
-        &find.join(DESCRIPTION),
-        serde_json::to_string_pretty(&description)? + "\n",
-    )
+    let text = serde_json::to_string_pretty(&description)? + "\n";
+    replace_file(&find.join(DESCRIPTION), text)
 }
 
 /// Writes a file so that it always has either its old or its new content.
@@ -212,29 +211,31 @@ pub(crate) fn supersede(old: &Path, new: &Path) -> io::Result<()> {
     move_if_present(old, &next_earlier(new))
 }
 
-pub(crate) fn is_drawn(find: &Path) -> bool {
+/// Returns whether a find has its event log, the nodes' files and the timelines.
+pub(crate) fn has_artifacts(find: &Path) -> bool {
     find.join(PICTURE).exists()
 }
 
 /// Moves the event log, the nodes' files and the timelines from a temporary directory into a find.
-pub(crate) fn install_drawing(draft: &Draft, find: &Path) -> io::Result<()> {
-    move_drawing(find, &next_earlier(find))?;
-    let mut names = drawing(&draft.0)?;
+pub(crate) fn install_artifacts(draft: &Draft, find: &Path) -> io::Result<()> {
+    move_artifacts(find, &next_earlier(find))?;
+    let mut names = list_artifacts(&draft.0)?;
+    // Move the picture last, because its presence marks the artifacts as complete.
     names.reverse();
     names
         .iter()
         .try_for_each(|name| move_if_present(&draft.0.join(name), &find.join(name)))
 }
 
-fn move_drawing(find: &Path, to: &Path) -> io::Result<()> {
-    drawing(find)?
+fn move_artifacts(find: &Path, to: &Path) -> io::Result<()> {
+    list_artifacts(find)?
         .iter()
         .try_for_each(|name| move_if_present(&find.join(name), &to.join(name)))
 }
 
 /// Lists the relative paths of a find's timelines, event log and nodes' files, with the picture
 /// first.
-fn drawing(find: &Path) -> io::Result<Vec<PathBuf>> {
+fn list_artifacts(find: &Path) -> io::Result<Vec<PathBuf>> {
     let mut names = Vec::from([PICTURE, PAGE, LOG].map(PathBuf::from));
     for path in entries(&find.join(FILES))? {
         let name = name_of(&path).to_string_lossy();

@@ -69,8 +69,8 @@ pub struct Passes {
     pub now: usize,
     /// The number of variants that have passed in earlier searches, and were not repeated.
     pub earlier: usize,
-    /// The number of variants that a thorough examination still lacks, because `--duration` was
-    /// over.
+    /// The number of variants that must still pass before the find counts as fixed, and that have
+    /// not run because `--duration` was over.
     pub missing: usize,
 }
 
@@ -80,7 +80,7 @@ impl Find {
             .with_context(|| format!("--finds: {}", directory.join(DESCRIPTION).display()))?;
         let mut stored = StoredFind::load(&directory.join(SCENARIO))?;
         // If the user has edited the command of the failed property, it cannot be identified, so
-        // all stored properties stay essential.
+        // all stored properties must keep running.
         let failed = description.failed_command(&stored.scenario);
         if failed.is_some() || !description.is_of_property() {
             stored.essential_commands = Vec::from_iter(failed.map(str::to_owned));
@@ -114,7 +114,7 @@ impl Find {
         }
     }
 
-    /// Whether the find keeps the search from succeeding.
+    /// Returns whether the find keeps the search from succeeding.
     #[must_use]
     pub fn fails_search(&self) -> bool {
         !matches!(self.status, FindStatus::Untried | FindStatus::Passes(_))
@@ -133,7 +133,7 @@ impl Find {
         }
     }
 
-    /// Whether the find has been shrunk and replayed.
+    /// Returns whether the find has been shrunk and replayed.
     #[must_use]
     pub fn is_shrunk(&self) -> bool {
         self.description.replays.is_some()

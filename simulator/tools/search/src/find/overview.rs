@@ -1,4 +1,4 @@
-//! Maintains the directory `.report` in `--finds`: the HTML overview, and the memory of how often
+//! Maintains the directory `.report` in `--finds`: the HTML overview, and the record of how often
 //! each find has passed.
 //!
 //! The directory is hidden, because scripts take each entry of `finds/*` for a find. It can be
@@ -17,7 +17,7 @@ use crate::identity::hash;
 
 const REPORT: &str = ".report";
 const OVERVIEW: &str = "index.html";
-const MEMORY: &str = "passed.json";
+const PASS_RECORDS: &str = "passed.json";
 
 /// The relative link from a find's timeline to the overview of all finds.
 pub(crate) const OVERVIEW_LINK: &str = "../.report/index.html";
@@ -54,7 +54,7 @@ type Counts = BTreeMap<String, BTreeMap<String, usize>>;
 
 /// Remembers across searches how many variants of one find have passed. An error in reading or
 /// writing the file only costs further runs.
-pub(crate) struct Memory {
+pub(crate) struct PassRecord {
     campaign: PathBuf,
     find: String,
     /// The hash of the scenario as it runs now. With another command, property or configuration,
@@ -62,27 +62,23 @@ pub(crate) struct Memory {
     scenario: String,
 }
 
-impl Memory {
+impl PassRecord {
     pub(crate) fn of(find: &Path, history: &History, is_real: bool) -> Self {
+        let hash = hash(history.to_toml().bytes().chain([is_real.into()]));
         Self {
             campaign: find.parent().unwrap_or(find).to_owned(),
-            find: find
-                .file_name()
-                .unwrap_or_default()
-                .to_string_lossy()
-                .into_owned(),
-            scenario: format!(
-                "{:08x}",
-                hash(history.to_toml().bytes().chain([is_real.into()]))
-            ),
+            find: directory::name_of(find).to_string_lossy().into_owned(),
+            scenario: format!("{hash:08x}"),
         }
     }
 
+    /// Returns how many variants of the find have passed in earlier searches since it last failed.
     pub(crate) fn passed(&self) -> usize {
         let counts = self.read().remove(&self.find).unwrap_or_default();
         counts.get(&self.scenario).copied().unwrap_or(0)
     }
 
+    /// Records the total number of variants of the find that have passed.
     pub(crate) fn remember(&self, passed: usize) {
         self.change(|counts| {
             let own = counts.entry(self.find.clone()).or_default();
@@ -90,18 +86,21 @@ impl Memory {
         });
     }
 
+    /// Discards all recorded passes of the find, because the find has failed again.
     pub(crate) fn forget(&self) {
         self.change(|counts| _ = counts.remove(&self.find));
     }
 
     fn file(&self) -> PathBuf {
-        self.campaign.join(REPORT).join(MEMORY)
+        self.campaign.join(REPORT).join(PASS_RECORDS)
     }
 
     fn read(&self) -> Counts {
         serde_json::from_slice(&fs::read(self.file()).unwrap_or_default()).unwrap_or_default()
     }
 
+    /// Applies a change to the recorded counts of all finds, and drops the counts of finds that no
+    /// longer exist.
     fn change(&self, change: impl FnOnce(&mut Counts)) {
         let _lock = directory::lock(&self.campaign);
         let before = self.read();

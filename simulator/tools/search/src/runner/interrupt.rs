@@ -25,6 +25,7 @@ impl Interrupt {
         }))
     }
 
+    /// Returns whether a signal has asked the search to end, and leaves the signal pending.
     pub(super) fn has_come(&self) -> bool {
         let mut fds = [PollFd::new(self.signals.as_fd(), PollFlags::POLLIN)];
         poll(&mut fds, PollTimeout::ZERO).is_ok_and(|ready| ready > 0)

@@ -27,8 +27,8 @@ pub use interrupt::Interrupt;
 
 use crate::error::SearchError;
 use crate::failed_run::last_lines;
-use crate::signature::gist;
 use crate::histories::History;
+use crate::signature::signature;
 
 /// The file from which a run reads its history.
 const SCENARIO: &str = "/dev/stdin";
@@ -39,11 +39,11 @@ const MAX_OUTPUT: usize = 256 << 10;
 /// The milliseconds between two checks whether the result of a run is still wanted.
 const POLL_INTERVAL: u8 = 25;
 
-/// If one read returns fewer bytes of a run's output than this, the search pauses to let more
-/// output accumulate.
+/// The size in bytes below which a read of a run's output counts as small. After a small read, the
+/// search pauses to let more output accumulate.
 const TRICKLE: usize = 4096;
 
-/// How long the programs of a cancelled run get to follow SIGTERM, before they are killed.
+/// How long the programs of a cancelled run get to exit after SIGTERM, before they are killed.
 const TIME_TO_END: Duration = Duration::from_secs(2);
 
 /// Tells whether the result of a run is no longer wanted. The run is then
@@ -65,13 +65,14 @@ pub struct HistoryRunner {
     options: Vec<OsString>,
     timeout: Duration,
     interrupt: Arc<Interrupt>,
-    /// Parallel runs share this lock. A run that must have the machine to itself takes it
+    /// A lock that parallel runs share. A run that must have the machine to itself takes the lock
     /// exclusively.
     machine: RwLock<()>,
     long_runs: Mutex<LongRuns>,
-    /// Shows the user a notice of a run.
+    /// The callback that shows the user a notice from the verdict of a run.
     show_notice: fn(&str),
-    /// The gists of the notices that have been shown. Each run has other process ids.
+    /// The signatures of the notices that have been shown. The full texts would not reveal a
+    /// repetition, because each run has other process ids.
     shown: Mutex<BTreeSet<String>>,
 }
 
@@ -98,12 +99,8 @@ impl HistoryRunner {
     /// Creates a runner with other options and another timeout, as for real daemons. The same
     /// signals interrupt both runners.
     pub fn with(&self, options: Vec<OsString>, timeout: Duration) -> Self {
-        Self::new(
-            options,
-            timeout,
-            Arc::clone(&self.interrupt),
-            self.show_notice,
-        )
+        let interrupt = Arc::clone(&self.interrupt);
+        Self::new(options, timeout, interrupt, self.show_notice)
     }
 
     /// Returns how many runs have passed only with more real time than `--timeout`.
@@ -111,8 +108,8 @@ impl HistoryRunner {
         *self.long_runs.lock()
     }
 
-    /// Runs a history. If a busy machine may have made it hang, it runs again, alone and with
-    /// twice the time.
+    /// Runs a history. If a busy machine may have made the run time out, runs the history again,
+    /// alone and with twice the time.
     pub(crate) fn run(
         &self,
         history: &History,
@@ -138,7 +135,8 @@ impl HistoryRunner {
         Ok(second)
     }
 
-    /// Runs a history with further options of `quorate run`.
+    /// Runs a history with further options of `quorate run`, and does not repeat it after a
+    /// timeout.
     pub(crate) fn run_once(
         &self,
         history: &History,
@@ -152,6 +150,7 @@ impl HistoryRunner {
         history.settings().timeout.unwrap_or(self.timeout)
     }
 
+    /// Runs a history once with the given timeout, and adds the run's output to the verdict.
     fn run_within(
         &self,
         timeout: Duration,
@@ -159,21 +158,18 @@ impl HistoryRunner {
         options: &[OsString],
         is_obsolete: IsObsolete<'_>,
     ) -> Result<Verdict, SearchError> {
-        self.proceed(is_obsolete)?;
+        self.ensure_wanted(is_obsolete)?;
         let mut scenario = history.to_toml();
-        if let Some(directory) = history
-            .settings()
-            .directory
-            .as_deref()
-            .and_then(Path::to_str)
-        {
+        let directory = history.settings().directory.as_deref();
+        if let Some(directory) = directory.and_then(Path::to_str) {
             scenario = format!("directory = {}\n{scenario}", toml::Value::from(directory));
         }
         let began = Instant::now();
         let output = self.output(timeout, &scenario, options, is_obsolete);
-        self.proceed(is_obsolete)?;
+        self.ensure_wanted(is_obsolete)?;
         let (status, printed, verdict) =
             output.map_err(|error| SearchError::Broken(error.into()))?;
+        // A run is broken if it has written no verdict, or has failed despite a verdict of success.
         let Some(mut verdict) = verdict.filter(|verdict| status.success() || !verdict.is_success())
         else {
             return Err(SearchError::Broken(anyhow!(
@@ -187,32 +183,18 @@ impl HistoryRunner {
             long_runs.longest = long_runs.longest.max(began.elapsed());
         }
         for notice in &verdict.notices {
-            let is_new = self.shown.lock().insert(gist(notice));
+            let is_new = self.shown.lock().insert(signature(notice));
             if is_new {
                 (self.show_notice)(notice);
             }
         }
         verdict.output = printed;
-        if !history.is_empty()
-            && verdict
-                .steps_seen
-                .is_some_and(|seen| seen <= history.first_step())
-        {
-            let reason = "the program had ended before the first one";
-            verdict
-                .checks
-                .push(Check::skipped("the random steps", Duration::ZERO, reason));
-        }
-        let steps_run = verdict
-            .steps_seen
-            .unwrap_or(verdict.observations.waits.len());
-        for name in history.up_to(steps_run).operations() {
-            verdict.coverage.operations.add(name, 1);
-        }
+        record_random_steps(history, &mut verdict);
         Ok(verdict)
     }
 
-    fn proceed(&self, is_obsolete: IsObsolete<'_>) -> Result<(), SearchError> {
+    /// Returns an error if a signal has ended the search, or if the run's result is obsolete.
+    fn ensure_wanted(&self, is_obsolete: IsObsolete<'_>) -> Result<(), SearchError> {
         if self.interrupt.has_come() {
             Err(SearchError::Interrupted)
         } else if is_obsolete() {
@@ -247,6 +229,7 @@ impl HistoryRunner {
             &self.options,
         ]
         .concat();
+        // `quorate run` writes its verdict to standard output, and all else to standard error.
         let mut result = File::from(memfd_create("result", MFdFlags::MFD_CLOEXEC)?);
         let mut child = launch::command(launch::Options::default(), &[], &words)
             // Give the run its own process group. If the search's shell exits while a step has
@@ -263,11 +246,9 @@ impl HistoryRunner {
         let printed = self.read_to_end(&mut child, is_obsolete);
         let status = child.wait()?;
         result.rewind()?;
-        Ok((
-            status,
-            printed?,
-            serde_json::from_reader(BufReader::new(result)).ok(),
-        ))
+        let printed = printed?;
+        let verdict = serde_json::from_reader(BufReader::new(result)).ok();
+        Ok((status, printed, verdict))
     }
 
     /// Reads the output of a run, and terminates the run as soon as its result is not wanted.
@@ -277,9 +258,8 @@ impl HistoryRunner {
             .take()
             .expect("the standard error of a run is a pipe");
         let mut printed = Tail::new(MAX_OUTPUT, 0);
-        if read_while(&mut stderr, &mut printed, || {
-            self.proceed(is_obsolete).is_ok()
-        })? {
+        let is_wanted = || self.ensure_wanted(is_obsolete).is_ok();
+        if read_while(&mut stderr, &mut printed, is_wanted)? {
             return Ok(printed.to_string());
         }
         let launcher = Pid::from_raw(run.id() as i32);
@@ -291,6 +271,21 @@ impl HistoryRunner {
             sweep::remove_abandoned_clusters();
         }
         Ok(String::new())
+    }
+}
+
+/// Adds the random steps that the programs have experienced to the verdict's coverage. If the
+/// programs had ended before the first random step, reports the steps as a skipped check.
+fn record_random_steps(history: &History, verdict: &mut Verdict) {
+    let seen = verdict.steps_seen;
+    if !history.is_empty() && seen.is_some_and(|seen| seen <= history.first_step()) {
+        let reason = "the program had ended before the first one";
+        let skipped = Check::skipped("the random steps", Duration::ZERO, reason);
+        verdict.checks.push(skipped);
+    }
+    let steps_run = seen.unwrap_or(verdict.observations.waits.len());
+    for name in history.up_to(steps_run).operations() {
+        verdict.coverage.operations.add(name, 1);
     }
 }
 
@@ -306,10 +301,8 @@ fn read_while(
         if is_trickle {
             // Pause, so that the run does not wake the search for each line. Only the end of the
             // pipe cuts the pause short.
-            let _ = poll(
-                &mut [PollFd::new(pipe.as_fd(), PollFlags::empty())],
-                POLL_INTERVAL,
-            );
+            let mut hangup = [PollFd::new(pipe.as_fd(), PollFlags::empty())];
+            let _ = poll(&mut hangup, POLL_INTERVAL);
         }
         let mut readable = [PollFd::new(pipe.as_fd(), PollFlags::POLLIN)];
         if poll(&mut readable, POLL_INTERVAL) == Ok(1) {

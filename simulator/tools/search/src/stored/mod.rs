@@ -6,8 +6,8 @@
 //! 3. What the command lacks comes from the find, and runs with the present programs.
 //! 4. A find of other programs runs as it was stored.
 //!
-//! [`StoredFind::adopt`] applies the rule for `--finds` and `--retry`. `quorate run` can give only
-//! a program and properties, and calls [`replaced_programs`] and [`merged_properties`] for them.
+//! [`StoredFind::adopt`] applies the rules for `--finds` and `--retry`. `quorate run` can give
+//! only a program and properties, and calls [`replaced_programs`] and [`merged_properties`].
 
 mod programs;
 mod properties;
@@ -84,8 +84,8 @@ pub enum Remark {
     /// A stored program, property or check still runs, because the command line has no counterpart
     /// for it.
     Kept { kind: &'static str, command: String },
-    /// This stored command was kept although a present one uses the same tool, and may be meant to
-    /// replace it.
+    /// The given stored command was kept, although a present command uses the same tool and may be
+    /// meant as its replacement.
     SameTool(String),
     /// The named part of the scenario has changed since the find was stored, and the present
     /// version is used.
@@ -100,6 +100,8 @@ pub enum Remark {
 }
 
 impl Remark {
+    /// Returns the remark for a property or check whose `stored` command is replaced by the
+    /// `present` command, or `None` if the two are equal.
     fn of_property(stored: &str, present: &str) -> Option<Self> {
         if command::differ_only_in_paths(stored, present) {
             return Self::replaced(stored, present);
@@ -220,6 +222,7 @@ impl StoredFind {
         Ok(Adopted { history, remarks })
     }
 
+    /// Returns the find's working directory and timeout. `--timeout` overrides the stored timeout.
     fn settings(&self, given: &Given) -> RunSettings {
         RunSettings {
             directory: self.directory.clone(),
@@ -232,6 +235,7 @@ impl StoredFind {
     }
 }
 
+/// Converts the table of a scenario to a history, and checks that its programs can be set up.
 fn runnable(table: &Table, own_steps: Option<usize>) -> Result<History, AdoptError> {
     let history = History::complete(table, own_steps).map_err(AdoptError::Invalid)?;
     let scenario = history.base_scenario();
@@ -250,6 +254,9 @@ struct Merge<'a> {
 }
 
 impl Merge<'_> {
+    /// Merges the tables `[cluster]` and `[files]`. The find keeps its seed. A scenario file
+    /// replaces all other keys of the cluster, whereas options replace only the keys that they set
+    /// or contradict.
     fn cluster(&mut self) {
         let mut present = section(&self.given.keys, "cluster");
         present.remove("seed");
@@ -272,9 +279,9 @@ impl Merge<'_> {
         // A generated reload adds a node to corosync.conf. Derive its file again, so that it does
         // not bring back the stored configuration.
         if files.contains_key(ADDED_NODE) {
-            files.extend(
-                with_added_node(&cluster, &files).map(|text| (ADDED_NODE.to_owned(), text.into())),
-            );
+            if let Some(text) = with_added_node(&cluster, &files) {
+                files.insert(ADDED_NODE.to_owned(), text.into());
+            }
         }
         self.table.insert("cluster".to_owned(), cluster.into());
         if !files.is_empty() {
@@ -282,6 +289,8 @@ impl Merge<'_> {
         }
     }
 
+    /// Replaces the find's table `[expect]` by the present table, if there is one, but keeps the
+    /// permissions that the generated steps need.
     fn expectations(&mut self) {
         // Ignore `exit_code = 0` in the comparison, because every search adds that default.
         let without_default = |mut expect: Table| {
@@ -304,7 +313,8 @@ impl Merge<'_> {
         if changes_votes && self.find.scenario.violations.is_none() {
             present.entry("violations").or_insert("any".into());
         }
-        // The same holds for generated steps that end a split before the programs can fence.
+        // Likewise keep the permission for generated steps that end a split before the programs can
+        // fence.
         if self.find.scenario.allow.contains(&Allowed::BriefSplit) {
             base_scenario::allow(&mut present, Allowed::BriefSplit);
         }
@@ -314,6 +324,8 @@ impl Merge<'_> {
         self.table.insert("expect".to_owned(), present.into());
     }
 
+    /// Copies the remaining keys of the present scenario over those of the find, except for the
+    /// keys that the find needs in order to repeat its run.
     fn other_keys(&mut self) {
         for (key, value) in &self.given.keys {
             match key.as_str() {
@@ -343,14 +355,15 @@ impl Merge<'_> {
 /// Returns the cluster's corosync.conf with one node added.
 fn with_added_node(cluster: &Table, files: &Table) -> Option<String> {
     let sections = [("cluster", cluster), ("files", files)];
-    let table = Table::from_iter(sections.map(|(key, keys)| (key.to_owned(), keys.clone().into())));
+    let table = base_scenario::table_of(sections.map(|(key, keys)| (key, keys.clone().into())));
     let history = History::complete(&table, None).ok()?;
     let (_, text) = history.base_scenario().config.with_added_node()?;
     Some(text)
 }
 
-/// Gives each stored item that has no successor yet the first of `count` present items that
-/// matches it and is still free. Items are named by their indices.
+/// Pairs stored items (programs, properties or checks) with the present items that replace them.
+/// `successors[old]` is the index of the present item that replaces stored item `old`. Each stored
+/// item without a successor gets the first of the `count` present items that matches and is free.
 fn pair(successors: &mut [Option<usize>], count: usize, is_match: impl Fn(usize, usize) -> bool) {
     for old in 0..successors.len() {
         if successors[old].is_none() {
@@ -360,7 +373,7 @@ fn pair(successors: &mut [Option<usize>], count: usize, is_match: impl Fn(usize,
     }
 }
 
-/// A copy of a table such as `[cluster]`, which is empty if the scenario lacks the table.
+/// Returns a copy of a table such as `[cluster]`, or an empty table if the scenario lacks the key.
 fn section(scenario: &Table, key: &str) -> Table {
     scenario
         .get(key)
@@ -369,7 +382,7 @@ fn section(scenario: &Table, key: &str) -> Table {
         .unwrap_or_default()
 }
 
-/// A copy of the tables of a list such as `[[step]]`.
+/// Returns a copy of the tables of a list such as `[[step]]`.
 fn list(scenario: &Table, key: &str) -> Vec<Table> {
     let values = scenario.get(key).and_then(Value::as_array);
     values
@@ -380,6 +393,7 @@ fn list(scenario: &Table, key: &str) -> Vec<Table> {
         .collect()
 }
 
+/// Replaces a list of tables such as `[[step]]`, or removes the key if `tables` is empty.
 fn set_list(scenario: &mut Table, key: &str, tables: Vec<Table>) {
     if tables.is_empty() {
         scenario.remove(key);

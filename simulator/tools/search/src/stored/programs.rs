@@ -1,9 +1,9 @@
 //! Decides which programs run in a stored find.
 //!
 //! A program of the present scenario replaces the stored program with its name. The program after
-//! `--` may have any name, because it is often another build. A stored program without a successor
-//! still runs, since the bug may need it. If no program has a successor, the find is one of other
-//! programs.
+//! `--` may have any name, because it is often another build. The replacement of a stored program
+//! is called its *successor*. A stored program without a successor still runs, since the bug may
+//! need it. If no stored program has a successor, the find belongs to other programs.
 
 use std::ffi::OsString;
 
@@ -11,7 +11,7 @@ use quorate_scenario::{NodeId, Scenario};
 use toml::{Table, Value};
 
 use super::{AdoptError, Merge, Remark, command, list, pair, section, set_list};
-use crate::base_scenario::{self, tables};
+use crate::base_scenario::{self, table_of, tables};
 
 /// The program that the user has typed after `--` on the command line.
 #[derive(Clone, Debug)]
@@ -30,6 +30,7 @@ pub struct GivenPrograms {
     all: Vec<ProgramTable>,
     /// The index in `all` of the program that the user has typed after `--`.
     typed: Option<usize>,
+    /// The name of the stored program to replace, from the option `--replace`.
     replaces: Option<String>,
 }
 
@@ -44,7 +45,7 @@ struct ProgramTable {
 }
 
 impl ProgramTable {
-    /// The programs of a scenario's table, with the main program last.
+    /// Lists the programs of a scenario's table, with the main program last.
     fn list(table: &Table, scenario: &Scenario) -> Vec<Self> {
         let mut all = Vec::new();
         for (index, keys) in list(table, "program").into_iter().enumerate() {
@@ -75,10 +76,12 @@ impl ProgramTable {
         line(&self.keys["command"])
     }
 
+    /// Returns whether a boolean key of the program, such as `client`, is set to true.
     fn has(&self, flag: &str) -> bool {
         self.keys.get(flag) == Some(&true.into())
     }
 
+    /// Returns whether two programs have the same name, other than that of a wrapper such as `sh`.
     fn has_name_of(&self, other: &Self) -> bool {
         self.name == other.name && !command::is_wrapper(&self.name)
     }
@@ -152,8 +155,8 @@ impl GivenPrograms {
     }
 }
 
-/// The indices of the `[[program]]`s of a find whose command the program after `--` replaces. The
-/// list is empty if that program takes the place of `[main]`.
+/// Returns the indices of a find's tables `[[program]]` whose command the program after `--`
+/// replaces. The list is empty if that program takes the place of `[main]`.
 pub fn replaced_programs(
     find: &Scenario,
     words: &[OsString],
@@ -161,10 +164,10 @@ pub fn replaced_programs(
 ) -> Result<Vec<usize>, AdoptError> {
     let mut table = Table::new();
     let programs = find.programs.iter().map(|program| {
-        Table::from_iter([
-            ("command".to_owned(), base_scenario::command(&program.words)),
-            ("client".to_owned(), program.is_client.into()),
-            ("replaceable".to_owned(), program.is_replaceable.into()),
+        table_of([
+            ("command", base_scenario::command(&program.words)),
+            ("client", program.is_client.into()),
+            ("replaceable", program.is_replaceable.into()),
         ])
     });
     set_list(&mut table, "program", programs.collect());
@@ -188,6 +191,7 @@ fn choose(
         Vec::from_iter(candidates.iter().copied().filter(|it| test(&stored[*it])))
     };
     let is_version = |it: &ProgramTable| command::are_versions(&it.command(), typed);
+    // The first of these selections that is not empty decides.
     let preferences = match name {
         _ if candidates.is_empty() => return Ok(Vec::new()),
         Some(name) => vec![those(&|it| it.name == name)],
@@ -217,6 +221,8 @@ fn names(stored: &[ProgramTable]) -> Vec<String> {
 }
 
 impl Merge<'_> {
+    /// Replaces each stored program by its present counterpart, if there is one, and adds the
+    /// present programs that replace nothing.
     pub(super) fn programs(&mut self) -> Result<(), AdoptError> {
         let given = &self.given.programs;
         let stored = ProgramTable::list(&self.table, &self.find.scenario);
@@ -237,6 +243,7 @@ impl Merge<'_> {
             if pairs.any(|(it, successor)| successor.is_none() && it.name == new.name) {
                 new.name.clone_from(&old.name);
             }
+            // If one program replaces several, each copy keeps its stored name and nodes.
             if successors.iter().filter(|it| *it == successor).count() > 1 {
                 new.name.clone_from(&old.name);
                 new.nodes = None;
@@ -264,7 +271,7 @@ impl Merge<'_> {
         Ok(())
     }
 
-    /// For each stored program, the index of the present program that takes its place.
+    /// Returns, for each stored program, the index of the present program that takes its place.
     fn program_successors(
         &self,
         stored: &[ProgramTable],
@@ -286,7 +293,8 @@ impl Merge<'_> {
         pair_untyped(&mut successors, &|old, new| {
             old.name == new.name && old.is_version_of(new)
         });
-        // Any command that begins with `cd` can have that name, so its file says more.
+        // Any command that begins with `cd` can be named `cd`, so pair such programs by their files
+        // before their names.
         pair_untyped(&mut successors, &|old, new| {
             old.has_name_of(new) && old.name != "cd"
         });
@@ -322,6 +330,7 @@ impl Merge<'_> {
         Ok(successors)
     }
 
+    /// Makes the steps that name the program `old` refer to the program `new`.
     fn rename_in_steps(&mut self, old: &str, new: &str) {
         let operations = tables(&mut self.table, "step").flat_map(|step| step.iter_mut());
         for name in operations.filter_map(|(_, value)| value.get_mut("program")) {
@@ -331,6 +340,7 @@ impl Merge<'_> {
         }
     }
 
+    /// Replaces the tables `[main]` and `[[program]]` by the merged programs.
     fn write_programs(&mut self, merged: Vec<ProgramTable>) {
         self.table.remove("main");
         let mut programs = Vec::new();

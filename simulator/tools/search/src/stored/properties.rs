@@ -12,8 +12,9 @@ use super::{Merge, Remark, command};
 use crate::base_scenario;
 
 impl Merge<'_> {
+    /// Writes the present properties into the table, with the stored ones that must still run.
     pub(super) fn properties(&mut self) {
-        let stored = Stored {
+        let stored = StoredProperties {
             properties: &self.find.scenario.properties,
             essential: &self.find.essential_commands,
             directory: self.find.directory.as_deref(),
@@ -31,7 +32,7 @@ pub fn merged_properties(
     given: &Properties,
     directory: Option<&Path>,
 ) -> (Properties, Vec<Remark>) {
-    let stored = Stored {
+    let stored = StoredProperties {
         properties: &find.properties,
         essential: &Vec::from_iter(find.commands().map(str::to_owned)),
         directory,
@@ -40,33 +41,30 @@ pub fn merged_properties(
     (stored.merge(given, &mut remarks), remarks)
 }
 
-struct Stored<'a> {
+/// The properties of a stored find, with the facts that decide which of them must still run.
+struct StoredProperties<'a> {
     properties: &'a Properties,
+    /// The commands that may have caused the find's failure. These are kept unless replaced.
     essential: &'a [String],
+    /// The working directory of the search that has made the find.
     directory: Option<&'a Path>,
 }
 
-impl Stored<'_> {
+impl StoredProperties<'_> {
+    /// Returns the `given` properties together with the stored properties that must still run, and
+    /// adds remarks about the replaced and the kept properties.
     fn merge(&self, given: &Properties, remarks: &mut Vec<Remark>) -> Properties {
         let stored = self.properties;
+        let mut merge = |kind, stored, given| self.merge_kind(kind, stored, given, remarks);
         Properties {
-            invariants: self.merge_kind(
-                "invariant",
-                &stored.invariants,
-                &given.invariants,
-                remarks,
-            ),
-            progress: self.merge_kind("progress", &stored.progress, &given.progress, remarks),
-            eventually: self.merge_kind(
-                "eventually",
-                &stored.eventually,
-                &given.eventually,
-                remarks,
-            ),
+            invariants: merge("invariant", &stored.invariants, &given.invariants),
+            progress: merge("progress", &stored.progress, &given.progress),
+            eventually: merge("eventually", &stored.eventually, &given.eventually),
             within: stored.within,
         }
     }
 
+    /// Merges the stored and the given properties of one kind, such as `invariant`.
     fn merge_kind(
         &self,
         kind: &'static str,
@@ -92,20 +90,18 @@ impl Stored<'_> {
                     kind,
                     command: old.command.clone(),
                 });
-                remarks.extend(
-                    given
-                        .iter()
-                        .find_map(|new| Remark::of_same_tool(&old.command, &new.command)),
-                );
+                let same_tool = |new: &Property| Remark::of_same_tool(&old.command, &new.command);
+                remarks.extend(given.iter().find_map(same_tool));
             }
         }
         merged
     }
 }
 
-/// For each property or check of a find, returns the index of the present one that replaces it.
-/// Equal shell commands are paired first, then those that differ only in paths, then those that
-/// start the same script.
+/// Returns, for each stored command of a property or check, the index of the present command that
+/// replaces it. Equal commands are paired first, then commands that differ only in paths, then
+/// commands that start the same script. A stored command whose script is gone takes any present
+/// command that is left.
 pub(super) fn successors(
     stored: &[String],
     present: &[String],

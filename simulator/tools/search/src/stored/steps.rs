@@ -110,8 +110,8 @@ impl Merge<'_> {
     }
 }
 
-/// Finds the end of the scenario's own steps in a find that does not record it, as those of 0.1.1
-/// and earlier. That works if the find begins with the operations of the present scenario.
+/// Counts the user's own steps in a find of release 0.1.1 or earlier, which does not record their
+/// number. Returns `None` unless the find begins with the operations of the present scenario.
 fn count_own_steps(stored: &[Table], present: &[Table]) -> Option<usize> {
     if present.is_empty() {
         return None;
@@ -129,6 +129,7 @@ fn count_own_steps(stored: &[Table], present: &[Table]) -> Option<usize> {
     Some(rest.next().map_or(stored.len(), |(index, _)| index))
 }
 
+/// Returns the key and value of the operation in a table `[[step]]`, such as `kill = 1`.
 fn operation(step: &Table) -> Option<(&String, &Value)> {
     step.iter()
         .find(|(key, _)| !STEP_KEYS.contains(&key.as_str()))
