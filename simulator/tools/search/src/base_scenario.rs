@@ -217,9 +217,10 @@ pub(crate) fn command(words: &[OsString]) -> Value {
     for word in words {
         line += if word.is_empty() { " ''" } else { " " };
         for chunk in word.as_encoded_bytes().utf8_chunks() {
-            // Writing to a string does not fail.
-            let _ = write!(line, "'{}'", chunk.valid().replace('\'', "'\\''"));
+            // Quoting fails only for a NUL byte, which no argument of a program can contain.
+            line += &shlex::try_quote(chunk.valid()).unwrap_or_default();
             for byte in chunk.invalid() {
+                // Writing to a string does not fail.
                 let _ = write!(line, "\"$(printf '\\{byte:o}')\"");
             }
         }
