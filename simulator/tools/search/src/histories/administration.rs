@@ -6,7 +6,7 @@ use quorate_scenario::{DaemonState, ExpectedVotes, Operation, Reload, Votes};
 
 use super::base::ADDED_NODE;
 use super::kind::StepKind;
-use super::state::State;
+use super::state::PredictedState;
 
 /// Returns a random sequence of operations for the step kind `reload`, `set_votes` or
 /// `set_expected`. Any node failure in the sequence is of a kind listed in `kinds`.
@@ -18,7 +18,7 @@ pub(super) fn procedure(
     rng: &mut Rng,
     kind: StepKind,
     kinds: &[StepKind],
-    state: &State,
+    state: &PredictedState,
 ) -> Option<Vec<Operation>> {
     if kind == StepKind::Reload {
         let start = Operation::PowerOn(vec![state.node_to_add?]);
@@ -41,26 +41,21 @@ pub(super) fn procedure(
         victims.sort_unstable();
         failure(kinds, victims, state)
     };
-    let (minority, may_override) = ((total - 1) / 2, state.votes.is_none());
+    let minority = (total - 1) / 2;
+    let may_override = state.votes.is_none();
+    // One procedure in four is a single change to a random number of votes.
     let steps = match (kind, rng.below(4_u32)) {
         (StepKind::SetVotes, 0) => {
             let on = Some(take(rng, &mut state.nodes_in(DaemonState::Up))?);
-            [
-                Some(Operation::SetVotes(Votes {
-                    on,
-                    node,
-                    votes: rng.below(4),
-                })),
-                None,
-                None,
-            ]
+            let votes = rng.below(4);
+            vec![Some(Operation::SetVotes(Votes { on, node, votes }))]
         }
-        (StepKind::SetVotes, _) => [Some(give(0)), fail(rng, minority), Some(give(1))],
-        (_, 0) => [Some(expect(1 + rng.below(2 * total))), None, None],
+        (StepKind::SetVotes, _) => vec![Some(give(0)), fail(rng, minority), Some(give(1))],
+        (_, 0) => vec![Some(expect(1 + rng.below(2 * total)))],
         // Imitate an administrator who forces quorum on the last surviving node, as with Proxmox's
         // `pvecm expected 1`.
-        (_, 1) if may_override => [failure(kinds, others.clone(), state), Some(expect(1)), None],
-        _ => [
+        (_, 1) if may_override => vec![failure(kinds, others.clone(), state), Some(expect(1))],
+        _ => vec![
             Some(expect(2 * total - 1)),
             fail(rng, 1),
             Some(expect(total)),
@@ -69,13 +64,14 @@ pub(super) fn procedure(
     Some(steps.into_iter().flatten().collect())
 }
 
+/// Removes a random node from `nodes`, and returns that node.
 fn take(rng: &mut Rng, nodes: &mut Vec<NodeId>) -> Option<NodeId> {
     (!nodes.is_empty()).then(|| nodes.remove(rng.below(nodes.len())))
 }
 
 /// Returns an operation that kills, powers off or isolates `victims`, if `kinds` allows any of
 /// these failures.
-fn failure(kinds: &[StepKind], victims: Vec<NodeId>, state: &State) -> Option<Operation> {
+fn failure(kinds: &[StepKind], victims: Vec<NodeId>, state: &PredictedState) -> Option<Operation> {
     if victims.is_empty() {
         None
     } else if kinds.contains(&StepKind::Kill) {

@@ -1,4 +1,4 @@
-//! Parses the user's scenario, and writes it out again with generated steps and settings added.
+//! Parses the user's scenario, and adds the defaults and rules that all of its histories share.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use quorate_engine::NodeId;
 use quorate_scenario::{Allowed, Scenario, ScenarioError};
 
 use super::kind::StepKind;
-use super::state::State;
+use super::state::PredictedState;
 use super::votes::SafeVotes;
 use crate::base_scenario::{self, tables};
 
@@ -20,12 +20,14 @@ pub(crate) const ADDED_NODE: &str = "added-node.conf";
 /// The user's scenario, to which a search adds random steps.
 #[derive(Clone, Debug)]
 pub struct BaseScenario {
+    /// The scenario's TOML with the defaults of a search, from which each history is written.
     pub(super) table: toml::Table,
     scenario: Scenario,
-    state: State,
+    state: PredictedState,
     /// The node that a `reload` step adds, and the text of a corosync.conf that lists that node.
-    pub(super) larger: Option<(NodeId, String)>,
+    pub(super) added_node: Option<(NodeId, String)>,
     pub(super) check: Option<HistoryCheck>,
+    /// Whether generated steps may change votes only as [`SafeVotes`] allows.
     pub(super) has_safe_votes: bool,
     /// Whether shrinking may simplify a clean stop, pause or restart of corosync to `kill`.
     pub(super) may_kill: bool,
@@ -81,8 +83,8 @@ impl BaseScenario {
             own_steps: Some(tables(&mut table, "step").count()),
             settings: RunSettings::default(),
             table,
-            state: State::new(&scenario),
-            larger: match StepKind::Reload.obstacle(&scenario) {
+            state: PredictedState::new(&scenario),
+            added_node: match StepKind::Reload.obstacle(&scenario) {
                 None => scenario.config.with_added_node(),
                 Some(_) => None,
             },
@@ -101,6 +103,7 @@ impl BaseScenario {
         Ok(base)
     }
 
+    /// Adds a word to the list `allow` in the scenario's table `[expect]`.
     pub(super) fn allow(&mut self, allowed: Allowed) {
         if let Some(toml::Value::Table(expect)) = self.table.get_mut("expect") {
             base_scenario::allow(expect, allowed);
@@ -154,10 +157,6 @@ impl BaseScenario {
         Some(section.as_table_mut()?.entry(key).or_insert(default))
     }
 
-    pub(super) fn allow_violations(&mut self) {
-        self.value("expect", "violations", "any".into());
-    }
-
     /// Returns the user's parsed scenario, without generated steps.
     #[must_use]
     pub fn scenario(&self) -> &Scenario {
@@ -165,9 +164,9 @@ impl BaseScenario {
     }
 
     /// Returns the state of the cluster after the user's steps and before any generated step.
-    pub(super) fn state(&self) -> State {
+    pub(super) fn state(&self) -> PredictedState {
         let mut state = self.state.clone();
-        state.node_to_add = self.larger.as_ref().map(|(node, _)| *node);
+        state.node_to_add = self.added_node.as_ref().map(|(node, _)| *node);
         state.votes = self
             .has_safe_votes
             .then(|| SafeVotes::new(&self.scenario.config));

@@ -27,10 +27,14 @@ const SAME_NODE_PERCENT: usize = 40;
 /// A history that has passed, with the moments in its run at which a failure can be inserted.
 #[derive(Debug)]
 pub(super) struct Parent {
+    /// The number of the run in which the history has passed.
+    pub(super) run: u64,
     pub(super) history: History,
     /// The observed calls and events at which a failure can be inserted. Each `steps` field counts
     /// only the random steps, not the base scenario's steps.
     pub(super) points: Vec<Point>,
+    /// How often the history has been chosen for deriving a new history.
+    pub(super) children: u32,
 }
 
 /// Describes a failure that is inserted at a call or event of an earlier run, so that the search
@@ -40,8 +44,8 @@ struct Aim {
     /// The kind of damage that the step before the inserted failure has done.
     previous_effect: &'static str,
     point: PointKind,
-    /// Which call or event of its kind since the last change this is, or 0 for the call that opens
-    /// a round of messages.
+    /// The position of the call or event among those of its kind since the last cluster change, or
+    /// 0 for the first call by which any program reacts to that change.
     rank: u64,
     /// The kind of damage that the inserted failure does.
     effect: &'static str,
@@ -66,7 +70,8 @@ impl Aims {
         let points = Vec::from_iter(points.map(|point| (point, weight(point))));
         let draw = |_| {
             let point = weighted(&mut random.rng, &points)?;
-            let (state, own) = (parent.history.state_after(point.steps), NodeId(point.node));
+            let state = parent.history.state_after(point.steps);
+            let own = NodeId(point.node);
             let victim = if random.rng.chance(SAME_NODE_PERCENT) {
                 own
             } else {
@@ -84,6 +89,7 @@ impl Aims {
             };
             Some((aim, point, operation))
         };
+        // Allow more draws than candidates, because a drawn failure may be impossible.
         let candidates = (0..4 * CANDIDATES).filter_map(draw).take(CANDIDATES);
         let (aim, point, operation) =
             candidates.min_by_key(|(aim, ..)| self.0.get(aim).copied())?;
@@ -91,11 +97,8 @@ impl Aims {
 
         let mut history = parent.history.clone();
         let rest = history.steps.split_off(point.steps);
-        history.steps.push(Step::new(
-            0,
-            trigger(point, &mut random.rng)?,
-            Some(operation),
-        ));
+        let when = trigger(point, &mut random.rng)?;
+        history.steps.push(Step::new(0, when, Some(operation)));
         match random.rng.below(100_usize) {
             // End at the inserted failure, so that no later step cures the damage before it shows.
             0..30 => {}
@@ -126,7 +129,8 @@ fn weight(point: &Point) -> f64 {
 /// Returns a trigger that runs a step at an observed call or event. If the call or event does not
 /// recur, the step runs at most two seconds after the observed time.
 fn trigger(point: &Point, rng: &mut Rng) -> Option<When> {
-    let (nth, nodes) = (point.nth, vec![NodeId(point.node)]);
+    let nth = point.nth;
+    let nodes = vec![NodeId(point.node)];
     let or_after = Some(Duration::from_secs(point.wait.as_secs() + 2));
     Some(match &point.kind {
         PointKind::Call(name) => {

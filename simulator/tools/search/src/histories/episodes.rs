@@ -20,7 +20,7 @@ use super::generator::Generator;
 use super::history::History;
 use super::kind::StepKind;
 use super::random_steps::RandomSteps;
-use super::state::{State, victims};
+use super::state::{PredictedState, victims};
 
 /// The maximum number of draws per step, since a drawn failure may be impossible in the cluster's
 /// current state.
@@ -45,7 +45,7 @@ const REPAIR_WHEN_IDLE_PERCENT: usize = 80;
 const REPAIR_WITHOUT_MAJORITY_PERCENT: usize = 90;
 
 /// The chance that the next step is a repair after SIGSTOP or a mild fault, such as flow control.
-const REPAIR_AFTER_HANDICAP_PERCENT: usize = 30;
+const REPAIR_AFTER_MILD_FAULT_PERCENT: usize = 30;
 
 /// The chance that the next step is a repair when the majority would survive another failure.
 const REPAIR_BELOW_TOLERANCE_PERCENT: usize = 30;
@@ -73,19 +73,22 @@ const OMIT_FROM_REPAIR_ONE_IN: u64 = 3;
 /// The exchange of messages by which programs react to the latest step.
 #[derive(Clone, Copy)]
 struct Round {
+    /// The change that begins the exchange, from which a step counts the calls that it waits for.
     since: Option<Since>,
     /// The node that the latest step brings back into the cluster, if any.
     returning: Option<NodeId>,
 }
 
+/// Appends episodes to one history, and tracks the failures that still need a repair.
 struct Episodes<'a, 'b> {
     generator: &'a Generator,
     history: &'b mut History,
     random: &'b mut RandomSteps<'a>,
-    state: State,
+    state: PredictedState,
     /// The operations that undo the outstanding failures, oldest first, with one entry per node
     /// where a failure hit several nodes.
     repairs: Vec<Operation>,
+    /// The exchange of messages that the latest step causes, if any.
     round: Option<Round>,
     /// The kind of the most recently generated failure.
     last: Option<StepKind>,
@@ -107,21 +110,21 @@ pub(super) fn add_episodes<'a>(
         since: None,
         returning: None,
     });
-    let (repairs, last, victim) = (Vec::new(), None, None);
     Episodes {
         generator,
         history,
         random,
         state,
-        repairs,
+        repairs: Vec::new(),
         round,
-        last,
-        victim,
+        last: None,
+        victim: None,
     }
     .fill();
 }
 
 impl Episodes<'_, '_> {
+    /// Adds failures and repairs until the history is full or has its final failure.
     fn fill(&mut self) {
         let ends_aimed = self.random.rng.chance(AIMED_ENDING_PERCENT);
         for _ in 0..ATTEMPTS * self.generator.steps {
@@ -132,41 +135,53 @@ impl Episodes<'_, '_> {
             // Begin the ending once another failure and its repair would leave no step for the
             // final failure.
             let is_ending = ends_aimed && room < self.repairs.len() + 3;
-            let percent = match self.last {
-                _ if self.repairs.is_empty() || self.random.has_plan() => 0,
-                _ if is_ending => 100,
-                _ if !self.state.has_majority() => REPAIR_WITHOUT_MAJORITY_PERCENT,
-                Some(kind) if kind.is_handicap() || kind == StepKind::Sigstop => {
-                    REPAIR_AFTER_HANDICAP_PERCENT
-                }
-                // Repair less often while the cluster can lose another node and keep its majority.
-                _ if self.state.is_below_tolerance() => REPAIR_BELOW_TOLERANCE_PERCENT,
-                _ => REPAIR_PERCENT,
-            };
+            let percent = self.repair_percent(is_ending);
             if self.random.rng.chance(percent) {
                 self.repair();
-            } else if is_ending && self.silence_coordinator() {
-                return;
-            } else if !(is_ending || self.random.rng.chance(FAILURE_IN_ROUND_PERCENT))
-                || !self.fail_in_round(is_ending)
-            {
-                self.fail();
             } else if is_ending {
-                return;
+                // An aimed failure ends the history. If none is possible, add an ordinary failure,
+                // whose messages the next attempt may interrupt.
+                if self.silence_coordinator() || self.fail_in_round(true) {
+                    return;
+                }
+                self.fail();
+            } else {
+                let is_aimed = self.random.rng.chance(FAILURE_IN_ROUND_PERCENT);
+                if !(is_aimed && self.fail_in_round(false)) {
+                    self.fail();
+                }
             }
+        }
+    }
+
+    /// Returns the chance that the next step is a repair. When the history `is_ending`, all repairs
+    /// come before the final failure.
+    fn repair_percent(&self, is_ending: bool) -> usize {
+        match self.last {
+            _ if self.repairs.is_empty() || self.random.has_plan() => 0,
+            _ if is_ending => 100,
+            _ if !self.state.has_majority() => REPAIR_WITHOUT_MAJORITY_PERCENT,
+            Some(kind) if kind.is_mild_fault() || kind == StepKind::Sigstop => {
+                REPAIR_AFTER_MILD_FAULT_PERCENT
+            }
+            // Repair less often while the cluster can lose another node and keep its majority.
+            _ if self.state.is_below_tolerance() => REPAIR_BELOW_TOLERANCE_PERCENT,
+            _ => REPAIR_PERCENT,
         }
     }
 
     /// Appends a step and updates the outstanding repairs. Without `when`, the timing is random.
     fn add(&mut self, when: Option<When>, operation: Operation) {
-        let (rng, previous) = (&mut self.random.rng, self.history.steps.last());
-        let previous = previous.and_then(|step| step.operation.as_ref());
+        let rng = &mut self.random.rng;
+        let previous = self.history.last_operation();
         let when =
             when.unwrap_or_else(|| self.generator.timing(rng).when(rng, previous, &operation));
         self.state.carry_out(&operation);
         self.state.forget_repaired(&operation);
         self.victim = victims(&operation).first().copied().or(self.victim);
         self.round = self.round_after(&operation);
+        // Keep the older repairs in their order. Append the new repairs from a random start, so
+        // that any of the nodes that have failed together may return first.
         let due = self.due_repairs();
         self.repairs.retain(|repair| due.contains(repair));
         let mut new = Vec::from_iter(due.into_iter().filter(|it| !self.repairs.contains(it)));
@@ -176,6 +191,7 @@ impl Episodes<'_, '_> {
         self.history.steps.push(Step::new(0, when, Some(operation)));
     }
 
+    /// Returns the exchange of messages by which programs will react to `operation`, if any.
     fn round_after(&self, operation: &Operation) -> Option<Round> {
         let (since, returns) = match operation {
             Operation::Up(_)
@@ -203,17 +219,18 @@ impl Episodes<'_, '_> {
         })
     }
 
+    /// Returns whether all programs except clients start again by themselves after SIGKILL.
     fn restart_themselves(&self) -> bool {
         let mut programs = self.generator.scenario().programs.iter();
         programs.all(|it| it.is_client || it.restart_after.is_some())
     }
 
+    /// Returns the operations that undo all outstanding failures, split into one operation per
+    /// node. Programs that restart by themselves need no repair.
     fn due_repairs(&self) -> Vec<Operation> {
+        let programs = &self.generator.scenario().programs;
         let mut all = Vec::new();
-        for mut repair in self
-            .state
-            .repairs(&self.generator.scenario().programs, true)
-        {
+        for mut repair in self.state.repairs(programs, true) {
             let is_needless = matches!(&repair, Operation::StartProgram(target)
                 if self.restart_themselves() && !self.state.terminated.contains(&target.node));
             let Some(nodes) = repair.nodes_mut().map(std::mem::take) else {
@@ -222,10 +239,9 @@ impl Episodes<'_, '_> {
             };
             for node in nodes {
                 let mut single = repair.clone();
-                single
-                    .nodes_mut()
-                    .into_iter()
-                    .for_each(|own| own.push(node));
+                if let Some(own) = single.nodes_mut() {
+                    own.push(node);
+                }
                 all.push(single);
             }
         }
@@ -271,7 +287,8 @@ impl Episodes<'_, '_> {
         let (Some(round), false) = (self.round, self.random.has_plan()) else {
             return false;
         };
-        let (random, members) = (&mut *self.random, self.state.largest_group());
+        let random = &mut *self.random;
+        let members = self.state.largest_group();
         let Some(&lowest) = members.first() else {
             return false;
         };
@@ -323,6 +340,8 @@ impl Episodes<'_, '_> {
         self.add(Some(when), operation);
     }
 
+    /// Appends a random failure that is not timed to interrupt an exchange of messages, unless the
+    /// draw is impossible.
     fn fail(&mut self) {
         let Some((kind, operation)) = self.random.next_failure(self.last, &self.state) else {
             return;
@@ -340,6 +359,8 @@ impl Episodes<'_, '_> {
         self.add(when, operation);
     }
 
+    /// Appends an outstanding repair, usually the oldest. Sometimes a partition is replaced by
+    /// another partition instead of healing.
     fn repair(&mut self) {
         if self.repairs == [Operation::Heal] && self.random.rng.one_in(OTHER_MAJORITY_ONE_IN) {
             if let Some(partition) = self.random.other_majority(&self.state) {

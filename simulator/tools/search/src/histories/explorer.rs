@@ -4,6 +4,8 @@
 //! parent of derived histories, which add a failure at a call or event seen in the parent's run.
 //! Run N uses only the results of runs that precede it by a lag that is fixed for each N. The
 //! histories therefore depend neither on the number of parallel runs nor on which run ends first.
+//! For example, run 80 of a deterministic search has a lag of 4 + 80 / 8 = 14. It waits for the
+//! results of runs 0 to 66, and ignores runs 67 to 79 even if they have ended.
 //!
 //! Behaviours (short sequences of calls and events on a node) are counted only for the summary.
 //! Preferring parents with rare behaviours does not find planted bugs in fewer runs.
@@ -56,13 +58,6 @@ pub struct Novelty {
     pub last: Option<u64>,
 }
 
-#[derive(Debug)]
-struct Kept {
-    run: u64,
-    parent: Parent,
-    children: u32,
-}
-
 /// Chooses the history (generated scenario) for each run of a search, using earlier results.
 #[derive(Debug)]
 pub struct Explorer<'a> {
@@ -71,8 +66,10 @@ pub struct Explorer<'a> {
     planned: u64,
     /// The number of the first run whose result has not been processed yet.
     learned: u64,
+    /// The results that wait to be processed, by the number of the run. A failed run has `None`.
     ended: BTreeMap<u64, Option<(Planned, Observations)>>,
-    kept: VecDeque<Kept>,
+    /// The latest histories from which new histories can be derived, oldest first.
+    parents: VecDeque<Parent>,
     behaviours: HashSet<Behaviour>,
     aims: Aims,
     novelty: Novelty,
@@ -86,7 +83,7 @@ impl<'a> Explorer<'a> {
             planned: 0,
             learned: 0,
             ended: BTreeMap::new(),
-            kept: VecDeque::new(),
+            parents: VecDeque::new(),
             behaviours: HashSet::new(),
             aims: Aims::default(),
             novelty: Novelty::default(),
@@ -147,6 +144,7 @@ impl<'a> Explorer<'a> {
         }
     }
 
+    /// Processes the result of the next run in order, or returns `None` if that run has not ended.
     fn learn_next(&mut self) -> Option<()> {
         let ended = self.ended.remove(&self.learned)?;
         self.learned += 1;
@@ -156,12 +154,10 @@ impl<'a> Explorer<'a> {
         Some(())
     }
 
+    /// Counts the new behaviours of a run that has passed, and keeps the run's history as a parent
+    /// if histories can be derived from it.
     fn learn(&mut self, planned: Planned, seen: Observations) {
-        let Planned {
-            run,
-            history,
-            parent,
-        } = planned;
+        let Planned { run, history, .. } = planned;
         let known = self.behaviours.len();
         if known < MAX_BEHAVIOURS {
             self.behaviours.extend(seen.behaviours);
@@ -170,34 +166,34 @@ impl<'a> Explorer<'a> {
             self.novelty.runs += 1;
             self.novelty.last = Some(run);
         }
-        if parent.is_some() || !(self.generator.is_repeatable() && history.has_plain_steps()) {
+        let is_fresh = planned.parent.is_none();
+        if !(is_fresh && self.generator.is_repeatable() && history.has_plain_steps()) {
             return;
         }
-        let (first, mut points) = (history.first_step(), seen.points);
+        // Keep the calls and events among the random steps, and count their steps from there.
+        let first = history.first_step();
+        let mut points = seen.points;
         points.retain(|point| (first..=first + history.len()).contains(&point.steps));
         points.iter_mut().for_each(|point| point.steps -= first);
-        if self.kept.len() == MAX_PARENTS {
-            self.kept.pop_front();
+        if self.parents.len() == MAX_PARENTS {
+            self.parents.pop_front();
         }
-        let parent = Parent { history, points };
-        self.kept.push_back(Kept {
+        self.parents.push_back(Parent {
             run,
-            parent,
+            history,
+            points,
             children: 0,
         });
     }
 
+    /// Derives a history from a random parent, preferring parents that have seldom been chosen.
+    /// Returns the number of the parent's run, and the derived history.
     fn derive(&mut self, random: &mut RandomSteps<'_>) -> Option<(u64, History)> {
-        let weights = self
-            .kept
-            .iter()
-            .map(|kept| 1.0 / f64::from(1 + kept.children));
-        let at = weighted(&mut random.rng, &Vec::from_iter(weights.enumerate()))?;
-        let kept = &mut self.kept[at];
-        kept.children += 1;
-        Some((
-            kept.run,
-            self.aims.history(self.generator, &kept.parent, random)?,
-        ))
+        let weight = |parent: &Parent| 1.0 / f64::from(1 + parent.children);
+        let weights = Vec::from_iter(self.parents.iter().map(weight).enumerate());
+        let parent = &mut self.parents[weighted(&mut random.rng, &weights)?];
+        parent.children += 1;
+        let history = self.aims.history(self.generator, parent, random)?;
+        Some((parent.run, history))
     }
 }

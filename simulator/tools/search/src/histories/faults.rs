@@ -18,14 +18,14 @@ const DELAYS: [(&str, &str); 3] = [
 /// A fault that is named after a function refuses only that function.
 const BUSY: &str = "refuse requests";
 
-/// Ends the name of a fault whose refusals outlast a few retries.
+/// The suffix in the name of a fault whose refusals outlast a few retries.
 const FOR_LONG: &str = " for long";
 
 /// The chance, as 1 in N, that a fault delays calls or events instead of refusing calls.
 const DELAY_ONE_IN: u64 = 3;
 
-/// Draws the name of a fault that imitates a busy or starting corosync, for programs that use these
-/// services.
+/// Draws the name of a fault that imitates a busy or starting corosync, for programs that use
+/// `services`.
 pub(super) fn draw(rng: &mut Rng, services: &[Service]) -> String {
     if rng.one_in(DELAY_ONE_IN) {
         rng.pick(&DELAYS).0.to_owned()
@@ -35,7 +35,7 @@ pub(super) fn draw(rng: &mut Rng, services: &[Service]) -> String {
 }
 
 /// Draws the name of a fault that refuses requests or connections. Programs may use further
-/// services after a failure, so those are drawn too, but less often.
+/// services after a failure, so connections to any service may be refused, but less often.
 pub(super) fn draw_refusal(rng: &mut Rng, services: &[Service]) -> String {
     match rng.below(5_u32) {
         0 => BUSY.to_owned(),
@@ -45,7 +45,7 @@ pub(super) fn draw_refusal(rng: &mut Rng, services: &[Service]) -> String {
     }
 }
 
-/// Returns the names of the faults that refuse only some of the calls that this fault refuses.
+/// Returns the names of the faults that refuse only some of the calls that fault `name` refuses.
 pub(super) fn narrower(name: &str) -> Vec<String> {
     let mut names = Vec::from_iter(name.strip_suffix(FOR_LONG).map(str::to_owned));
     if let Some(length) = name.strip_prefix(BUSY) {

@@ -53,26 +53,24 @@ impl Generator {
     /// Appends up to `count` random steps to a history. With a seeded schedule, each call draws its
     /// own subset of step kinds and, in a simulated cluster, its own mix of timings.
     pub(super) fn extend(&self, history: &mut History, random: &mut RandomSteps<'_>, count: usize) {
-        let scenario = self.scenario();
-        let (mut kinds, mut timing) = (self.kinds.clone(), Timing::BY_CLOCK);
-        if scenario.schedule.is_seeded() {
+        let mut kinds = self.kinds.clone();
+        if self.scenario().schedule.is_seeded() {
             kinds = random.swarm(&kinds);
         }
+        let mut timing = Timing::BY_CLOCK;
         if self.is_repeatable() {
             timing = self.timing(&mut random.rng);
         }
         let mut state = history.state_after(history.len());
-        let (end, mut last_kind) = (self.steps.min(history.len() + count), None);
+        let end = self.steps.min(history.len() + count);
+        let mut last_kind = None;
         // Bound the number of draws, because the cluster's state may allow none of the step kinds.
         for _ in 0..100 * count {
             if history.len() >= end {
                 break;
             }
             if let Some((kind, operation)) = random.next(&kinds, last_kind, &state) {
-                let previous = history
-                    .steps
-                    .last()
-                    .and_then(|step| step.operation.as_ref());
+                let previous = history.last_operation();
                 let when = timing.when(&mut random.rng, previous, &operation);
                 state.carry_out(&operation);
                 history.steps.push(Step::new(0, when, Some(operation)));
@@ -84,7 +82,7 @@ impl Generator {
     /// Finalizes a generated history: removes impossible and excess steps, may adapt the ending to
     /// a `progress` property, and makes power cuts lose writes if the search asks for that.
     pub(super) fn finish(&self, history: History, random: &mut RandomSteps<'_>) -> History {
-        let mut history = history.possible();
+        let mut history = history.made_valid();
         history.steps.truncate(self.steps);
         if !self.scenario().properties.progress.is_empty()
             && random.rng.chance(END_WITHOUT_MINORITY_PERCENT)
@@ -96,7 +94,7 @@ impl Generator {
         if self.loses_writes() && steps.any(cuts_power) && !history.loses_writes() {
             history.losses = Some(Losses::All(true));
         }
-        history.possible()
+        history.made_valid()
     }
 
     /// Truncates a history after the last failure that leaves a majority running, where a
@@ -116,16 +114,16 @@ impl Generator {
         }
         // Sometimes replace a final signal by a power cut, because a killed program starts again
         // unless its node is down.
-        let state = history.state_after(history.len());
+        let mut state = history.state_after(history.len());
         let Some(last) = history.steps.last_mut() else {
             return;
         };
         if let (Some(Operation::Signal(sent)), true) =
             (&last.operation, random.rng.chance(FINAL_POWER_CUT_PERCENT))
         {
-            let (cut, mut after) = (Operation::PowerOff(vec![sent.node]), state);
-            after.carry_out(&cut);
-            if self.kinds.contains(&StepKind::PowerOff) && after.has_majority() {
+            let cut = Operation::PowerOff(vec![sent.node]);
+            state.carry_out(&cut);
+            if self.kinds.contains(&StepKind::PowerOff) && state.has_majority() {
                 last.operation = Some(cut);
             }
         }

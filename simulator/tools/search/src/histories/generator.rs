@@ -36,7 +36,7 @@ impl Generator {
     #[must_use]
     pub fn new(mut base: BaseScenario, kinds: &[StepKind], steps: usize) -> Self {
         if !base.has_safe_votes && kinds.iter().any(|kind| kind.changes_votes()) {
-            base.allow_violations();
+            base.value("expect", "violations", "any".into());
         }
         if base.scenario().relies_on_fencing {
             // Random steps do not wait until the programs have fenced.
@@ -119,6 +119,7 @@ impl Generator {
         self.scenario().schedule.is_seeded() && !self.is_for_real_daemons
     }
 
+    /// Draws the probabilities and limits from which the start times of steps are then drawn.
     pub(super) fn timing(&self, rng: &mut Rng) -> Timing<'_> {
         let totem = self.scenario().config.timing();
         let mut timing = Timing::draw(rng, &self.functions, totem.token + totem.consensus);
@@ -126,6 +127,8 @@ impl Generator {
         timing
     }
 
+    /// Returns whether power cuts discard unsynced writes, because `--operations` or the scenario
+    /// asks for that.
     pub(super) fn loses_writes(&self) -> bool {
         self.kinds.contains(&StepKind::LoseWrites) || self.nothing().loses_writes()
     }

@@ -9,8 +9,8 @@ use quorate_scenario::{DaemonState, Losses, Operation, Step, When};
 use super::base::{ADDED_NODE, BaseScenario};
 use super::faults;
 use super::kind::StepKind;
-use super::state::{State, switch};
-use crate::base_scenario::tables;
+use super::state::{PredictedState, switch};
+use crate::base_scenario::{table_of, tables};
 
 /// The time allowed for corosync to shut down cleanly before the next step may run.
 pub(super) const STOPPING: Duration = Duration::from_millis(100);
@@ -75,6 +75,11 @@ impl History {
         self.base.scenario().steps.len()
     }
 
+    /// Returns the operation of the last random step.
+    pub(super) fn last_operation(&self) -> Option<&Operation> {
+        self.steps.last()?.operation.as_ref()
+    }
+
     pub(crate) fn has_invariants(&self) -> bool {
         !self.base.scenario().properties.invariants.is_empty()
     }
@@ -106,11 +111,9 @@ impl History {
     /// withheld events and qnetd failures are named as in `--operations`. Each power cut that loses
     /// writes also yields `lose_writes`.
     pub fn operations(&self) -> impl Iterator<Item = String> {
-        let operations = self.steps.iter().filter_map(|step| step.operation.as_ref());
-        let cuts = operations
-            .clone()
+        let cuts = operations_of(&self.steps)
             .filter(|it| self.loses_writes() && matches!(it, Operation::PowerOff(_)));
-        let names = operations.map(|operation| match operation {
+        let names = operations_of(&self.steps).map(|operation| match operation {
             Operation::Signal(sent) => sent.signal.to_string().to_lowercase(),
             Operation::FaultOn(name) if faults::as_late_reader(name).is_some() => {
                 "late_reader".to_owned()
@@ -129,19 +132,15 @@ impl History {
         } else {
             &self.steps
         };
-        let operations = steps.iter().filter_map(|step| step.operation.as_ref());
-        let kinds = operations.filter_map(StepKind::of_failure);
+        let kinds = operations_of(steps).filter_map(StepKind::of_failure);
         let losses = self.loses_writes().then_some(StepKind::LoseWrites);
         kinds.chain(losses).map(StepKind::effect).collect()
     }
 
     /// Returns the state of nodes, programs and faults after the first `count` random steps.
-    pub(super) fn state_after(&self, count: usize) -> State {
+    pub(super) fn state_after(&self, count: usize) -> PredictedState {
         let mut state = self.base.state();
-        let operations = self.steps[..count]
-            .iter()
-            .filter_map(|step| step.operation.as_ref());
-        operations.for_each(|operation| state.carry_out(operation));
+        operations_of(&self.steps[..count]).for_each(|operation| state.carry_out(operation));
         state
     }
 
@@ -163,7 +162,7 @@ impl History {
 
     /// Removes the steps that the state of the nodes makes impossible. A step that must not overlap
     /// the previous change is retimed to wait until the cluster is idle.
-    pub(super) fn possible(mut self) -> Self {
+    pub(super) fn made_valid(mut self) -> Self {
         let mut state = self.base.state();
         // Track the time since a node began a clean shutdown. Assume that the base scenario's last
         // step began a shutdown.
@@ -204,7 +203,8 @@ impl History {
                 || is_device
                 || follows_device
             {
-                (step.when, stopping) = (When::Idle, None);
+                step.when = When::Idle;
+                stopping = None;
             }
             if matches!(operation, Operation::Leave(_)) {
                 stopping = Some(Duration::ZERO);
@@ -218,8 +218,8 @@ impl History {
     /// Returns the history as the text of a scenario file for `quorate run`.
     #[must_use]
     pub fn to_toml(&self) -> String {
-        let operations = self.steps.iter().filter_map(|step| step.operation.as_ref());
-        let used: BTreeSet<_> = operations
+        // Define each fault that the random steps switch on or off.
+        let used: BTreeSet<_> = operations_of(&self.steps)
             .filter_map(switch)
             .map(|(name, _)| name)
             .collect();
@@ -238,7 +238,7 @@ impl History {
             }
             let is_up = |node| state.nodes.get(node) == Some(&DaemonState::Up);
             let checks = check.is_some_and(|check| check.always && is_up(&check.node));
-            if let Some(command) = command.as_ref().filter(|_| checks) {
+            if let (Some(command), true) = (&command, checks) {
                 text += &format!("check = {command}\n");
             }
             steps.push(text);
@@ -247,7 +247,7 @@ impl History {
         self.scenario_with(&tables.join("\n"), &steps.join("\n"))
     }
 
-    /// Returns the scenario as TOML, with the settings of `history` and the given fault and step
+    /// Returns the base scenario as TOML, with this history's settings and the given fault and step
     /// tables added. The scenario's own `stalls` and `slow_children` keys take precedence.
     fn scenario_with(&self, faults: &str, steps: &str) -> String {
         let mut base = (*self.base).clone();
@@ -268,9 +268,10 @@ impl History {
             base.table.entry("slow_children").or_insert(true.into());
         }
         let reloads = |step: &Step| matches!(step.operation, Some(Operation::Reload(_)));
-        if let (Some((_, text)), true) = (&self.base.larger, self.steps.iter().any(reloads)) {
+        if let (Some((_, text)), true) = (&self.base.added_node, self.steps.iter().any(reloads)) {
             base.value("files", ADDED_NODE, text.as_str().into());
         }
+        // Take `[expect]` out, so that it can be written after the steps.
         let expect = base.table.remove("expect");
         // Format the steps here, because the TOML serializer would turn each inline table of a step
         // into a separate section.
@@ -291,19 +292,20 @@ impl History {
             }
         }
         if let Some(expect) = expect {
-            let mut last = toml::Table::new();
-            last.insert("expect".to_owned(), expect);
+            let last = table_of([("expect", expect)]);
             text += "\n";
             text += &toml::to_string(&last).unwrap_or_default();
         }
         text
     }
 
+    /// Returns the repair steps that follow the random steps, as described at [`History`].
     fn ending(&self) -> Vec<Step> {
         if self.base.is_complete {
             return Vec::new();
         }
-        let (scenario, check) = (self.base.scenario(), self.base.check.as_ref());
+        let scenario = self.base.scenario();
+        let check = self.base.check.as_ref();
         if scenario.properties.follow_repairs() && check.is_none() {
             // No repair steps are needed: the run repairs the cluster itself when the scenario has
             // a `progress` or `eventually` property.
@@ -322,4 +324,8 @@ impl History {
             .map(|repair| Step::new(0, When::Idle, Some(repair)))
             .collect()
     }
+}
+
+fn operations_of(steps: &[Step]) -> impl Iterator<Item = &Operation> {
+    steps.iter().filter_map(|step| step.operation.as_ref())
 }

@@ -1,13 +1,16 @@
 //! Defines the kinds of random steps that the user can select with `--operations`.
 
-use std::fmt;
-
 use quorate_scenario::{DeviceAction, Operation, Scenario, Signal};
+use strum::{Display, EnumString, IntoStaticStr, VariantArray};
 
 use super::faults;
 
 /// A kind of step that a search can generate. Most kinds cover both a failure and its repair.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+///
+/// A kind's name in `--operations` is its variant in snake case, such as `power_off`. The order of
+/// the variants decides which steps a seed generates, and how lists of kinds are printed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Display, EnumString, IntoStaticStr, VariantArray)]
+#[strum(serialize_all = "snake_case")]
 pub enum StepKind {
     /// Starts corosync on nodes where it is down.
     Up,
@@ -25,12 +28,6 @@ pub enum StepKind {
     Cut,
     /// Powers nodes off or on.
     PowerOff,
-    /// Powers nodes off or on, and makes every power cut lose the writes that were not synced.
-    LoseWrites,
-    /// Makes a node's disk fail with ENOSPC or EIO for some time.
-    DiskError,
-    /// Makes a node's wall clock jump forwards or backwards.
-    ClockStep,
     /// Sends SIGKILL to a program, or starts the program again.
     Sigkill,
     /// Sends SIGTERM to a program, or starts the program again.
@@ -47,44 +44,28 @@ pub enum StepKind {
     SetVotes,
     /// Changes the cluster's expected votes, from which corosync computes the quorum.
     SetExpected,
+    /// Starts or stops imitating a busy corosync, which answers late or with CS_ERR_TRY_AGAIN.
+    Fault,
+    /// Powers nodes off or on, and makes every power cut lose the writes that were not synced.
+    LoseWrites,
+    /// Makes a node's disk fail with ENOSPC or EIO for some time.
+    DiskError,
+    /// Makes a node's wall clock jump forwards or backwards.
+    ClockStep,
     /// Adds a node to corosync.conf, reloads the file, and starts the node.
     Reload,
     /// Makes corosync-qnetd or a node's quorum device fail or recover.
     Qdevice,
-    /// Starts or stops imitating a busy corosync, which answers late or with CS_ERR_TRY_AGAIN.
-    Fault,
 }
 
 impl StepKind {
-    pub const ALL: [Self; 22] = [
-        Self::Up,
-        Self::Kill,
-        Self::Leave,
-        Self::Restart,
-        Self::Pause,
-        Self::Partition,
-        Self::Cut,
-        Self::PowerOff,
-        Self::Sigkill,
-        Self::Sigterm,
-        Self::Sigstop,
-        Self::FlowControl,
-        Self::LateReader,
-        Self::RingSeq,
-        Self::SetVotes,
-        Self::SetExpected,
-        Self::Fault,
-        Self::LoseWrites,
-        Self::DiskError,
-        Self::ClockStep,
-        Self::Reload,
-        Self::Qdevice,
-    ];
+    /// Every kind of step, in the order of declaration.
+    pub const ALL: [Self; Self::VARIANTS.len()] = *Self::VARIANTS.first_chunk().unwrap();
 
     /// Parses the name of a step kind, as written in `--operations`.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|kind| kind.to_string() == name)
+        name.parse().ok()
     }
 
     /// Returns the kind of failure that `operation` causes, or `None` for an operation that is no
@@ -133,7 +114,7 @@ impl StepKind {
             | Self::Sigterm => "lost_member",
             Self::Sigstop | Self::LateReader => "late_member",
             Self::SetVotes | Self::SetExpected => "votes",
-            _ => self.name_and_weight().0,
+            _ => self.into(),
         }
     }
 
@@ -181,7 +162,7 @@ impl StepKind {
 
     /// Returns whether this kind of step is a mild fault, which does little harm alone but makes
     /// the next failure harder to handle.
-    pub(super) fn is_handicap(self) -> bool {
+    pub(super) fn is_mild_fault(self) -> bool {
         matches!(
             self,
             Self::FlowControl | Self::LateReader | Self::RingSeq | Self::Fault
@@ -211,6 +192,7 @@ impl StepKind {
         }
     }
 
+    /// Returns whether this kind of step affects a node's disk or wall clock.
     pub(super) fn concerns_machine(self) -> bool {
         matches!(self, Self::LoseWrites | Self::DiskError | Self::ClockStep)
     }
@@ -224,7 +206,7 @@ impl StepKind {
     /// Returns whether this kind of step works only in a simulated cluster, not with real corosync.
     #[must_use]
     pub fn is_simulated_only(self) -> bool {
-        self.is_handicap() || self.concerns_machine()
+        self.is_mild_fault() || self.concerns_machine()
     }
 
     /// Returns whether a search of `scenario` uses this kind of step when `--operations` is absent.
@@ -243,41 +225,15 @@ impl StepKind {
         }
     }
 
-    /// Returns the step kind's name in `--operations`, and its relative frequency in random draws.
-    const fn name_and_weight(self) -> (&'static str, u64) {
-        match self {
-            Self::Up => ("up", 5),
-            Self::Kill => ("kill", 3),
-            Self::Leave => ("leave", 1),
-            Self::Restart => ("restart", 2),
-            Self::Pause => ("pause", 2),
-            Self::Partition => ("partition", 4),
-            Self::Cut => ("cut", 2),
-            Self::PowerOff => ("power_off", 4),
-            Self::LoseWrites => ("lose_writes", 4),
-            Self::DiskError => ("disk_error", 3),
-            Self::ClockStep => ("clock_step", 3),
-            Self::Sigkill => ("sigkill", 3),
-            Self::Sigterm => ("sigterm", 1),
-            Self::Sigstop => ("sigstop", 2),
-            Self::FlowControl => ("flow_control", 2),
-            Self::LateReader => ("late_reader", 2),
-            Self::RingSeq => ("ring_seq", 2),
-            Self::SetVotes => ("set_votes", 1),
-            Self::SetExpected => ("set_expected", 1),
-            Self::Reload => ("reload", 1),
-            Self::Qdevice => ("qdevice", 3),
-            Self::Fault => ("fault", 2),
-        }
-    }
-
+    /// Returns the relative frequency of this kind of step in random draws.
     pub(super) const fn weight(self) -> u64 {
-        self.name_and_weight().1
-    }
-}
-
-impl fmt::Display for StepKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name_and_weight().0)
+        match self {
+            Self::Up => 5,
+            Self::Partition | Self::PowerOff | Self::LoseWrites => 4,
+            Self::Kill | Self::Sigkill | Self::DiskError | Self::ClockStep | Self::Qdevice => 3,
+            Self::Restart | Self::Pause | Self::Cut | Self::Sigstop => 2,
+            Self::FlowControl | Self::LateReader | Self::RingSeq | Self::Fault => 2,
+            Self::Leave | Self::Sigterm | Self::SetVotes | Self::SetExpected | Self::Reload => 1,
+        }
     }
 }

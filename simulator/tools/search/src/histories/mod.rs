@@ -10,6 +10,17 @@
 //! (swarm testing; Groce and others, 2012). With all kinds mixed, one failure often repairs the
 //! damage of another before the damage shows.
 //!
+//! | module | job |
+//! |---|---|
+//! | `base`, `history`, `stored` | parse the user's scenario, and write and load histories |
+//! | `generator`, `generate`, `episodes` | build a history from a seed |
+//! | `kind`, `random_steps`, `administration`, `faults` | draw what a step does |
+//! | `timing` | draws when a step runs |
+//! | `state`, `votes` | predict which steps are possible |
+//! | `explorer`, `derive` | choose the next history, or derive it from a run that has passed |
+//! | `shrink`, `simplify` | propose shorter and simpler histories |
+//! | `variants` | changes the seed and timing of a stored history |
+//!
 //! ```
 //! use quorate_search::histories::{BaseScenario, Generator, StepKind, shrink};
 //!

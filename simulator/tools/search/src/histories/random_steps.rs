@@ -17,9 +17,9 @@ use super::administration;
 use super::faults;
 use super::generator::Generator;
 use super::kind::StepKind;
-use super::state::{State, programs_on, start_programs, thaw};
+use super::state::{PredictedState, programs_on, resume_programs, start_programs};
 
-/// A number of draws that is large enough to select every kind of failure.
+/// A size for a history's subset of step kinds that is large enough to include every failure.
 const ALL_FAILURES: usize = 16;
 
 /// The sizes of jumps of a node's wall clock, in milliseconds: values below and above common
@@ -62,7 +62,7 @@ const KILL_PEERS_ONE_IN: u64 = 2;
 
 /// The chance, as 1 in N, that a history's subset of step kinds includes a given mild fault, such
 /// as flow control.
-const HANDICAP_ONE_IN: u64 = 3;
+const MILD_FAULT_ONE_IN: u64 = 3;
 
 /// The chance that a node's corosync is paused before the node's clock jumps back.
 const PAUSE_BEFORE_CLOCK_STEP_PERCENT: usize = 60;
@@ -80,7 +80,7 @@ const HIT_LAGGING_NODE_ONE_IN: u64 = 2;
 
 /// The chance, as 1 in N, that a mild fault, such as flow control, is accepted right after another
 /// mild fault.
-const REPEATED_HANDICAP_ONE_IN: u64 = 4;
+const REPEATED_MILD_FAULT_ONE_IN: u64 = 4;
 
 /// The chance, as 1 in N, that a step that could repair a failure causes another failure instead.
 const FURTHER_FAILURE_ONE_IN: u64 = 3;
@@ -102,17 +102,20 @@ const THREE_GROUPS_ONE_IN: u64 = 4;
 /// The chance, as 1 in N, that all nodes refuse requests while a node returns.
 const REFUSALS_ONE_IN: u64 = 6;
 
-/// How long those refusals last: for the merge and a few retries. Each further second costs the
-/// retries of every program, so longer refusals are left to the ordinary step of flow control.
+/// How long all nodes refuse requests while a node returns: enough for the node to rejoin, and for
+/// a few retries. Each further second costs the retries of every program, so longer refusals are
+/// left to the ordinary step of flow control.
 const REFUSALS_DURATION: Duration = Duration::from_secs(6);
 
+/// Draws the operations of one history, and remembers earlier draws that later draws depend on.
 pub(super) struct RandomSteps<'a> {
     pub(super) rng: Rng,
     /// All kinds of steps enabled for the search. A single history may use only a subset.
     all_kinds: &'a [StepKind],
     programs: &'a [Program],
     services: &'a [Service],
-    is_swarm: bool,
+    /// Whether the schedule is seeded. Only then do the draws favour certain nodes and sequences.
+    is_seeded: bool,
     /// Whether a network cut may separate a node from only some peers, which needs real daemons.
     cuts_partly: bool,
     /// Whether a network cut may drop packets in only one direction.
@@ -130,13 +133,14 @@ pub(super) struct RandomSteps<'a> {
 
 impl<'a> RandomSteps<'a> {
     pub(super) fn new(generator: &'a Generator, seed: u64) -> Self {
-        let (scenario, is_real) = (generator.scenario(), generator.is_for_real_daemons);
+        let scenario = generator.scenario();
+        let is_real = generator.is_for_real_daemons;
         Self {
             rng: Rng::new(seed),
             all_kinds: generator.kinds(),
             programs: &scenario.programs,
             services: &generator.services,
-            is_swarm: scenario.schedule.is_seeded(),
+            is_seeded: scenario.schedule.is_seeded(),
             cuts_partly: is_real,
             cuts_one_way: is_real || scenario.config.transport() == Transport::Knet,
             target: None,
@@ -153,7 +157,7 @@ impl<'a> RandomSteps<'a> {
         &mut self,
         kinds: &[StepKind],
         previous: Option<StepKind>,
-        state: &State,
+        state: &PredictedState,
     ) -> Option<(Option<StepKind>, Operation)> {
         if let Some(operation) = self.planned.pop_front() {
             return Some((None, state.possible(&operation)?));
@@ -185,7 +189,7 @@ impl<'a> RandomSteps<'a> {
     pub(super) fn next_failure(
         &mut self,
         previous: Option<StepKind>,
-        state: &State,
+        state: &PredictedState,
     ) -> Option<(Option<StepKind>, Operation)> {
         let mut kinds = self.all_kinds.to_vec();
         // Raising the ring number is chosen first whenever it is on offer, so offer it rarely, or
@@ -210,13 +214,10 @@ impl<'a> RandomSteps<'a> {
         &mut self,
         kind: Option<StepKind>,
         node: NodeId,
-        state: &State,
+        state: &PredictedState,
     ) -> Option<(StepKind, Operation)> {
-        let kinds = Vec::from_iter(
-            self.all_kinds
-                .iter()
-                .map(|kind| (*kind, kind.aimed_weight())),
-        );
+        let with_weight = |kind: &StepKind| (*kind, kind.aimed_weight());
+        let kinds = Vec::from_iter(self.all_kinds.iter().map(with_weight));
         let kind = kind
             .filter(|kind| kind.aimed_weight() > 0.0)
             .or_else(|| weighted(&mut self.rng, &kinds))?;
@@ -231,7 +232,7 @@ impl<'a> RandomSteps<'a> {
     pub(super) fn loss_of_peers(
         &mut self,
         node: NodeId,
-        state: &State,
+        state: &PredictedState,
     ) -> Option<(StepKind, Operation)> {
         let mut peers = state.nodes_in(DaemonState::Up);
         peers.retain(|other| *other != node);
@@ -247,7 +248,7 @@ impl<'a> RandomSteps<'a> {
 
     /// Sometimes draws an enabled way in which all running nodes refuse the programs' requests for
     /// a while.
-    pub(super) fn refusals(&mut self, state: &State) -> Option<(StepKind, Operation)> {
+    pub(super) fn refusals(&mut self, state: &PredictedState) -> Option<(StepKind, Operation)> {
         let mut kinds = vec![StepKind::FlowControl, StepKind::Fault];
         kinds.retain(|kind| self.all_kinds.contains(kind));
         if kinds.is_empty() || !self.rng.one_in(REFUSALS_ONE_IN) {
@@ -277,7 +278,7 @@ impl<'a> RandomSteps<'a> {
 
     /// Returns a network partition whose bare majority shares as few nodes as possible with the
     /// current majority, if partitions are enabled.
-    pub(super) fn other_majority(&mut self, state: &State) -> Option<Operation> {
+    pub(super) fn other_majority(&mut self, state: &PredictedState) -> Option<Operation> {
         let mut leaving = state.largest_group();
         while 2 * leaving.len() >= state.nodes.len() {
             leaving.remove(self.rng.below(leaving.len()));
@@ -287,11 +288,12 @@ impl<'a> RandomSteps<'a> {
             .then_some(state.separation(leaving)?)
     }
 
-    fn one<T: Copy>(&mut self, list: &[T]) -> Option<T> {
+    fn pick<T: Copy>(&mut self, list: &[T]) -> Option<T> {
         list.get(self.rng.below(list.len())).copied()
     }
 
-    fn kind(&mut self, kinds: &[StepKind]) -> Option<StepKind> {
+    /// Draws one of `kinds` with a probability proportional to [`StepKind::weight`].
+    fn weighted_kind(&mut self, kinds: &[StepKind]) -> Option<StepKind> {
         let total: u64 = kinds.iter().map(|kind| kind.weight()).sum();
         let mut left = self.rng.below(total);
         kinds.iter().copied().find(|kind| {
@@ -304,11 +306,11 @@ impl<'a> RandomSteps<'a> {
     /// Draws the subset of step kinds for one history (swarm testing): usually a few kinds of
     /// failures, sometimes all. Each mild fault, such as flow control, has a chance of 1 in 3.
     pub(super) fn swarm(&mut self, kinds: &[StepKind]) -> Vec<StepKind> {
-        let is_failure = |kind: &StepKind| *kind != StepKind::Up && !kind.is_handicap();
+        let is_failure = |kind: &StepKind| *kind != StepKind::Up && !kind.is_mild_fault();
         let (mut failures, mut chosen): (Vec<_>, Vec<_>) =
             kinds.iter().copied().partition(is_failure);
         chosen.retain(|kind| {
-            *kind == StepKind::Up || failures.is_empty() || self.rng.one_in(HANDICAP_ONE_IN)
+            *kind == StepKind::Up || failures.is_empty() || self.rng.one_in(MILD_FAULT_ONE_IN)
         });
         // Favour disk and clock faults: they are off by default, so the user has asked for them.
         let asked = kinds.iter().filter(|kind| kind.concerns_machine());
@@ -317,7 +319,7 @@ impl<'a> RandomSteps<'a> {
         failures.retain(|kind| !matches!(kind, StepKind::DiskError | StepKind::ClockStep));
         for _ in 0..self.rng.pick(&[1, 1, 2, 2, 2, 3, 4, ALL_FAILURES]) {
             failures.retain(|kind| !chosen.contains(kind));
-            chosen.extend(self.kind(&failures));
+            chosen.extend(self.weighted_kind(&failures));
         }
         chosen
     }
@@ -325,7 +327,7 @@ impl<'a> RandomSteps<'a> {
     /// Draws the kind of the next step. With a seeded schedule, the ring number is raised first, so
     /// that later rings pass 2^32, and mild faults such as flow control seldom follow each other.
     fn next_kind(&mut self, kinds: &[StepKind], previous: Option<StepKind>) -> Option<StepKind> {
-        if self.is_swarm && !self.has_raised_ring && kinds.contains(&StepKind::RingSeq) {
+        if self.is_seeded && !self.has_raised_ring && kinds.contains(&StepKind::RingSeq) {
             return Some(StepKind::RingSeq);
         }
         // A clock jump matters most at the start, and while a node has no contact with its peers.
@@ -335,7 +337,7 @@ impl<'a> RandomSteps<'a> {
                 StepKind::Pause | StepKind::Sigstop | StepKind::Partition
             )
         });
-        if self.is_swarm
+        if self.is_seeded
             && is_aimed
             && kinds.contains(&StepKind::ClockStep)
             && self.rng.one_in(CLOCK_STEP_ONE_IN)
@@ -351,14 +353,15 @@ impl<'a> RandomSteps<'a> {
             && self.rng.one_in(RESTART_AFTER_DISK_ERROR_ONE_IN)
         {
             self.keeps_target = true;
-            return self.one(&restarts);
+            return self.pick(&restarts);
         }
         // Often hit a lagging program's node again, so that the program loses its unread events.
         self.keeps_target = matches!(previous, Some(StepKind::Sigstop | StepKind::LateReader))
             && self.rng.one_in(HIT_LAGGING_NODE_ONE_IN);
-        let kind = self.kind(kinds)?;
-        let repeats = kind.is_handicap() && previous.is_some_and(StepKind::is_handicap);
-        (!(self.is_swarm && repeats) || self.rng.one_in(REPEATED_HANDICAP_ONE_IN)).then_some(kind)
+        let kind = self.weighted_kind(kinds)?;
+        let repeats = kind.is_mild_fault() && previous.is_some_and(StepKind::is_mild_fault);
+        (!(self.is_seeded && repeats) || self.rng.one_in(REPEATED_MILD_FAULT_ONE_IN))
+            .then_some(kind)
     }
 
     /// Draws the target of a step from `nodes`. With a seeded schedule the previous target is
@@ -366,70 +369,73 @@ impl<'a> RandomSteps<'a> {
     pub(super) fn node(&mut self, nodes: &[NodeId]) -> Option<NodeId> {
         let again = self
             .target
-            .filter(|node| self.is_swarm && nodes.contains(node));
+            .filter(|node| self.is_seeded && nodes.contains(node));
         let is_kept = std::mem::take(&mut self.keeps_target);
         let node = match again {
             Some(again) if is_kept || self.rng.chance(SAME_TARGET_PERCENT) => again,
             // Programs commonly give a special role to the node with the lowest id.
-            _ if self.is_swarm && self.rng.chance(LOWEST_NODE_PERCENT) => *nodes.first()?,
-            _ => self.one(nodes)?,
+            _ if self.is_seeded && self.rng.chance(LOWEST_NODE_PERCENT) => *nodes.first()?,
+            _ => self.pick(nodes)?,
         };
         self.target = Some(node);
         Some(node)
     }
 
     /// Draws the targets of a step from `nodes`: usually one node, sometimes several or all.
-    fn some(&mut self, nodes: &[NodeId]) -> Option<Vec<NodeId>> {
+    fn targets(&mut self, nodes: &[NodeId]) -> Option<Vec<NodeId>> {
         let first = self.node(nodes)?;
         let percent = match self.rng.below(8_usize) {
             _ if self.is_aimed => 0,
-            0 if self.is_swarm => 100,
+            0 if self.is_seeded => 100,
             0 | 1 => EXTRA_TARGET_PERCENT,
             _ => 0,
         };
-        let chosen = nodes.iter().copied();
-        Some(
-            chosen
-                .filter(|node| *node == first || self.rng.chance(percent))
-                .collect(),
-        )
+        let mut chosen = nodes.to_vec();
+        chosen.retain(|node| *node == first || self.rng.chance(percent));
+        Some(chosen)
     }
 
     /// Decides at random whether the next step repairs `failed` nodes or causes another failure.
-    fn undoes(&mut self, failed: &[NodeId]) -> bool {
+    fn repairs(&mut self, failed: &[NodeId]) -> bool {
         !failed.is_empty() && !self.is_aimed && !self.rng.one_in(FURTHER_FAILURE_ONE_IN)
     }
 
+    /// Draws how long a temporary fault lasts. A fault that is aimed at a preselected node gets one
+    /// of the two longest durations.
     fn duration(&mut self) -> Duration {
         let first = if self.is_aimed { 2 } else { 0 };
         Duration::from_millis(self.rng.pick(&DURATIONS[first..]))
     }
 
-    fn operation(&mut self, kind: StepKind, state: &State) -> Option<Operation> {
+    /// Draws a failure or repair of the given kind, or returns `None` if the draw has no suitable
+    /// target. The caller must still ask `state` whether the operation is possible.
+    fn operation(&mut self, kind: StepKind, state: &PredictedState) -> Option<Operation> {
         let up = state.nodes_in(DaemonState::Up);
         let paused = state.nodes_in(DaemonState::Paused);
         let [off, frozen, ended] = [&state.powered_off, &state.frozen, &state.ended]
             .map(|nodes| Vec::from_iter(nodes.iter().copied()));
         Some(match kind {
-            StepKind::Up => Operation::Up(self.some(&state.nodes_in(DaemonState::Down))?),
-            StepKind::Kill => Operation::Kill(self.some(&up)?),
+            StepKind::Up => Operation::Up(self.targets(&state.nodes_in(DaemonState::Down))?),
+            StepKind::Kill => Operation::Kill(self.targets(&up)?),
             StepKind::Leave => Operation::Leave(vec![self.node(&up)?]),
             StepKind::Restart => Operation::Restart(vec![self.node(&up)?]),
-            StepKind::Pause if self.undoes(&paused) => Operation::Resume(vec![self.node(&paused)?]),
+            StepKind::Pause if self.repairs(&paused) => {
+                Operation::Resume(vec![self.node(&paused)?])
+            }
             StepKind::Pause => Operation::Pause(vec![self.node(&up)?]),
             StepKind::Partition if self.is_aimed => {
                 state.separation(vec![self.node(&state.all())?])?
             }
             StepKind::Partition | StepKind::Cut
-                if state.is_partitioned() && self.undoes(&state.all()) =>
+                if state.is_partitioned() && self.repairs(&state.all()) =>
             {
                 Operation::Heal
             }
             StepKind::Partition => self.partition(&state.all())?,
             StepKind::Cut => self.cut(state.all())?,
             _ if kind.requires_programs() && self.programs.is_empty() => return None,
-            StepKind::PowerOff | StepKind::LoseWrites if self.undoes(&off) => {
-                Operation::PowerOn(self.some(&off)?)
+            StepKind::PowerOff | StepKind::LoseWrites if self.repairs(&off) => {
+                Operation::PowerOn(self.targets(&off)?)
             }
             // Sometimes cut the power of all nodes, because a replicated service recovers data that
             // only a few nodes have lost.
@@ -443,7 +449,7 @@ impl<'a> RandomSteps<'a> {
                 Operation::PowerOff(state.powered())
             }
             StepKind::PowerOff | StepKind::LoseWrites => {
-                Operation::PowerOff(self.some(&state.powered())?)
+                Operation::PowerOff(self.targets(&state.powered())?)
             }
             StepKind::DiskError => Operation::DiskError(DiskError {
                 node: self.node(&state.powered())?,
@@ -458,11 +464,11 @@ impl<'a> RandomSteps<'a> {
             }),
             StepKind::Sigkill => self.end_or_start(Signal::Kill, state, &ended)?,
             StepKind::Sigterm => self.end_or_start(Signal::Term, state, &ended)?,
-            StepKind::Sigstop if self.undoes(&frozen) => thaw(self.node(&frozen)?),
+            StepKind::Sigstop if self.repairs(&frozen) => resume_programs(self.node(&frozen)?),
             StepKind::Sigstop => self.signal(Signal::Stop, state)?,
             StepKind::FlowControl if !self.meets_flow_control() => return None,
             StepKind::FlowControl => Operation::FlowControl(FlowControl {
-                node: self.some(&up)?,
+                node: self.targets(&up)?,
                 time: self.duration(),
             }),
             StepKind::LateReader => {
@@ -476,7 +482,7 @@ impl<'a> RandomSteps<'a> {
                         Operation::FaultOff(name.clone())
                     }
                     _ => Operation::FaultOn(faults::late_reader(
-                        self.one(self.services)?,
+                        self.pick(self.services)?,
                         self.node(&up)?,
                     )),
                 }
@@ -484,7 +490,7 @@ impl<'a> RandomSteps<'a> {
             StepKind::RingSeq if std::mem::replace(&mut self.has_raised_ring, true) => return None,
             // Each new membership raises the ring number by 4, so 2^32 is 1 to 4 memberships away.
             StepKind::RingSeq => Operation::RingSeq(RingSeq {
-                node: self.one(&up)?,
+                node: self.pick(&up)?,
                 seq: (1 << 32) - 4 * (1 + self.rng.below(4_u64)),
             }),
             StepKind::SetVotes | StepKind::SetExpected | StepKind::Reload => {
@@ -501,36 +507,33 @@ impl<'a> RandomSteps<'a> {
     }
 
     /// Draws a failure or a recovery of corosync-qnetd or of a node's quorum device.
-    fn device(&mut self, state: &State) -> Option<Operation> {
+    fn device(&mut self, state: &PredictedState) -> Option<Operation> {
+        let up = state.nodes_in(DaemonState::Up);
         let hung = Vec::from_iter(state.damage.hung_devices.iter().copied());
         let (node, action) = match self.rng.below(5_u32) {
-            _ if state.damage.is_qnetd_down && self.undoes(&state.all()) => {
+            _ if state.damage.is_qnetd_down && self.repairs(&state.all()) => {
                 return Some(Operation::QnetdUp);
             }
-            _ if self.undoes(&hung) => (self.node(&hung)?, DeviceAction::Hang(false)),
+            _ if self.repairs(&hung) => (self.node(&hung)?, DeviceAction::Hang(false)),
             0 | 1 => return Some(Operation::QnetdDown),
-            2 => (
-                self.node(&state.nodes_in(DaemonState::Up))?,
-                DeviceAction::Stop,
-            ),
-            _ => (
-                self.node(&state.nodes_in(DaemonState::Up))?,
-                DeviceAction::Hang(true),
-            ),
+            2 => (self.node(&up)?, DeviceAction::Stop),
+            _ => (self.node(&up)?, DeviceAction::Hang(true)),
         };
         Some(Operation::Qdevice(Device { node, action }))
     }
 
+    /// Draws a network cut between one of the given nodes and the remaining nodes, or one of them.
     fn cut(&mut self, mut others: Vec<NodeId>) -> Option<Operation> {
         let node = self.node(&others)?;
         others.retain(|other| *other != node);
-        let one = self.one(&others)?;
+        let one = self.pick(&others)?;
         if self.cuts_partly && self.rng.chance(PARTIAL_CUT_PERCENT) {
             others = vec![one];
         }
-        let (from, to) = match self.rng.chance(OUTGOING_CUT_PERCENT) {
-            true => (vec![node], others),
-            false => (others, vec![node]),
+        let (from, to) = if self.rng.chance(OUTGOING_CUT_PERCENT) {
+            (vec![node], others)
+        } else {
+            (others, vec![node])
         };
         let both_ways = !self.cuts_one_way || self.rng.one_in(TWO_WAY_CUT_ONE_IN);
         Some(Operation::Cut(Cut {
@@ -545,7 +548,7 @@ impl<'a> RandomSteps<'a> {
     fn end_or_start(
         &mut self,
         signal: Signal,
-        state: &State,
+        state: &PredictedState,
         ended: &[NodeId],
     ) -> Option<Operation> {
         let stays_ended = |node: &NodeId| {
@@ -559,11 +562,13 @@ impl<'a> RandomSteps<'a> {
         self.signal(signal, state)
     }
 
-    fn signal(&mut self, signal: Signal, state: &State) -> Option<Operation> {
+    /// Draws a node and one of its programs that is no client, and returns the operation that sends
+    /// `signal` to that program.
+    fn signal(&mut self, signal: Signal, state: &PredictedState) -> Option<Operation> {
         let node = self.node(&state.powered())?;
         let programs = programs_on(self.programs, node);
         let servers = programs.filter(|program| !program.is_client);
-        let name = self.one(&Vec::from_iter(servers.map(|program| &program.name)))?;
+        let name = self.pick(&Vec::from_iter(servers.map(|program| &program.name)))?;
         let program = (programs_on(self.programs, node).count() > 1).then(|| name.clone());
         Some(Operation::Signal(Signalling {
             node,
@@ -572,6 +577,8 @@ impl<'a> RandomSteps<'a> {
         }))
     }
 
+    /// Distributes the nodes over two or three random groups. Returns `None` if all nodes land in
+    /// one group.
     fn partition(&mut self, all: &[NodeId]) -> Option<Operation> {
         let count = 2 + usize::from(self.rng.one_in(THREE_GROUPS_ONE_IN));
         let mut groups = vec![Vec::new(); count];

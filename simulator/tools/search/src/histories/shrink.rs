@@ -35,12 +35,10 @@ pub fn shrink(history: &History, steps_run: usize, first_failing: FirstFailing<'
         first_failing,
     };
     let until_failure = history.up_to(steps_run);
-    search.choose(
-        last_steps(&until_failure)
-            .into_iter()
-            .chain([until_failure])
-            .enumerate(),
-    );
+    let mut excerpts = last_steps(&until_failure);
+    excerpts.push(until_failure);
+    search.choose(excerpts.into_iter().enumerate());
+    // Remove steps first, and again after other changes, which can make further steps needless.
     loop {
         search.sweep(without_several);
         search.sweep(without_one);
@@ -68,6 +66,7 @@ pub fn shrink_losses(history: &History, lost: &BTreeSet<String>, first_failing: 
     if !history.loses_writes() || first_failing(&[losing(&files)]).is_none() {
         return;
     }
+    // Try to leave out `count` files at a time, and halve that number when no attempt fails.
     let mut count = files.len();
     while count > 0 {
         let without =
@@ -91,20 +90,19 @@ pub fn without_triggers(history: &History, waits: &[Duration]) -> Option<History
         return None;
     }
     Some(changed(history, |timed| {
-        for (step, wait) in timed
-            .steps
-            .iter_mut()
-            .zip(waits)
-            .filter(|(step, _)| is_trigger(step))
-        {
+        let steps = timed.steps.iter_mut().zip(waits);
+        for (step, wait) in steps.filter(|(step, _)| is_trigger(step)) {
             let rounded = (wait.as_micros() as u64).next_multiple_of(COARSE_TIME);
             step.when = When::After(Duration::from_micros(rounded));
         }
     }))
 }
 
+/// The progress of [`shrink`] on one history.
 struct Shrinking<'a> {
+    /// The simplest history that has failed so far.
     best: History,
+    /// The TOML texts of the histories that have been tried.
     tried: BTreeSet<String>,
     first_failing: FirstFailing<'a>,
 }
@@ -142,6 +140,7 @@ impl Shrinking<'_> {
             }
         }
         let index = (self.first_failing)(&new)?;
+        // The candidates after the first failing one have no result, and may be proposed again.
         for untried in &new[index + 1..] {
             self.tried.remove(&untried.to_toml());
         }
@@ -150,10 +149,12 @@ impl Shrinking<'_> {
     }
 }
 
+/// Returns a copy of `history` with `change` applied, and without the steps that have become
+/// impossible.
 fn changed(history: &History, change: impl FnOnce(&mut History)) -> History {
     let mut history = history.clone();
     change(&mut history);
-    history.possible()
+    history.made_valid()
 }
 
 /// Returns histories that keep only the last few random steps. The last steps are the most likely
@@ -178,6 +179,7 @@ fn without_several(history: &History, at: usize) -> Vec<History> {
     })]
 }
 
+/// Proposes removing step `at`.
 fn without_one(history: &History, at: usize) -> Vec<History> {
     Vec::from_iter((at < history.len()).then(|| changed(history, |it| drop(it.steps.remove(at)))))
 }
@@ -188,19 +190,14 @@ fn with_other_seed(history: &History, at: usize) -> Vec<History> {
     if !history.is_seeded() || history.len() <= FEW_STEPS {
         return Vec::new();
     }
-    (1..=OTHER_SEEDS)
-        .flat_map(|seed| {
-            without_one(
-                &History {
-                    seed,
-                    ..history.clone()
-                },
-                at,
-            )
-        })
-        .collect()
+    let with_seed = |seed| History {
+        seed,
+        ..history.clone()
+    };
+    Vec::from_iter((1..=OTHER_SEEDS).flat_map(|seed| without_one(&with_seed(seed), at)))
 }
 
+/// Proposes replacing step `at` and the next step by a single step.
 fn merging(history: &History, at: usize) -> Vec<History> {
     let Some([first, second]) = history.steps.get(at..=at + 1) else {
         return Vec::new();
@@ -209,6 +206,8 @@ fn merging(history: &History, at: usize) -> Vec<History> {
     merged(first, second).into_iter().map(replace).collect()
 }
 
+/// Proposes simpler settings for the whole history: no delayed threads or child processes, no lost
+/// writes, or seed 0.
 fn with_simpler_key(history: &History, _: usize) -> Vec<History> {
     vec![
         changed(history, |it| {
@@ -222,6 +221,7 @@ fn with_simpler_key(history: &History, _: usize) -> Vec<History> {
     ]
 }
 
+/// Proposes a simpler timing or operation for step `at`.
 fn with_simpler_step(history: &History, at: usize) -> Vec<History> {
     let steps = history
         .steps

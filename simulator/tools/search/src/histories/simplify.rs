@@ -59,6 +59,8 @@ pub(super) fn merged(first: &Step, second: &Step) -> Vec<Step> {
         .collect()
 }
 
+/// Returns simpler timings for a step: waiting for an idle cluster, a short fixed delay, or an
+/// earlier call or event.
 fn simpler_times(when: &When) -> Vec<When> {
     let waits = [1, 100, 1000].map(Duration::from_millis);
     let earlier = |nth: u64| {
@@ -107,6 +109,8 @@ fn simpler_times(when: &When) -> Vec<When> {
     all
 }
 
+/// Returns simpler replacements for an operation, such as one with fewer nodes. With `may_kill`, a
+/// clean stop, pause or restart of corosync may become `kill`.
 fn simpler_operations(operation: &Operation, may_kill: bool) -> Vec<Operation> {
     let mut all = Vec::new();
     match operation {
@@ -153,6 +157,7 @@ fn simpler_operations(operation: &Operation, may_kill: bool) -> Vec<Operation> {
         }
         _ => {}
     }
+    // If the operation lists several nodes, leave out each node in turn.
     let count = operation.clone().nodes_mut().map_or(0, |nodes| nodes.len());
     for left_out in (0..count).filter(|_| count > 1) {
         let mut fewer = operation.clone();

@@ -14,8 +14,10 @@ use super::faults::as_late_reader;
 use super::kind::StepKind;
 use super::votes::SafeVotes;
 
+/// The state in which a series of steps should leave the nodes, programs and faults of a cluster.
+/// The state is computed from the steps' operations alone, without running anything.
 #[derive(Clone, Debug, Default)]
-pub(super) struct State {
+pub(super) struct PredictedState {
     pub(super) nodes: BTreeMap<NodeId, DaemonState>,
     pub(super) powered_off: BTreeSet<NodeId>,
     /// The nodes on which a program may be stopped by SIGSTOP.
@@ -24,6 +26,7 @@ pub(super) struct State {
     pub(super) ended: BTreeSet<NodeId>,
     /// The nodes on which a program was sent SIGTERM, after which there is no automatic restart.
     pub(super) terminated: BTreeSet<NodeId>,
+    /// The network failures and injected faults that no step has repaired yet.
     pub(super) damage: Damage,
     /// The nodes whose quorum device was killed. A device restarts with its node's corosync.
     killed_devices: BTreeSet<NodeId>,
@@ -44,7 +47,7 @@ pub(super) struct State {
     pub(super) votes: Option<SafeVotes>,
 }
 
-impl State {
+impl PredictedState {
     /// Returns the state of the cluster after all steps written in `scenario`.
     pub(super) fn new(scenario: &Scenario) -> Self {
         let initially = if scenario.start {
@@ -85,13 +88,14 @@ impl State {
         state
     }
 
-    /// Follows the last reload in the user's steps. Generated steps leave a removed node alone, because its
-    /// corosync could not start again.
+    /// Applies `config`, which the last reload in the user's steps has loaded. Generated steps
+    /// leave a removed node alone, because that node's corosync could not start again.
     fn follow_config(&mut self, config: &ClusterConfig) {
         self.has_removed_node = self.nodes.keys().any(|node| config.node(*node).is_none());
         self.nodes.retain(|node, _| config.node(*node).is_some());
         if config.device().is_none() {
-            (self.has_qnetd, self.damage.is_qnetd_down) = (false, false);
+            self.has_qnetd = false;
+            self.damage.is_qnetd_down = false;
         }
     }
 
@@ -143,7 +147,7 @@ impl State {
             let has_program = |node: &NodeId| programs_on(programs, *node).next().is_some();
             repairs.extend(self.damage.network_repairs());
             repairs.extend([Operation::Up(self.all()), Operation::PowerOn(self.all())]);
-            repairs.extend(self.frozen.iter().copied().map(thaw));
+            repairs.extend(self.frozen.iter().copied().map(resume_programs));
             repairs.extend(
                 self.ended
                     .iter()
@@ -194,13 +198,13 @@ impl State {
             Operation::QnetdDown => self.has_qnetd && !self.damage.is_qnetd_down,
             Operation::QnetdUp => self.damage.is_qnetd_down,
             Operation::Qdevice(device) => {
-                let is_thaw = device.action == DeviceAction::Hang(false);
+                let is_resume = device.action == DeviceAction::Hang(false);
                 // A failed quorum device keeps its vote for a while. During a partition,
                 // corosync-qnetd may meanwhile give the vote to the other side.
                 self.has_qnetd
-                    && (is_thaw || self.permits_overlaps || !self.is_partitioned())
+                    && (is_resume || self.permits_overlaps || !self.is_partitioned())
                     && !self.killed_devices.contains(&device.node)
-                    && self.damage.hung_devices.contains(&device.node) == is_thaw
+                    && self.damage.hung_devices.contains(&device.node) == is_resume
             }
             _ => self
                 .votes
@@ -240,6 +244,7 @@ impl State {
         if !self.permits(operation) {
             return None;
         }
+        // Without programs, switching a node on only has to start its corosync.
         if let (Operation::PowerOn(nodes), false) = (operation, self.has_programs) {
             return self.possible(&Operation::Up(nodes.clone()));
         }
@@ -256,6 +261,8 @@ impl State {
             let state = self.nodes.get(node);
             state.is_some_and(|state| transition.from.contains(state)) && has_effect(node)
         };
+        // An operation with a list of nodes keeps the nodes that are ready. Any other operation
+        // needs all of its nodes.
         let mut operation = operation.clone();
         let possible = match operation.nodes_mut() {
             Some(nodes) => {
@@ -268,6 +275,7 @@ impl State {
         possible.then_some(operation)
     }
 
+    /// Updates the predicted state with the effects of `operation`.
     pub(super) fn carry_out(&mut self, operation: &Operation) {
         self.damage.follow(operation);
         let Transition { nodes, to, .. } = operation.transition();
@@ -336,12 +344,11 @@ pub(super) fn victims(operation: &Operation) -> Vec<NodeId> {
 }
 
 /// Returns the operation that sends SIGCONT to all programs of a node.
-pub(super) fn thaw(node: NodeId) -> Operation {
-    let (signal, program) = (Signal::Cont, None);
+pub(super) fn resume_programs(node: NodeId) -> Operation {
     Operation::Signal(Signalling {
         node,
-        signal,
-        program,
+        signal: Signal::Cont,
+        program: None,
     })
 }
 

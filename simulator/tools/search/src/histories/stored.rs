@@ -62,6 +62,7 @@ impl Generator {
             .get_mut("step")?
             .as_array_mut()?
             .truncate(stored.own_steps().unwrap_or(0));
+        // Remove the generated faults, because writing the history adds the faults that it needs.
         if let Some(Value::Array(mut all)) = table.remove("fault") {
             all.retain(|fault| {
                 let name = fault
@@ -95,10 +96,12 @@ impl Generator {
                 .collect(),
             ..History::of(Arc::new(base))
         };
-        Some(history.possible().with_settings(stored.settings().clone()))
+        let settings = stored.settings().clone();
+        Some(history.made_valid().with_settings(settings))
     }
 }
 
+/// Parses the TOML table of a saved history, which must include all files that it names.
 fn parse(table: &Table) -> anyhow::Result<BaseScenario> {
     let missing = |_: &str| Err("a find must contain its files".to_owned());
     BaseScenario::parse("the find", &table.to_string(), &missing).map_err(|error| match error {

@@ -21,6 +21,7 @@ const EVENTS: [ClusterEvent; 3] = [
     ClusterEvent::SyncPhase,
 ];
 
+/// The library function by which a program multicasts a message.
 const SEND: &str = "cpg_mcast_joined";
 
 /// The chance that the step after `flow_control` runs at once, while corosync still refuses
@@ -140,12 +141,8 @@ impl<'a> Timing<'a> {
         let aimed = if !rng.chance(AIM_AT_SEND_PERCENT) {
             None
         } else if rng.chance(NTH_SEND_PERCENT) {
-            self.at_call(
-                SEND,
-                rng.pick(&[1, 2, 2, 3, 3, 4, 4, 5, 6]),
-                vec![node],
-                since,
-            )
+            let nth = rng.pick(&[1, 2, 2, 3, 3, 4, 4, 5, 6]);
+            self.at_call(SEND, nth, vec![node], since)
         } else {
             self.before_first_message(kind, node, since)
         };
@@ -163,7 +160,7 @@ impl<'a> Timing<'a> {
     ) -> Option<When> {
         // A failure that leaves corosync running must come before the program's send call. At the
         // call, corosync already has the message and would still send it.
-        let spares_message = kind.is_handicap()
+        let spares_message = kind.is_mild_fault()
             || matches!(
                 kind,
                 StepKind::Sigkill | StepKind::Sigterm | StepKind::Sigstop
@@ -200,6 +197,8 @@ impl<'a> Timing<'a> {
         }))
     }
 
+    /// Draws a call or one of `events` for a step to wait for, on one of `nodes` or on any node.
+    /// A call is possible only if `events` is the general list [`EVENTS`].
     fn trigger(&self, rng: &mut Rng, nodes: &[NodeId], events: &[ClusterEvent]) -> When {
         let nodes = match nodes {
             [_, ..] if rng.chance(TRIGGER_ON_VICTIM_PERCENT) => vec![rng.pick(nodes)],

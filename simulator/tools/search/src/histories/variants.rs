@@ -66,6 +66,8 @@ impl History {
         // as two steps, and the first carries the timing.
         let mut steps = scenario.steps.clone();
         steps.dedup_by_key(|step| step.line);
+        // Move no step if the scenario expects certain events to be received, because another
+        // timing could change those events.
         let first_movable = if scenario.received.is_empty() {
             keys.iter()
                 .rposition(|step| is_timed(step))
@@ -105,6 +107,7 @@ fn is_timed(step: &Table) -> bool {
     has("at") || has("expect") || has("within") || (has("check") && has("after"))
 }
 
+/// Replaces the timing keys of a table `[[step]]` by the keys for `when`.
 fn set_time(step: &mut Table, when: &When) {
     step.retain(|key, _| !["after", "pace", "on_call", "on_event"].contains(&key));
     step.extend(toml::from_str::<Table>(&when.to_string()).unwrap_or_default());
@@ -134,6 +137,7 @@ fn during_stall(steps: &[Step], rng: &mut Rng) -> Option<When> {
     }))
 }
 
+/// Returns a random timing close to `when`: a shifted delay, or a neighbouring call or event.
 fn nearby(when: &When, rng: &mut Rng) -> When {
     let mut when = when.clone();
     match &mut when {
