@@ -7,7 +7,7 @@ use quorate_proto::ncs_report::{MARKED_MESSAGE_SIZE, PROBE_MESSAGE_SIZE};
 use quorate_scenario::log::LogEvent;
 use zerocopy::IntoBytes;
 
-use crate::{Client, Connection, SimDaemons, polling};
+use crate::{Client, Connection, SimDaemons, query_rate_limit};
 
 /// Whether libncssdk has opened a connection for itself.
 pub(crate) fn is_of_ncssdk(client: &ClientInfo) -> bool {
@@ -64,7 +64,7 @@ impl SimDaemons {
             is_probe: info.requested_size == PROBE_MESSAGE_SIZE,
             is_subscribed: false,
             expects_events: service != Service::Cpg,
-            answers_from: polling::first_answer(&self.cluster, node, service),
+            answers_from: query_rate_limit::first_answer(&self.cluster, node, service),
             requests: 0,
             events: 0,
         };

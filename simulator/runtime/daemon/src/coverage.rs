@@ -10,7 +10,7 @@ use quorate_scenario::fault::Function;
 use quorate_scenario::log::Epoch;
 use quorate_scenario::{Behaviour, Counts, Coverage};
 
-use crate::behaviours::Behaviours;
+use crate::coverage_feedback::Behaviours;
 use crate::{Connection, SimDaemons};
 
 const EPOCH: (&str, &str) = (NCSSDK, "epoch");

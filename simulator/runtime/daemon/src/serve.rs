@@ -9,7 +9,7 @@ use quorate_proto::ncs_report::PROBE_MESSAGE_SIZE;
 use quorate_scenario::fault::{Call, Function};
 use quorate_scenario::log::LogEvent;
 
-use crate::{DaemonError, SimDaemons, access, connections, fault_injection};
+use crate::{DaemonError, SimDaemons, access_control, connections, fault_injection};
 use quorate_cluster::Cluster;
 
 /// How long to wait for further connections of a process that exits.
@@ -193,7 +193,7 @@ impl SimDaemons {
                     self.has_become_ready = true;
                     Err(libc::EAGAIN)
                 }
-                Some(_) => access::check_access(&services.cmap.map, &client.credentials, owner),
+                Some(_) => access_control::check_access(&services.cmap.map, &client.credentials, owner),
                 None => Err(libc::EAGAIN),
             };
             if let (Err(errno), false) = (admission, connections::is_of_ncssdk(client)) {
