@@ -1,7 +1,9 @@
 //! Turns the [embedded] libraries into files that the dynamic linker can load.
 //!
-//! The files stay after the command has ended: a shell of `quorate env` that lost the preload library would reach the
-//! machine's corosync. Each user and each build has its own directory.
+//! The files stay after the command has ended, because a shell of `quorate env` that lost the
+//! preload library would reach the machine's real corosync. Each user and each build has its own
+//! directory. If no directory is usable, a library can still be provided as a file in memory, which
+//! lasts only as long as this process.
 
 use std::fs::{self, DirBuilder, File, Permissions};
 use std::io::{self, Read as _, Write as _};
@@ -17,17 +19,20 @@ use nix::unistd::{geteuid, gettid};
 use crate::embedded;
 use crate::error::LibraryError;
 
-/// The library with this SONAME, for at least as long as this process runs.
+/// Returns the path of a copy of the embedded library with this SONAME. The path is valid for at
+/// least as long as this process runs.
 pub(crate) fn file(soname: &str) -> Result<PathBuf, LibraryError> {
     lasting_file(soname).or_else(|why| {
         in_memory(soname).map_err(|error| LibraryError::NoMemory(why.into(), error.into()))
     })
 }
 
-/// The library with this SONAME, as a file that outlasts this process.
+/// Returns the path of a copy of the embedded library with this SONAME, in the first cache
+/// directory that is usable. The file outlasts this process.
 pub fn lasting_file(soname: &str) -> Result<PathBuf, LibraryError> {
     let variable = |name| std::env::var_os(name).map(PathBuf::from);
-    // Other users can read the first, which programs that change their user require.
+    // /var/tmp comes first because other users can read it, as a program that changes its user
+    // must.
     let bases = [
         Some("/var/tmp".into()),
         Some(std::env::temp_dir()),
@@ -48,15 +53,16 @@ pub fn lasting_file(soname: &str) -> Result<PathBuf, LibraryError> {
     })
 }
 
-/// Whether the dynamic linker takes a path in its lists as it is.
-pub(crate) fn is_plain(path: &Path) -> bool {
+/// Returns whether a path can stand in `LD_PRELOAD` or `LD_LIBRARY_PATH`: it must be absolute, and
+/// contain nothing that the dynamic linker takes for a separator or a variable.
+pub(crate) fn fits_linker_list(path: &Path) -> bool {
     let bytes = path.as_os_str().as_bytes();
     path.is_absolute() && !bytes.iter().any(|byte| b" :;$".contains(byte))
 }
 
 /// Fails if the dynamic linker cannot load a library at or below this path.
 pub(crate) fn check_loadable(path: &Path) -> io::Result<()> {
-    if !is_plain(path) {
+    if !fits_linker_list(path) {
         return Err(io::Error::other("the dynamic linker cannot read this path"));
     }
     if statvfs(path)?.flags().contains(FsFlags::ST_NOEXEC) {
@@ -65,7 +71,8 @@ pub(crate) fn check_loadable(path: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// The copy in a directory below `base` that only this user can change. Writes it if it is missing or damaged.
+/// Returns the path of a library's copy in a directory below `base` that only this user can change.
+/// Writes the copy if it is missing or damaged.
 fn cached(base: &Path, soname: &str) -> io::Result<PathBuf> {
     check_loadable(base)?;
     let bytes = embedded::library(soname)?;
@@ -75,6 +82,7 @@ fn cached(base: &Path, soname: &str) -> io::Result<PathBuf> {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
         _ => {}
     }
+    // Anybody can predict the name, so another user may have created the directory.
     let meta = directory.symlink_metadata()?;
     if !meta.is_dir() || meta.uid() != geteuid().as_raw() || meta.mode() & 0o022 != 0 {
         return Err(io::Error::other(
@@ -84,10 +92,9 @@ fn cached(base: &Path, soname: &str) -> io::Result<PathBuf> {
     let path = directory.join(soname);
     if !has_content(&path, bytes).unwrap_or(false) {
         fs::set_permissions(&directory, public())?;
-        let unfinished = directory.join(format!(
-            "{:x}",
-            u64::from_ne_bytes(quorate_client::process::random())
-        ));
+        // Write under another name and rename, so that no program loads a partial file.
+        let random = quorate_client::process::random();
+        let unfinished = directory.join(format!("{:x}", u64::from_ne_bytes(random)));
         fs::write(&unfinished, bytes)
             .and_then(|()| fs::set_permissions(&unfinished, public()))
             .and_then(|()| fs::rename(&unfinished, &path))
@@ -96,7 +103,8 @@ fn cached(base: &Path, soname: &str) -> io::Result<PathBuf> {
     Ok(path)
 }
 
-/// Compares a file in pieces. Every run checks several megabytes, and fresh memory for them costs more than reading them.
+/// Returns whether a file contains exactly `bytes`. Reads the file in pieces, because every run
+/// checks several megabytes, and fresh memory for them would cost more than reading them.
 fn has_content(path: &Path, bytes: &[u8]) -> io::Result<bool> {
     let mut file = File::open(path)?;
     let mut buffer = vec![0; 64 << 10];
@@ -110,13 +118,15 @@ fn has_content(path: &Path, bytes: &[u8]) -> io::Result<bool> {
     Ok(file.read(&mut buffer)? == 0)
 }
 
-/// A copy that only programs of this user in this PID namespace can load.
+/// Copies an embedded library into a file in memory, and returns the file's path in `/proc`. Only
+/// programs of this user in this PID namespace can load it.
 fn in_memory(soname: &str) -> io::Result<PathBuf> {
     let mut file = File::from(memfd_create(soname, MFdFlags::MFD_CLOEXEC)?);
     file.write_all(embedded::library(soname)?)?;
-    // A confined program may open the descriptors of this thread, but not those of another.
+    // A confined program may open the descriptors of this thread, but not those of another thread.
     let (process, thread) = (std::process::id(), gettid());
     let path = format!("/proc/{process}/task/{thread}/fd/{}", file.as_raw_fd());
+    // The path is valid only while the descriptor stays open.
     std::mem::forget(file);
     Ok(path.into())
 }

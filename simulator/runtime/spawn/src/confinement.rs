@@ -1,7 +1,10 @@
-//! Keeps programs from a corosync that runs on this machine, also those that the preload library cannot be loaded into.
+//! Keeps programs under test from connecting to a real corosync that runs on this machine.
 //!
-//! Landlock's scope for abstract sockets (Linux 6.12) refuses connections to sockets that were created outside of the
-//! confined process and its descendants.
+//! The preload library redirects a program's connections to its simulated node, but it cannot be
+//! loaded into every program, such as a static one. So the kernel enforces the separation too.
+//! Corosync normally listens on abstract sockets, and Landlock's scope for abstract sockets (Linux
+//! 6.12) refuses connections to sockets that were created outside the confined process and its
+//! descendants.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -11,28 +14,32 @@ use landlock::{
 };
 use quorate_preload_protocol::programs::{SERVICES, SOCKET_DIRECTORIES};
 
+/// Whether [`restrict`] had to set the `no_new_privs` flag.
 static HAS_NO_NEW_PRIVILEGES: AtomicBool = AtomicBool::new(false);
 
-/// Where the machine's corosync listens.
+/// The kind of Unix sockets on which the machine's real corosync listens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Sockets {
-    /// In the abstract namespace, which Landlock can close.
+    /// Sockets in the abstract namespace, from which Landlock can shut programs out.
     Abstract,
-    /// In the file system.
+    /// Sockets in the file system, which [`restrict`] does not protect.
     Files,
 }
 
-/// Looks for corosync's sockets without connecting to them.
+/// Returns the kind of sockets on which a real corosync listens on this machine, or `None` if none
+/// is found. Does not connect to the sockets.
 pub fn corosync() -> Option<Sockets> {
-    listening(&String::from_utf8_lossy(
-        &std::fs::read("/proc/net/unix").ok()?,
-    ))
+    let table = std::fs::read("/proc/net/unix").ok()?;
+    find_listeners(&String::from_utf8_lossy(&table))
 }
 
-fn listening(table: &str) -> Option<Sockets> {
+/// Looks for corosync's listening sockets in `table`, the content of `/proc/net/unix`. If there are
+/// sockets of both kinds, returns [`Sockets::Files`].
+fn find_listeners(table: &str) -> Option<Sockets> {
     const ACCEPTS_CONNECTIONS: &str = "00010000";
     let sockets = table.lines().filter_map(|line| {
         let mut fields = line.split_whitespace();
+        // The flags are the fourth column, and the path is the eighth.
         let (flags, path) = (fields.nth(3)?, fields.nth(3)?);
         // The table shows a NUL as '@'.
         let (sockets, name) = match path.strip_prefix('@') {
@@ -49,7 +56,8 @@ fn listening(table: &str) -> Option<Sockets> {
     sockets.max()
 }
 
-/// Confines this thread and its future children. Fails if the kernel cannot.
+/// Forbids this thread and its future children to connect to abstract sockets that other processes
+/// have created. Fails if the kernel does not support that.
 pub fn restrict() -> Result<(), RulesetError> {
     let restrict = |no_new_privileges| {
         let ruleset = Ruleset::default().set_compatibility(CompatLevel::HardRequirement);
@@ -58,11 +66,13 @@ pub fn restrict() -> Result<(), RulesetError> {
         HAS_NO_NEW_PRIVILEGES.store(no_new_privileges, Ordering::Relaxed);
         Ok(())
     };
-    // The kernel requires the flag unless the process has CAP_SYS_ADMIN.
+    // The kernel requires `no_new_privs` unless the process has CAP_SYS_ADMIN. Try without the flag
+    // first, because it disables set-user-ID programs.
     restrict(false).or_else(|_: RulesetError| restrict(true))
 }
 
-/// Whether confinement keeps set-user-ID programs from gaining privileges.
+/// Returns whether [`restrict`] had to set `no_new_privs`, which keeps set-user-ID programs from
+/// gaining privileges.
 pub fn withholds_privileges() -> bool {
     HAS_NO_NEW_PRIVILEGES.load(Ordering::Relaxed)
 }
@@ -82,7 +92,7 @@ mod tests {
             ("00010000", "/dev/shm/quorate-1-0/node1/cmap", None),
             ("00010000", "", None),
         ] {
-            assert_eq!(listening(&line(flags, path)), expected, "{path}");
+            assert_eq!(find_listeners(&line(flags, path)), expected, "{path}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Reads which libraries a program requires, and where the program looks for them.
+//! Reads from a program's ELF file which libraries it requires, and where it looks for them.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -7,16 +7,19 @@ use elf::ElfStream;
 use elf::abi::{DT_NEEDED, DT_RUNPATH};
 use elf::endian::NativeEndian;
 
-/// What a program tells the dynamic linker.
+/// The entries of a program's ELF dynamic section that decide which libraries the dynamic linker
+/// loads.
 #[derive(Default)]
 pub(crate) struct DynamicSection {
     /// The SONAMEs of the libraries that the program itself is linked with.
     pub(crate) needed: Vec<String>,
+    /// The directories of the program's `DT_RUNPATH`, with `$ORIGIN` expanded.
     run_path: Vec<PathBuf>,
 }
 
 impl DynamicSection {
-    /// `None` for a script or a static program.
+    /// Reads the dynamic section of a program. Returns `None` for a script, a static program, or a
+    /// file that cannot be read.
     pub(crate) fn of(program: &Path) -> Option<Self> {
         let mut elf = ElfStream::<NativeEndian, _>::open_stream(File::open(program).ok()?).ok()?;
         let entries = Vec::from_iter(elf.dynamic().ok()??);
@@ -37,7 +40,7 @@ impl DynamicSection {
         Some(section)
     }
 
-    /// Whether the program's run path contains this library.
+    /// Returns whether a directory of the program's run path contains the library with this SONAME.
     pub(crate) fn finds(&self, soname: &str) -> bool {
         self.run_path
             .iter()

@@ -3,6 +3,7 @@
 
 use std::io;
 
+/// A hash of Quorate's shared libraries, and the file name and the content of each library.
 static BUILD: (u64, &[(&str, &[u8])]) = quorate_embed::include_libraries!();
 
 /// Pairs each name with the text of the file `PREFIX NAME SUFFIX` in the source tree.
@@ -12,7 +13,7 @@ macro_rules! source_files {
     };
 }
 
-/// The path and the text of each header.
+/// The path below `include` and the text of each C header.
 pub static HEADERS: &[(&str, &str)] = source_files!(
     "include/",
     [
@@ -50,15 +51,18 @@ pub static PKGCONFIG: &[(&str, &str)] = source_files!(
 /// The file name and the text of each manual page.
 pub static MANUAL: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/manual.rs"));
 
-/// The file in which `quorate export` lists what it has written. It is in the directory of the libraries.
+/// The name of the file in which `quorate export` lists what it has written. The file is in the
+/// directory of the exported libraries.
 pub const EXPORT_LIST: &str = "quorate-export.txt";
 
-/// The file name and the content of each shared library.
+/// Returns the file name and the content of each embedded shared library.
 pub fn libraries() -> &'static [(&'static str, &'static [u8])] {
     BUILD.1
 }
 
-/// Says what is wrong with the libraries if cargo has not optimized them, which the guard of `quorate-ffi` requires.
+/// Returns a warning for the user if cargo has compiled the embedded C libraries without full
+/// optimization. The guard of `quorate-ffi` needs optimization to survive a thread that is
+/// cancelled or exits during a call.
 pub fn optimization_warning() -> Option<&'static str> {
     match env!("QUORATE_OPT_LEVEL") {
         "2" | "3" => None,
@@ -69,12 +73,13 @@ pub fn optimization_warning() -> Option<&'static str> {
     }
 }
 
-/// A number that differs between builds with different libraries.
+/// Returns a hash of the embedded libraries, which keeps the cached files of different builds
+/// apart.
 pub(crate) fn hash() -> u64 {
     BUILD.0
 }
 
-/// The content of the library with this SONAME.
+/// Returns the content of the embedded library with this SONAME.
 pub(crate) fn library(soname: &str) -> io::Result<&'static [u8]> {
     let found = libraries()
         .iter()

@@ -1,36 +1,39 @@
-//! Environment variables that connect a program to its simulated node.
+//! Builds the environment variables that connect a program to its simulated node.
+//!
+//! Two variables are essential: `LD_PRELOAD` loads the preload library, and [`RUN_DIR`] tells the
+//! libraries where the node's sockets are. The others help the program to find libraries and tools,
+//! adapt sanitizers and Python to the simulation, and tell scripts which node they run on.
 
 use std::ffi::{OsStr, OsString};
-use std::io;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
-use nix::errno::Errno;
-use nix::unistd::{AccessFlags, access};
 use quorate_preload_protocol::programs::{
     FILES, LIBRARY, NODE_PREFIX, PYTHON_UNBUFFERED, UNKNOWN_PROCESS,
 };
 use quorate_scenario::Libraries;
-use quorate_scenario::search_path::files_in_path;
 use quorate_schedule::process::{ancestors, run_dir_of};
 
 use crate::error::LibraryError;
+pub use crate::installed::find_program;
 use crate::libraries::{self, SEARCH_PATH};
 use crate::preload::{self, own_directory};
 
-/// The directory of the node's sockets.
+/// The environment variable that names the directory of the sockets of a program's node.
 pub const RUN_DIR: &str = "QUORATE_RUN_DIR";
 
-/// The name of `QUORATE_SHARED_DIR`, which is beside the directories of the nodes.
+/// The file name of the directory that all nodes share, which programs know as
+/// `QUORATE_SHARED_DIR`. It lies beside the directories of the nodes' files.
 pub const SHARED: &str = "shared";
 
-/// A variable and its value.
+/// The name and the value of an environment variable.
 pub type Variable = (&'static str, OsString);
 
-/// The directories of corosync's tools, which the PATH of ordinary users lacks.
+/// The directories that contain corosync's tools, and that the `PATH` of ordinary users lacks.
 const SYSTEM_PROGRAMS: [&str; 2] = ["/usr/sbin", "/sbin"];
 
-/// The variables that lead to a node with this copy of the preload library.
+/// Returns the two variables that put a program on the node whose sockets are in `run_dir`:
+/// `LD_PRELOAD`, with the preload library at the path `library` first, and [`RUN_DIR`].
 pub fn of_node(run_dir: &Path, library: &Path) -> [Variable; 2] {
     let mut libraries = other_preloads();
     libraries.insert(0, library.into());
@@ -40,7 +43,8 @@ pub fn of_node(run_dir: &Path, library: &Path) -> [Variable; 2] {
     ]
 }
 
-/// The libraries in this command's `LD_PRELOAD`, without any copy of the preload library.
+/// Returns the libraries in this process's `LD_PRELOAD`, except for any copy of Quorate's preload
+/// library.
 pub fn other_preloads() -> Vec<OsString> {
     let inherited = std::env::var_os("LD_PRELOAD").unwrap_or_default();
     let others = inherited.as_bytes().split(|byte| b" :".contains(byte));
@@ -48,33 +52,31 @@ pub fn other_preloads() -> Vec<OsString> {
     others.map(|path| OsStr::from_bytes(path).into()).collect()
 }
 
-/// The variables of a program that this command starts on a node. Without `libraries` it gets the cluster's.
+/// Returns all variables to set for a program that this process starts on the node whose sockets
+/// are in `run_dir`. If `libraries` is `None`, the program gets the client libraries that were
+/// chosen for the whole cluster.
 pub fn of_program(
     run_dir: &Path,
     libraries: Option<Libraries>,
 ) -> Result<Vec<Variable>, LibraryError> {
     let mut variables = of_node(run_dir, preload::library()?).to_vec();
     let programs = SYSTEM_PROGRAMS.map(PathBuf::from).into_iter();
-    variables.push(extended(
-        "PATH",
-        "/usr/bin:/bin",
-        programs.chain(own_directory()),
-    ));
+    let programs = programs.chain(own_directory());
+    variables.push(extended("PATH", "/usr/bin:/bin", programs));
     let inherited = std::env::var_os(SEARCH_PATH).unwrap_or_default();
     let cluster = run_dir.parent().unwrap_or(run_dir);
     let search_path = libraries::search_path(cluster, libraries, &inherited)?;
     if search_path != inherited {
         variables.push((SEARCH_PATH, search_path));
     }
-    // For a program that replaces the default options of the preload library.
-    variables.push(extended(
-        "ASAN_OPTIONS",
-        "",
-        ["verify_asan_link_order=0".into()],
-    ));
-    // That sleep would be in real time.
+    // AddressSanitizer refuses to run behind a preloaded library. The preload library's default
+    // options turn that check off, but a program may replace these defaults.
+    let any_link_order = "verify_asan_link_order=0".into();
+    variables.push(extended("ASAN_OPTIONS", "", [any_link_order]));
+    // ThreadSanitizer sleeps when the program exits, and that sleep would be in real time.
     variables.push(extended("TSAN_OPTIONS", "", ["atexit_sleep_ms=0".into()]));
-    let (directory, name) = (node_dir(run_dir), run_dir.file_name().unwrap_or_default());
+    let directory = node_dir(run_dir);
+    let name = run_dir.file_name().unwrap_or_default();
     let (node, shared) = (
         name.to_string_lossy().replace(NODE_PREFIX, ""),
         directory.with_file_name(SHARED),
@@ -91,8 +93,9 @@ pub fn of_program(
     Ok(variables)
 }
 
-/// The directory of the files of the node that has these sockets. It is created with the shared one, unless the cluster belongs
-/// to another user.
+/// Returns the directory for the files of the node whose sockets are in `run_dir`, which programs
+/// know as `QUORATE_NODE_DIR`. Creates that directory and the shared directory, unless the cluster
+/// belongs to another user.
 pub fn node_dir(run_dir: &Path) -> PathBuf {
     let files = run_dir.with_file_name(FILES);
     let files = files.read_link().unwrap_or(files);
@@ -104,7 +107,9 @@ pub fn node_dir(run_dir: &Path) -> PathBuf {
     directory
 }
 
-/// A variable that is a list with colons, with those of `more` at its end that it lacks.
+/// Returns the variable `name`, a list separated by colons, with the items of `more` appended that
+/// it does not yet contain. The list starts from this process's value of the variable, or else from
+/// `default`.
 fn extended(
     name: &'static str,
     default: &str,
@@ -121,8 +126,9 @@ fn extended(
     (name, list)
 }
 
-/// The directory of the node on which this command runs. A set-user-ID or static program between the cluster and this
-/// command may have removed the variable.
+/// Returns the socket directory of the node on which this process runs, or `None` outside a test
+/// cluster. A set-user-ID or static program between the cluster and this process may have removed
+/// [`RUN_DIR`], so the function falls back on the environments of the ancestors.
 pub fn own_run_dir() -> Option<PathBuf> {
     let own = std::env::var_os(RUN_DIR).filter(|dir| !dir.is_empty());
     own.map(PathBuf::from).or_else(|| {
@@ -131,15 +137,4 @@ pub fn own_run_dir() -> Option<PathBuf> {
             .filter_map(run_dir_of);
         inherited.find(|dir| dir.is_dir())
     })
-}
-
-/// The file of a program by the program's own PATH, as execvp finds it.
-pub fn find_program(name: &OsStr, path: &OsStr) -> io::Result<PathBuf> {
-    if name.as_bytes().contains(&b'/') {
-        return Ok(name.into());
-    }
-    let mut files = files_in_path(name, path).peekable();
-    let first = files.peek().cloned();
-    let executable = files.find(|file| access(file, AccessFlags::X_OK).is_ok());
-    executable.or(first).ok_or(Errno::ENOENT.into())
 }

@@ -1,20 +1,26 @@
-//! Defines why a library cannot be given to a program.
+//! The error for a library that cannot be provided to a program.
 
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// The reason for which a library that the command carries is not available as a file. It can be
-/// cloned, because each library is looked up only once.
+/// The reason why one of Quorate's shared libraries is not available as a file that programs can
+/// load. The error can be cloned, because each library is looked up only once and the result is
+/// kept.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum LibraryError {
+    /// None of the cache directories can hold the library. `attempts` has the error of each
+    /// directory.
     #[error("no directory can hold {soname}: {}", list(.attempts))]
     NoDirectory {
         soname: String,
         attempts: Vec<LibraryError>,
     },
+    /// No directory can hold the library (the first field), and creating a file in memory has
+    /// failed too (the second field).
     #[error("{0}; in memory: {1}")]
     NoMemory(Box<LibraryError>, #[source] Arc<io::Error>),
+    /// The library, or a link to it, cannot be put into this directory.
     #[error("{}: {}", .0.display(), .1)]
     Directory(PathBuf, #[source] Arc<io::Error>),
 }

@@ -1,29 +1,34 @@
-//! Finds the libraries that are installed on this machine.
+//! Finds the libraries and programs that are installed on this machine.
 
 use std::ffi::OsStr;
-use std::fs;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
+use std::{fs, io};
 
+use nix::errno::Errno;
+use nix::unistd::{AccessFlags, access};
 use quorate_scenario::Vendor;
-use quorate_scenario::search_path::find_in_path;
+use quorate_scenario::search_path::{files_in_path, find_in_path};
 
 use crate::embedded::EXPORT_LIST;
 use crate::preload::own_directory;
 
-/// Quorate's library with this SONAME, if `make install` or a package has put it beside the command.
+/// Returns the path of Quorate's library with this SONAME, if `make install` or a package has
+/// installed it under the same prefix as the command.
 pub(crate) fn beside_command(soname: &str) -> Option<PathBuf> {
-    // The RPM packages have one directory for the replacements, Debian's one for each service.
+    // The RPM packages put all replacements for corosync's libraries into one directory. Debian's
+    // packages have a directory for each service.
     let service = soname.trim_start_matches("lib").split('.').next()?;
     let below = ["", "quorate", &format!("quorate/{service}")];
-    let mut files = PLACES
+    let mut files = LIBRARY_DIRS
         .iter()
         .flat_map(|place| below.map(|below| place.join(below).join(soname)));
     files.find(|file| Vendor::of_file(file).is_ok_and(|vendor| vendor == Vendor::Quorate))
 }
 
-/// Whether the dynamic linker finds a library with this SONAME in its cache or in the system's directories.
+/// Returns whether the dynamic linker finds a library with this SONAME in its cache or in the
+/// system's directories.
 pub(crate) fn is_in_system(soname: &str) -> bool {
     static CACHE: LazyLock<Vec<u8>> =
         LazyLock::new(|| fs::read("/etc/ld.so.cache").unwrap_or_default());
@@ -41,9 +46,10 @@ pub(crate) fn is_in_system(soname: &str) -> bool {
         || CACHE.split(|byte| *byte == 0).any(is_cached)
 }
 
-/// The directories of libraries beside this command. A test that runs its own cluster also uses those of the command
-/// `quorate`, which unlike the test's own are sure to be optimized.
-static PLACES: LazyLock<Vec<PathBuf>> = LazyLock::new(|| {
+/// The directories in which libraries may be installed along with the running executable. A test
+/// that runs its own cluster also uses the libraries of the command `quorate`, which unlike the
+/// test's own are sure to be optimized.
+static LIBRARY_DIRS: LazyLock<Vec<PathBuf>> = LazyLock::new(|| {
     let other = other_command();
     let multiarch = format!("../lib/{}", multiarch());
     let mut places = Vec::new();
@@ -51,12 +57,14 @@ static PLACES: LazyLock<Vec<PathBuf>> = LazyLock::new(|| {
         places.extend(["../lib", "../lib64", &multiarch].map(|place| directory.join(place)));
     }
     places.extend(other.map(|directory| directory.join("../../build/lib")));
-    // Exported libraries are not upgraded with the command.
+    // Skip libraries that `quorate export` has written, because they are not upgraded with the
+    // command.
     places.retain(|place| place.is_dir() && !place.join(EXPORT_LIST).exists());
     places
 });
 
-/// The directory of the command `quorate`, if this process is another program.
+/// Returns the directory of the command `quorate`, from `QUORATE_COMMAND` or else from `PATH`.
+/// Returns `None` if this process is that command itself.
 fn other_command() -> Option<PathBuf> {
     if std::env::current_exe().ok()?.ends_with("quorate") {
         return None;
@@ -67,7 +75,21 @@ fn other_command() -> Option<PathBuf> {
     Some(command.canonicalize().ok()?.parent()?.to_owned())
 }
 
+/// Returns the name of Debian's library directory for this CPU, such as `x86_64-linux-gnu`.
 fn multiarch() -> String {
     let cpu = std::env::consts::ARCH.replace("powerpc64", "powerpc64le");
     format!("{cpu}-linux-gnu")
+}
+
+/// Returns the file that execvp would run for the program `name`, if `PATH` had the value `path`.
+/// If none of the files with that name is executable, returns the first, so that running it reports
+/// the reason.
+pub fn find_program(name: &OsStr, path: &OsStr) -> io::Result<PathBuf> {
+    if name.as_bytes().contains(&b'/') {
+        return Ok(name.into());
+    }
+    let mut files = files_in_path(name, path).peekable();
+    let first = files.peek().cloned();
+    let executable = files.find(|file| access(file, AccessFlags::X_OK).is_ok());
+    executable.or(first).ok_or(Errno::ENOENT.into())
 }

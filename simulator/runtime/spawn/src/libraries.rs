@@ -1,8 +1,16 @@
-//! Gives programs Quorate's libraries: those that they would not find, or all in place of the installed ones.
+//! Gives programs Quorate's client libraries: either only the libraries that they would not find
+//! otherwise, or all of them in place of the installed ones.
 //!
-//! `LD_LIBRARY_PATH` precedes the system's directories, and Quorate's libraries may share a directory with any others. So
-//! the variable names directories of the cluster, which have a link for each library that programs are to get.
-//! A link leads to the library that is installed beside the command, or else to the command's own copy.
+//! `LD_LIBRARY_PATH` takes precedence over the system's directories. It cannot simply name the
+//! directory of Quorate's libraries, because that directory may contain any other libraries too. So
+//! the variable names directories of the cluster, which have a link for each library that programs
+//! are to get. A link leads to the library that is installed beside the command, or else to a copy
+//! of the embedded library.
+//!
+//! ```text
+//! Libraries::Installed   INHERITED:CLUSTER/lib-missing:CLUSTER/lib-own
+//! Libraries::Quorate     CLUSTER/lib-replacing:INHERITED:CLUSTER/lib-own
+//! ```
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -15,15 +23,15 @@ use std::{fs, io};
 use quorate_scenario::{Libraries, OriginalUses};
 
 use crate::dynamic_section::DynamicSection;
-use crate::environment::find_program;
 use crate::error::LibraryError;
-use crate::installed::{beside_command, is_in_system};
+use crate::installed::{beside_command, find_program, is_in_system};
 use crate::{cache, embedded};
 
-/// The variable of the dynamic linker.
+/// The environment variable that lists the directories which the dynamic linker searches for
+/// libraries.
 pub const SEARCH_PATH: &str = "LD_LIBRARY_PATH";
 
-/// The libraries that corosync has too.
+/// The SONAMEs of Quorate's libraries that replace a library of corosync.
 const REPLACEMENTS: [&str; 6] = [
     "libvotequorum.so.8",
     "libquorum.so.5",
@@ -36,39 +44,44 @@ const REPLACEMENTS: [&str; 6] = [
 /// The SONAME of libncssdk.
 pub const NCSSDK: &str = "libncssdk.so.1";
 
-/// The libraries that no distribution has.
+/// The SONAMEs of Quorate's libraries that corosync does not have, and so no distribution provides.
 const ONLY_OURS: [&str; 2] = [NCSSDK, "libquorate.so.0"];
 
-/// The directories of links, for [`ONLY_OURS`], for corosync's libraries that the system lacks, and for all of corosync's.
+/// The name of the cluster's directory of links to the libraries in [`ONLY_OURS`].
 const OWN: &str = "lib-own";
+/// The name of the cluster's directory of links to those [`REPLACEMENTS`] that the system lacks.
 const MISSING: &str = "lib-missing";
+/// The name of the cluster's directory of links to all [`REPLACEMENTS`].
 const REPLACING: &str = "lib-replacing";
 
-/// The file in a cluster's directory that stands for [`Libraries::Quorate`].
-const MARK: &str = "uses-quorate-libraries";
+/// The file whose presence in a cluster's directory means that the cluster's programs get
+/// [`Libraries::Quorate`].
+const MARKER_FILE: &str = "uses-quorate-libraries";
 
-/// Sets the libraries of all programs in the cluster of this directory.
+/// Sets which client libraries the programs of a cluster get by default. The choice is stored in
+/// the directory `cluster`, so that other commands see it too.
 pub fn choose(cluster: &Path, libraries: Libraries) -> io::Result<()> {
     match libraries {
         Libraries::Installed => Ok(()),
         Libraries::Quorate => {
             OriginalUses::record_from_now(cluster)?;
-            fs::write(cluster.join(MARK), "")
+            fs::write(cluster.join(MARKER_FILE), "")
         }
     }
 }
 
-/// The libraries that [`choose`] has set.
+/// Returns the client libraries that [`choose`] has set for the cluster with this directory.
 pub fn chosen(cluster: &Path) -> Libraries {
-    if cluster.join(MARK).exists() {
+    if cluster.join(MARKER_FILE).exists() {
         Libraries::Quorate
     } else {
         Libraries::Installed
     }
 }
 
-/// The value of [`SEARCH_PATH`] for a program that would otherwise have `inherited`. Without `libraries` it gets those
-/// that were [`chosen`].
+/// Returns the value of [`SEARCH_PATH`] for a program that would otherwise have the value
+/// `inherited`, and creates the directories of links that the value names. If `libraries` is
+/// `None`, the program gets the libraries that were [`chosen`] for the cluster.
 pub fn search_path(
     cluster: &Path,
     libraries: Option<Libraries>,
@@ -80,18 +93,21 @@ pub fn search_path(
             .filter(|soname| !is_in_system(soname))
             .collect()
     });
+    // A library that is installed beside the command is preferred to the system's.
     static SUPPLIED: LazyLock<Vec<&str>> = LazyLock::new(|| {
         let is_supplied = |soname: &&str| beside_command(soname).is_some() || !is_in_system(soname);
         ONLY_OURS.into_iter().filter(is_supplied).collect()
     });
     let link = |directory, sonames: &[&'static str]| {
         let directory = cluster.join(directory);
-        link(&directory, sonames).map_err(|error| LibraryError::Directory(directory, error.into()))
+        make_links(&directory, sonames)
+            .map_err(|error| LibraryError::Directory(directory, error.into()))
     };
     let mut parts = vec![inherited.to_owned()];
     match libraries.unwrap_or_else(|| chosen(cluster)) {
         Libraries::Quorate => parts.insert(0, link(REPLACING, &REPLACEMENTS)?),
-        // After a failure, a program that requires one of the libraries says which is missing.
+        // Errors are ignored here and below: a program that requires one of the libraries will
+        // itself say which is missing.
         Libraries::Installed => parts.extend(link(MISSING, &LACKING)),
     }
     parts.extend(link(OWN, &SUPPLIED));
@@ -99,8 +115,9 @@ pub fn search_path(
     Ok(parts.join(OsStr::new(":")))
 }
 
-/// The `search_path` without the libraries that only stand in for missing ones, if the run path of a program has them.
-/// The variable would take precedence over that run path.
+/// Removes from `search_path` the directories of stand-in libraries that a program does not need,
+/// because its own run path (`DT_RUNPATH`) has these libraries. [`SEARCH_PATH`] would otherwise
+/// take precedence over the run path. Returns `None` if there is nothing to remove.
 pub fn yield_to_run_path(program: &Path, search_path: &OsStr) -> Option<OsString> {
     let program = DynamicSection::of(program)?;
     let is_superfluous = |directory: &PathBuf| {
@@ -109,6 +126,7 @@ pub fn yield_to_run_path(program: &Path, search_path: &OsStr) -> Option<OsString
             Some(OWN) => &ONLY_OURS[..],
             _ => return false,
         };
+        // The directory must stay if the program needs a library from it that the run path lacks.
         let is_required =
             |soname: &String| !program.finds(soname) && directory.join(soname).exists();
         sonames.iter().any(|soname| program.finds(soname))
@@ -122,7 +140,8 @@ pub fn yield_to_run_path(program: &Path, search_path: &OsStr) -> Option<OsString
     std::env::join_paths(others).ok()
 }
 
-/// Applies [`yield_to_run_path`] to a command that has its variables.
+/// Applies [`yield_to_run_path`] to a command, so that its program prefers the libraries in its own
+/// run path. The command's `PATH` and [`SEARCH_PATH`] must already be set.
 pub fn yield_in(command: &mut Command) {
     let search_path =
         || yield_to_run_path(&program_of(command)?, variable_of(command, SEARCH_PATH)?);
@@ -131,31 +150,36 @@ pub fn yield_in(command: &mut Command) {
     }
 }
 
-/// The [warning](embedded::optimization_warning) for a command whose program is linked with an unoptimized library.
+/// Returns the [warning](embedded::optimization_warning) about unoptimized libraries, if the
+/// command's program is linked with a library that it will get as an unoptimized embedded copy.
 pub fn optimization_warning(command: &Command, cluster: &Path) -> Option<&'static str> {
     let warning = embedded::optimization_warning()?;
     let search_path = variable_of(command, SEARCH_PATH)?;
-    let is_carried = |soname: &String| {
+    let is_embedded = |soname: &String| {
         let found =
             std::env::split_paths(search_path).find(|directory| directory.join(soname).exists());
         found.is_some_and(|directory| directory.starts_with(cluster))
             && beside_command(soname).is_none()
     };
     let program = DynamicSection::of(&program_of(command)?)?;
-    program.needed.iter().any(is_carried).then_some(warning)
+    program.needed.iter().any(is_embedded).then_some(warning)
 }
 
+/// Returns the value that was set explicitly for one of a command's environment variables.
 fn variable_of<'a>(command: &'a Command, name: &str) -> Option<&'a OsStr> {
     command.get_envs().find(|(own, _)| *own == name)?.1
 }
 
+/// Returns the file that a command will run, according to the command's own `PATH` and working
+/// directory.
 fn program_of(command: &Command) -> Option<PathBuf> {
     let here = command.get_current_dir().unwrap_or(Path::new("."));
     let program = find_program(command.get_program(), variable_of(command, "PATH")?);
     Some(here.join(program.ok()?))
 }
 
-/// The file of Quorate's library with this SONAME.
+/// Returns the path of Quorate's library with this SONAME: the library that is installed beside the
+/// command, or else a copy of the embedded one.
 pub fn file_of(soname: &'static str) -> Result<PathBuf, LibraryError> {
     static FILES: Mutex<BTreeMap<&str, Result<PathBuf, LibraryError>>> =
         Mutex::new(BTreeMap::new());
@@ -164,12 +188,13 @@ pub fn file_of(soname: &'static str) -> Result<PathBuf, LibraryError> {
     files.entry(soname).or_insert_with(find).clone()
 }
 
-/// Creates a directory with links to the libraries, and returns its path. Without libraries the path is empty.
-fn link(directory: &Path, sonames: &[&'static str]) -> io::Result<OsString> {
+/// Creates a directory with links to Quorate's libraries with these SONAMEs, and returns its path.
+/// Returns an empty path if `sonames` is empty.
+fn make_links(directory: &Path, sonames: &[&'static str]) -> io::Result<OsString> {
     if sonames.is_empty() {
         return Ok(OsString::new());
     }
-    if !cache::is_plain(directory) {
+    if !cache::fits_linker_list(directory) {
         return Err(io::Error::other("the dynamic linker cannot read this path"));
     }
     fs::create_dir_all(directory)?;
@@ -179,7 +204,7 @@ fn link(directory: &Path, sonames: &[&'static str]) -> io::Result<OsString> {
             continue;
         }
         if link.is_symlink() && !link.exists() {
-            // The library was in the memory of an earlier `quorate exec`.
+            // The link dangles, because the library was in the memory of an earlier `quorate exec`.
             fs::remove_file(&link)?;
         }
         match symlink(file_of(soname).map_err(io::Error::other)?, link) {

@@ -1,7 +1,8 @@
-//! Takes from programs the rights to set the machine's clock and to reboot the machine.
+//! Takes from programs the capabilities to set the machine's clock and to reboot the machine.
 //!
-//! Unlike the preload library's refusals, this also holds static programs and direct system calls.
-//! A private node has a user namespace, in which it regains the right to reboot itself.
+//! The preload library refuses these calls too, but only dropping the capabilities also stops
+//! static programs and direct system calls. A private node has a user namespace of its own, in
+//! which it regains the capability to reboot itself.
 
 use std::io;
 
@@ -12,20 +13,22 @@ use rustix::thread::{
 
 const DROPPED: CapabilitySet = CapabilitySet::SYS_TIME.union(CapabilitySet::SYS_BOOT);
 
-/// Whether this thread could pass one of those rights on.
+/// Returns whether this thread could pass `CAP_SYS_TIME` or `CAP_SYS_BOOT` on to a program.
 fn are_held() -> bool {
     capabilities(None).is_ok_and(|sets| (sets.permitted | sets.inheritable).intersects(DROPPED))
 }
 
-/// Drops the rights for this thread and its future children.
+/// Drops `CAP_SYS_TIME` and `CAP_SYS_BOOT` for this thread and its future children, so that they
+/// can neither set the machine's clock nor reboot it.
 pub fn drop_for_machine() -> io::Result<()> {
     if !are_held() {
         return Ok(());
     }
-    // Root would regain the rights in the bounding set with each new program.
+    // Root regains the capabilities of the bounding set whenever it executes a program. If that set
+    // cannot be reduced, `no_new_privs` prevents the gain.
     let is_bounded = DROPPED
         .iter()
-        .all(|one| remove_capability_from_bounding_set(one).is_ok());
+        .all(|capability| remove_capability_from_bounding_set(capability).is_ok());
     if !is_bounded {
         set_no_new_privs(true)?;
     }
