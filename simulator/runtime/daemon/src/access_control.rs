@@ -1,16 +1,19 @@
-//! Access control of connections, by corosync's rules.
+//! Decides which users may connect to a node, by corosync's rules.
 
 use quorate_conf::Value;
 use quorate_ipc::Credentials;
 
 use crate::services::cmap::map::Map;
 
-/// Admits root (user or group), users and groups named in cmap, by their real ids, and `owner`, the
-/// user who runs the simulation.
+/// Checks whether a client may connect, by its real user and group ids, and returns `EACCES` if
+/// not.
+///
+/// A node admits root (as user or group), the users and groups that the keys `uidgid.*` in its cmap
+/// name, and `owner`, the user who runs the simulation.
 pub(crate) fn check_access(map: &Map, credentials: &Credentials, owner: u32) -> Result<(), i32> {
     let Credentials { uid, gid, .. } = *credentials;
-    let one = Value::U8(1);
-    let named = || {
+    let allowed = Value::U8(1);
+    let is_named = || {
         let keys = [
             ("uid", uid),
             ("config.uid", uid),
@@ -18,9 +21,9 @@ pub(crate) fn check_access(map: &Map, credentials: &Credentials, owner: u32) -> 
             ("config.gid", gid),
         ];
         keys.iter()
-            .any(|(key, id)| map.get(format!("uidgid.{key}.{id}").as_bytes()) == Some(&one))
+            .any(|(key, id)| map.get(format!("uidgid.{key}.{id}").as_bytes()) == Some(&allowed))
     };
-    if uid == 0 || gid == 0 || uid == owner || named() {
+    if uid == 0 || gid == 0 || uid == owner || is_named() {
         Ok(())
     } else {
         Err(libc::EACCES)

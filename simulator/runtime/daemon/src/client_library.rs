@@ -1,4 +1,7 @@
-//! Finds out with whose library a client connects, from the files that its process has mapped.
+//! Finds out whether a client connects with Quorate's library or with corosync's.
+//!
+//! Both speak the same protocol, but the user needs to know which library a run has really tested.
+//! The answer comes from the files that the client's process has mapped, in `/proc/PID/maps`.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -7,32 +10,40 @@ use quorate_ipc::server::ClientInfo;
 use quorate_ipc::server::read_proc_file;
 use quorate_scenario::{OriginalUses, Vendor};
 
-const MOST_KNOWN: usize = 1000;
+/// The number of cached results for processes above which that cache is emptied.
+const MAX_CACHED: usize = 1000;
 
-/// The libraries of clients that have been admitted, until their connection is logged.
+/// Identifies whose client library, Quorate's or corosync's, a process uses, and caches the
+/// results.
 #[derive(Debug)]
 pub struct ClientLibraries {
+    /// The cluster's list of the programs that have used corosync's original libraries.
     originals: OriginalUses,
+    /// The vendor of each library file that was inspected, by path.
     by_file: BTreeMap<String, Option<Vendor>>,
+    /// The vendors of the clients that the last poll has admitted, by process id and service. They
+    /// are kept until the connections are logged.
     admitted: BTreeMap<(i32, &'static str), Vendor>,
-    /// Earlier results by [`identity`], since some programs connect for each request, and their maps are long.
-    known: BTreeMap<(String, String), Option<Vendor>>,
+    /// Earlier results, by the process's [`identity`] and the service. Some programs connect for
+    /// each request, and their maps are long.
+    by_process: BTreeMap<(String, String), Option<Vendor>>,
 }
 
 impl ClientLibraries {
-    /// For the cluster of this directory.
+    /// Creates an empty cache for the cluster that has the directory `cluster`.
     #[must_use]
     pub fn new(cluster: &Path) -> Self {
         Self {
             originals: OriginalUses::of(cluster),
             by_file: BTreeMap::new(),
             admitted: BTreeMap::new(),
-            known: BTreeMap::new(),
+            by_process: BTreeMap::new(),
         }
     }
 
-    /// Must be called before the handshake is answered, because the process may exit afterwards.
-    pub(crate) fn examine(&mut self, client: &ClientInfo) {
+    /// Identifies the library of a connecting client, for [`Self::admitted_vendor`]. Must be called
+    /// before the handshake is answered, because the process may exit afterwards.
+    pub(crate) fn admit(&mut self, client: &ClientInfo) {
         let process = client.credentials.pid;
         let service = client.service.name();
         let directory = format!("/proc/{process}");
@@ -41,50 +52,58 @@ impl ClientLibraries {
         }
     }
 
-    /// Returns whose library a process uses for a service, and adds a user of corosync's to the [`OriginalUses`].
-    /// `process` is its directory in `/proc`.
+    /// Returns whose library a process uses for a service, or `None` if that cannot be told.
+    /// `process` is the process's directory in `/proc`. A process that uses corosync's library is
+    /// added to the cluster's [`OriginalUses`].
     pub fn identify(&mut self, process: &Path, service: &str) -> Option<Vendor> {
         let key = (identity(process)?, service.to_owned());
-        if let Some(known) = self.known.get(&key) {
+        if let Some(known) = self.by_process.get(&key) {
             return *known;
         }
-        if self.known.len() > MOST_KNOWN {
-            self.known.clear();
+        if self.by_process.len() > MAX_CACHED {
+            self.by_process.clear();
         }
-        let vendor = self.vendor(process, service);
+        let vendor = self.read_vendor(process, service);
         if vendor == Some(Vendor::Corosync) {
             self.originals.add(process);
         }
-        self.known.insert(key, vendor);
+        self.by_process.insert(key, vendor);
         vendor
     }
 
-    /// What [`Self::examine`] has found.
-    pub(crate) fn of(&self, client: &ClientInfo) -> Option<Vendor> {
+    /// Returns the vendor of a client's library, as [`Self::admit`] has found it during the
+    /// handshake.
+    pub(crate) fn admitted_vendor(&self, client: &ClientInfo) -> Option<Vendor> {
         let key = (client.credentials.pid, client.service.name());
         self.admitted.get(&key).copied()
     }
 
-    /// Forgets the clients whose connections have been logged.
-    pub(crate) fn clear(&mut self) {
+    /// Forgets the clients that the previous poll has admitted, whose connections have been logged
+    /// by now.
+    pub(crate) fn clear_admitted(&mut self) {
         self.admitted.clear();
     }
 
-    fn vendor(&mut self, process: &Path, service: &str) -> Option<Vendor> {
+    /// Reads a process's memory map, and returns the vendor of the library that it has loaded for a
+    /// service.
+    fn read_vendor(&mut self, process: &Path, service: &str) -> Option<Vendor> {
         let maps = read_proc_file(process.join("maps"))?;
         let maps = String::from_utf8_lossy(&maps);
+        // Returns the path of the mapped file `lib{library}.so*`.
         let mapped = |library: &str| {
             let at = maps.find(&format!("/lib{library}.so"))?;
             let start = maps[..at].rfind('\n').map_or(0, |end| end + 1);
             let line = maps[start..].lines().next()?;
             Some(&line[line.find('/')?..])
         };
-        // Cargo's library has the functions of all services. A program that preloads it also maps the originals.
+        // The library that cargo builds has the functions of all services. A program that preloads
+        // it also maps the originals, but does not use them.
         if mapped("quorate_clients").is_some() {
             return Some(Vendor::Quorate);
         }
         let Some(file) = mapped(service) else {
-            // It uses libncssdk, the Rust crate or a static library. The originals cannot work without libqb.
+            // The process uses libncssdk, the Rust crate or a static library. Corosync's libraries
+            // cannot work without libqb.
             let is_ours = mapped("ncssdk").is_some() || mapped("qb").is_none();
             return (is_ours && !maps.is_empty()).then_some(Vendor::Quorate);
         };
@@ -93,15 +112,17 @@ impl ClientLibraries {
     }
 }
 
-/// What tells a process from others, and from itself before an `execve`: its id and name, its start, and its addresses.
+/// Returns a text that tells a process from other processes, and from itself before an `execve`.
+/// The text consists of the process's id, name and start time, and the addresses of its code and
+/// stack.
 fn identity(process: &Path) -> Option<String> {
     let stat = read_proc_file(process.join("stat"))?;
     let stat = String::from_utf8_lossy(&stat);
     let (name, rest) = stat.rsplit_once(") ")?;
     let fields = Vec::from_iter(rest.split(' '));
-    Some(
-        [&[name, fields.get(19)?], fields.get(23..26)?]
-            .concat()
-            .join(" "),
-    )
+    // The fields after the name begin with number 3 of proc_pid_stat(5). So these are `starttime`,
+    // and `startcode`, `endcode` and `startstack`.
+    let start_time = fields.get(19)?;
+    let addresses = fields.get(23..26)?;
+    Some([&[name, start_time], addresses].concat().join(" "))
 }

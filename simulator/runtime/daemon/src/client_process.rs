@@ -1,4 +1,7 @@
-//! Records how the processes of programs use their connections.
+//! Records how each process uses its connections to the daemons.
+//!
+//! From these records, a run detects programs that never connect, that do not reconnect or
+//! subscribe again after corosync has restarted, or that do not read their events.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -7,57 +10,67 @@ use quorate_scenario::client_event::NCSSDK;
 
 use crate::{Connection, SimDaemons};
 
-/// The number of a connection's last messages whose times are kept.
+/// For how many of a connection's latest cpg messages the time of sending is kept.
 const RECENT_MESSAGES: usize = 4096;
 
-/// How a process has used a service of its node.
+/// How one process has used one service of its node, over all its connections to that service. All
+/// times are virtual.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ClientProcess {
-    /// Its id.
+    /// The process id.
     pub id: u32,
-    /// The name of the service.
+    /// The name of the service. The connections that libncssdk opens for itself count as one
+    /// service, named after that library.
     pub service: &'static str,
-    /// When it last connected.
+    /// When the process last connected to the service.
     pub connected: Duration,
-    /// When the daemon last closed one of its connections.
+    /// When the node's corosync last stopped while the process was connected to the service.
     pub lost: Option<Duration>,
-    /// When it last subscribed to events.
+    /// When the process last subscribed to the service's events.
     pub subscribed: Option<Duration>,
-    /// When the daemon last closed a connection on which it was subscribed.
+    /// When the node's corosync last stopped while the process was subscribed to the service's
+    /// events.
     pub subscription_lost: Option<Duration>,
-    /// The number of events that it was sent.
+    /// The number of events that the service has sent to the process, and that the process had a
+    /// reason to read.
     pub events: usize,
-    /// The number of those that it has not read.
+    /// How many of the `events` the process has not read, on open and on closed connections.
     pub unread: usize,
-    /// The number of those that it can still read, without recent messages of cpg.
+    /// How many unread events wait on the process's open connections. Recent messages of cpg are
+    /// left out, because the process may not have had time to read them.
     pub pending: usize,
 }
 
-/// A process that has connected for the first time.
+/// A process that has connected to a daemon for the first time.
 #[derive(Clone, Debug)]
 pub struct NewProcess {
     /// The process id.
     pub id: u32,
-    /// The process and its ancestors, at the moment when it connected.
+    /// The ids of the process and its ancestors, at the moment when the process connected.
     pub lineage: Vec<u32>,
 }
 
-/// The use of every service by every process that has connected, once recording is on.
+/// Records the use of every service by every process that connects.
 #[derive(Debug, Default)]
 pub(crate) struct ClientProcesses {
+    /// One record for each pair of process and service. `None` until
+    /// [`SimDaemons::record_client_processes`] turns recording on.
     all: Option<Vec<ClientProcess>>,
-    /// Returns a process and its ancestors.
+    /// The function that returns the ids of a process and its ancestors.
     lineage_of: Option<fn(u32) -> Vec<u32>>,
-    /// The lineages of the new processes whose handshake is being answered.
+    /// The ancestry of each new process whose handshake is being answered, by process id.
     admitted: BTreeMap<u32, Vec<u32>>,
-    /// Those that connected for the first time since [`SimDaemons::take_new_processes`].
+    /// The processes that have connected for the first time since the last
+    /// [`SimDaemons::take_new_processes`].
     new: Vec<NewProcess>,
-    /// When messages of cpg were sent on each open connection, by its number.
-    messages: BTreeMap<u64, VecDeque<Duration>>,
+    /// The virtual times at which cpg's messages were sent on each open connection, the latest
+    /// first. The key is the connection's number.
+    message_times: BTreeMap<u64, VecDeque<Duration>>,
 }
 
 impl ClientProcesses {
-    /// Must be called before the handshake is answered, because the process may exit afterwards.
+    /// Looks up the ancestors of a process that connects for the first time. Must be called before
+    /// the handshake is answered, because the process may exit afterwards.
     pub(crate) fn admit(&mut self, id: u32) {
         let (Some(all), Some(lineage_of)) = (&self.all, self.lineage_of) else {
             return;
@@ -73,13 +86,11 @@ impl ClientProcesses {
         if let Some(lineage) = self.admitted.remove(&id) {
             self.new.push(NewProcess { id, lineage });
         }
-        let mut known = all.iter_mut();
-        let service = connection.api_name();
-        match known.find(|process| process.id == id && process.service == service) {
+        match find(all, connection) {
             Some(process) => process.connected = now,
             None => all.push(ClientProcess {
                 id,
-                service,
+                service: connection.api_name(),
                 connected: now,
                 lost: None,
                 subscribed: None,
@@ -91,19 +102,19 @@ impl ClientProcesses {
         }
     }
 
-    /// Its process closed a connection.
+    /// Records that a connection has ended with `unread` events that its process had not read.
     pub(crate) fn closed(&mut self, connection: &Connection, unread: usize) {
-        self.messages.remove(&connection.number);
-        if let Some(process) = self.get(connection) {
-            process.unread += connection.expected(unread);
+        self.message_times.remove(&connection.number);
+        if let Some(process) = self.record_of(connection) {
+            process.unread += connection.events_to_read(unread);
         }
     }
 
-    /// The daemon closed a connection.
+    /// Records that a process has lost a connection, with `unread` events in it, because the node's
+    /// corosync has stopped.
     pub(crate) fn lost(&mut self, connection: &Connection, unread: usize, now: Duration) {
-        self.messages.remove(&connection.number);
-        if let Some(process) = self.get(connection) {
-            process.unread += connection.expected(unread);
+        self.closed(connection, unread);
+        if let Some(process) = self.record_of(connection) {
             process.lost = Some(now);
             if connection.is_subscribed {
                 process.subscription_lost = Some(now);
@@ -112,32 +123,34 @@ impl ClientProcesses {
     }
 
     pub(crate) fn subscribed(&mut self, connection: &Connection, now: Duration) {
-        if let Some(process) = self.get(connection) {
+        if let Some(process) = self.record_of(connection) {
             process.subscribed = Some(now);
         }
     }
 
     pub(crate) fn event_sent(&mut self, connection: &Connection) {
-        if let Some(process) = self.get(connection) {
-            process.events += connection.expected(1);
+        if let Some(process) = self.record_of(connection) {
+            process.events += connection.events_to_read(1);
         }
     }
 
+    /// Records the time at which a multicast message of cpg was sent on a connection.
     pub(crate) fn message_sent(&mut self, connection: &Connection, now: Duration) {
         if self.all.is_some() {
-            let times = self.messages.entry(connection.number).or_default();
+            let times = self.message_times.entry(connection.number).or_default();
             times.truncate(RECENT_MESSAGES - 1);
             times.push_front(now);
         }
     }
 
-    fn get(&mut self, connection: &Connection) -> Option<&mut ClientProcess> {
+    fn record_of(&mut self, connection: &Connection) -> Option<&mut ClientProcess> {
         find(self.all.as_mut()?, connection)
     }
 }
 
 impl Connection {
-    /// The name of the API through which the program uses the connection.
+    /// Returns the name of the API through which the program uses the connection: libncssdk's, or
+    /// the service's own.
     fn api_name(&self) -> &'static str {
         if self.is_internal {
             NCSSDK
@@ -146,8 +159,9 @@ impl Connection {
         }
     }
 
-    /// The number of these events that its client has to read.
-    fn expected(&self, events: usize) -> usize {
+    /// Returns `events` if the program is expected to read this connection's events, and otherwise
+    /// 0.
+    fn events_to_read(&self, events: usize) -> usize {
         if self.expects_events && !self.is_internal {
             events
         } else {
@@ -156,37 +170,40 @@ impl Connection {
     }
 }
 
+/// Returns the record of the process and the service to which a connection belongs.
 fn find<'a>(
     all: &'a mut [ClientProcess],
     connection: &Connection,
 ) -> Option<&'a mut ClientProcess> {
     let mut all = all.iter_mut();
-    let (id, service) = (connection.process, connection.api_name());
-    all.find(|process| process.id == id && process.service == service)
+    all.find(|process| process.id == connection.process && process.service == connection.api_name())
 }
 
 impl SimDaemons {
-    /// Records the processes that connect from now on, for [`client_processes`](Self::client_processes).
-    /// `lineage_of` returns a process and its ancestors.
+    /// Starts to record the processes that connect, for
+    /// [`client_processes`](Self::client_processes). `lineage_of` must return the ids of a process
+    /// and its ancestors.
     pub fn record_client_processes(&mut self, lineage_of: fn(u32) -> Vec<u32>) {
         self.processes.lineage_of = Some(lineage_of);
         self.processes.all.get_or_insert_default();
     }
 
-    /// The recorded processes that have connected since the last call.
+    /// Returns the processes that have connected for the first time since the last call. Requires
+    /// [`Self::record_client_processes`].
     pub fn take_new_processes(&mut self) -> Vec<NewProcess> {
         std::mem::take(&mut self.processes.new)
     }
 
-    /// How the recorded processes have used each service, whether or not they still run. Messages after `since`
-    /// are recent.
+    /// Returns how each recorded process has used each service, whether or not the process still
+    /// runs. Messages of cpg that were sent after `since` do not count as
+    /// [pending](ClientProcess::pending).
     pub fn client_processes(&mut self, since: Duration) -> Vec<ClientProcess> {
         let mut processes = self.processes.all.clone().unwrap_or_default();
         for (conn, connection) in &self.connections {
             if let Some(process) = find(&mut processes, connection) {
-                let unread = connection.expected(self.server.unread_events(*conn));
+                let unread = connection.events_to_read(self.server.unread_events(*conn));
                 process.unread += unread;
-                let times = self.processes.messages.get(&connection.number);
+                let times = self.processes.message_times.get(&connection.number);
                 let recent = times.map_or(0, |times| times.partition_point(|&at| at > since));
                 process.pending += unread.saturating_sub(recent);
             }

@@ -1,4 +1,5 @@
-//! Opens and closes client connections.
+//! Registers clients' connections when they open, cleans up when they close, and answers the event
+//! loop's questions about them.
 
 use quorate_ipc::Service;
 use quorate_ipc::server::{ClientInfo, ConnId};
@@ -9,13 +10,15 @@ use zerocopy::IntoBytes;
 
 use crate::{Client, Connection, SimDaemons, query_rate_limit};
 
-/// Whether libncssdk has opened a connection for itself.
-pub(crate) fn is_of_ncssdk(client: &ClientInfo) -> bool {
+/// Returns whether libncssdk has opened a connection for its own use. The library marks such
+/// connections by the message size that it requests in the handshake.
+pub(crate) fn is_opened_by_ncssdk(client: &ClientInfo) -> bool {
     [MARKED_MESSAGE_SIZE, PROBE_MESSAGE_SIZE].contains(&client.requested_size)
 }
 
-/// A probe's join or leave, with the group named by the connection. The library's name is random,
-/// and would make the log of each run different. Returns `None` for any other request.
+/// Rewrites a request to join or leave the cpg group with which libncssdk tests the ring, so that
+/// the group is named after the connection's number. The library chooses a random name, which would
+/// make the log of each run different. Returns `None` for any other request.
 pub(crate) fn with_repeatable_probe_name(connection: &Connection, bytes: &[u8]) -> Option<Vec<u8>> {
     if !connection.is_probe {
         return None;
@@ -30,41 +33,39 @@ pub(crate) fn with_repeatable_probe_name(connection: &Connection, bytes: &[u8]) 
 }
 
 impl SimDaemons {
+    /// Registers and logs a connection whose handshake has succeeded.
     pub(crate) fn connected(&mut self, conn: ConnId, info: &ClientInfo) {
         let (listener, service) = (info.listener, info.service);
         let mut nodes = self.nodes.iter();
-        let Some((node, _)) = nodes.find(|(_, services)| services.owns(listener)) else {
+        let Some((&node, _)) = nodes.find(|(_, services)| services.owns(listener)) else {
+            // The node has stopped since the handshake.
             self.server.close(conn);
             return;
         };
-        let mut client = None;
-        match service {
-            Service::VoteQuorum => client = self.cluster.connect(*node).ok(),
-            Service::Cpg => client = self.cluster.connect_cpg(*node).ok(),
-            Service::Quorum | Service::Cmap | Service::Cfg => {}
-        }
+        let client = match service {
+            Service::VoteQuorum => self.cluster.connect(node).ok(),
+            Service::Cpg => self.cluster.connect_cpg(node).ok(),
+            Service::Quorum | Service::Cmap | Service::Cfg => None,
+        };
         self.flow_control
-            .connected(conn, *node, service, &self.cluster);
+            .connected(conn, node, service, &self.cluster);
         if let Some(client) = client {
             self.client_conns.insert(client, conn);
         }
-        let node = *node;
+        let process = self.process_of(conn);
         let number = client.map_or_else(|| self.cluster.number(), |client| client.0);
         let connection = Connection {
             node,
             service,
             number,
             client,
-            process: self.process_of(conn),
-            is_check: self
-                .counters
-                .is_check
-                .is_some_and(|is| is(self.process_of(conn))),
-            is_internal: is_of_ncssdk(info),
+            process,
+            is_check: self.counters.belongs_to_check(process),
+            is_internal: is_opened_by_ncssdk(info),
             is_probe: info.requested_size == PROBE_MESSAGE_SIZE,
             is_subscribed: false,
             expects_events: service != Service::Cpg,
-            answers_from: query_rate_limit::first_answer(&self.cluster, node, service),
+            answers_from: query_rate_limit::first_answer_time(&self.cluster, node, service),
             requests: 0,
             events: 0,
         };
@@ -77,30 +78,40 @@ impl SimDaemons {
         let event = LogEvent::ClientConnected {
             client: number,
             service: service.name().into(),
-            library: self.libraries.of(info),
+            library: self.libraries.admitted_vendor(info),
             ncssdk: connection.is_internal,
         };
         self.cluster.record_on(node, event);
     }
 
+    /// Returns the process id of a connection's client, or 0 if the id is unknown.
     fn process_of(&self, conn: ConnId) -> u32 {
         let info = self.server.client_info(conn);
         info.and_then(|info| u32::try_from(info.credentials.pid).ok())
             .unwrap_or(0)
     }
 
-    pub(crate) fn disconnected(&mut self, conn: ConnId, unread: usize) {
-        self.trace_sent();
-        let Some(connection) = self.connections.remove(&conn) else {
-            return;
-        };
+    /// Forgets a connection, with the faults, retries and flow control that apply to it, and
+    /// returns its last state. `unread` is the number of events that the client has not read.
+    pub(crate) fn remove_connection(&mut self, conn: ConnId, unread: usize) -> Option<Connection> {
+        let connection = self.connections.remove(&conn)?;
         if let Some(deliveries) = &mut self.deliveries {
             deliveries.closed(conn, unread, self.cluster.steps_begun);
         }
-        self.processes.closed(&connection, unread);
-        self.held.remove(conn);
+        self.injector.disconnected(conn);
         self.retries.disconnected(conn);
         self.flow_control.disconnected(conn, connection.node);
+        Some(connection)
+    }
+
+    /// Logs that a connection to a running node has ended, and removes the client from the node's
+    /// services. `unread` is the number of events that the client has not read.
+    pub(crate) fn disconnected(&mut self, conn: ConnId, unread: usize) {
+        self.trace_sent();
+        let Some(connection) = self.remove_connection(conn, unread) else {
+            return;
+        };
+        self.processes.closed(&connection, unread);
         let client = connection.number;
         self.cluster
             .record_on(connection.node, LogEvent::ClientDisconnected { client });
@@ -120,30 +131,35 @@ impl SimDaemons {
         }
     }
 
-    /// Whether a client may have been woken since the last call, or has to be served.
+    /// Returns whether the daemons may have woken a client since the last call, or a client is
+    /// waiting to be served.
     pub fn take_activity(&mut self) -> bool {
         let has_sent = std::mem::take(&mut self.activity);
+        // In lockstep, outputs are held, so sending them has woken nobody.
         (has_sent && !self.server.is_in_lockstep())
             || self.server.has_input()
             || self.sdk_calls.are_waiting()
     }
 
-    /// The processes whose library may return `CS_ERR_TRY_AGAIN` from `cpg_mcast_joined` without asking the
-    /// daemon: during flow control, or because the ring is full.
+    /// Returns the ids of the processes whose library may return `CS_ERR_TRY_AGAIN` from
+    /// `cpg_mcast_joined` without asking the daemon: during flow control, or because the
+    /// connection's ring buffer is full.
     #[must_use]
     pub fn refused_processes(&self) -> Vec<u32> {
         let held = self.flow_control.held().chain(self.server.unserved());
         let connections = held.filter_map(|conn| self.connections.get(&conn));
-        let multicasts = connections.filter(|connection| connection.service == Service::Cpg);
-        multicasts.map(|connection| connection.process).collect()
+        let of_cpg = connections.filter(|connection| connection.service == Service::Cpg);
+        of_cpg.map(|connection| connection.process).collect()
     }
 
-    /// Whether requests are delayed that a client repeats without a pause after `CS_ERR_TRY_AGAIN`, so that it blocks.
+    /// Sets whether the daemons delay the requests of busy-looping clients, which repeat a refused
+    /// request or a query without a pause. The delay blocks such a client, so that virtual time can
+    /// advance.
     pub fn delay_retries(&mut self, on: bool) {
         self.retries.are_delayed = on;
     }
 
-    /// All client connections, oldest first.
+    /// Returns all open connections of clients, the oldest first.
     #[must_use]
     pub fn clients(&self) -> Vec<Client> {
         let client = |conn: ConnId| {

@@ -1,4 +1,7 @@
-//! Counts the calls of clients, and the errors and events that they receive.
+//! Counts the functions that programs call, and the errors and events that they receive.
+//!
+//! The counts become a run's [`Coverage`], which tells the user what the run has exercised. During
+//! a search, each call, error and event is also passed to [`Behaviours`].
 
 use std::collections::BTreeMap;
 
@@ -13,75 +16,95 @@ use quorate_scenario::{Behaviour, Counts, Coverage};
 use crate::coverage_feedback::Behaviours;
 use crate::{Connection, SimDaemons};
 
+/// The source and the name under which libncssdk's callbacks for a new membership are counted.
 const EPOCH: (&str, &str) = (NCSSDK, "epoch");
+/// The source and the name under which libncssdk's callbacks are counted that tell a program that
+/// it is out of the cluster.
 const EVICTION: (&str, &str) = (NCSSDK, "epoch (Members == 0)");
 
-/// The counts of all nodes. What libncssdk does for itself guides a search, but is not counted as the program's.
+/// Counts the calls, errors and events of the programs on all nodes. The traffic on libncssdk's own
+/// connections guides a search, but is not counted as the program's.
 #[derive(Debug, Default)]
-pub(crate) struct Counters {
+pub(crate) struct CallCounts {
+    /// The programs' calls of corosync's functions, by name.
     calls: BTreeMap<&'static str, u64>,
+    /// The calls of corosync's functions that libncssdk has made for itself.
     internal_calls: Counts,
+    /// The programs' calls of libncssdk's functions.
     ncs_calls: Counts,
-    /// By service and callback.
+    /// The number of events that programs were sent, by the names of the service and the callback.
     events: BTreeMap<(&'static str, &'static str), u64>,
     errors: Counts,
-    /// Present if a search needs them.
+    /// The hashes by which a search recognizes new behaviour. Present only if a search has asked
+    /// for them.
     behaviours: Option<Behaviours>,
-    pub(crate) is_check: Option<fn(u32) -> bool>,
+    /// The test that [`SimDaemons::ignore_checks`] has set.
+    is_check: Option<fn(u32) -> bool>,
 }
 
-impl Counters {
-    pub(crate) fn call(&mut self, client: Connection, function: Function) {
-        let node = client.node;
+impl CallCounts {
+    /// Returns whether a process is the command of a scenario's check or property, rather than a
+    /// program under test.
+    pub(crate) fn belongs_to_check(&self, process: u32) -> bool {
+        self.is_check.is_some_and(|is_check| is_check(process))
+    }
+
+    pub(crate) fn call(&mut self, connection: Connection, function: Function) {
+        let node = connection.node;
+        let is_change = function.subscribes().is_some();
         match &mut self.behaviours {
-            Some(all) if function.subscribes().is_some() => all.change(node, function.name),
-            Some(all) => all.add(node, function.name),
+            Some(behaviours) if is_change => behaviours.add_change(node, function.name),
+            Some(behaviours) => behaviours.add(node, function.name),
             None => {}
         }
-        if client.is_internal {
+        if connection.is_internal {
             return self.internal_calls.add(function.name, 1);
         }
         *self.calls.entry(function.name).or_default() += 1;
         if function.connects() {
-            for event in events_of(Some(client.service.name())) {
-                self.events
-                    .entry((client.service.name(), event))
-                    .or_default();
+            // List the service's events even if they never occur, so that the user sees them with a
+            // count of 0.
+            let service = connection.service.name();
+            for event in events_of(Some(service)) {
+                self.events.entry((service, event)).or_default();
             }
         }
     }
 
-    pub(crate) fn event(&mut self, client: Connection, event: &ClientEvent) {
+    pub(crate) fn event(&mut self, connection: Connection, event: &ClientEvent) {
         if let Some(behaviours) = &mut self.behaviours {
-            behaviours.event(client.node, event);
+            behaviours.add_event(connection.node, event);
         }
-        if !client.is_internal {
+        if !connection.is_internal {
             *self.events.entry((event.service, event.name)).or_default() += 1;
         }
     }
 
-    pub(crate) fn reply(&mut self, client: Connection, error: CsError) {
+    pub(crate) fn reply(&mut self, connection: Connection, error: CsError) {
         if error != CsError::CS_OK {
-            self.error(client, &error.to_string());
+            self.error(connection, &error.to_string());
         }
     }
 
-    fn error(&mut self, client: Connection, name: &str) {
-        if !client.is_internal {
+    fn error(&mut self, connection: Connection, name: &str) {
+        if !connection.is_internal {
             self.errors.add(name, 1);
         }
         if let Some(behaviours) = &mut self.behaviours {
-            behaviours.add(client.node, name);
+            behaviours.add(connection.node, name);
         }
     }
 
-    /// The client library returns the error without a request, so the calls cannot be counted.
-    pub(crate) fn connection_lost(&mut self, client: Connection) {
-        self.error(client, "lost connection (CS_ERR_LIBRARY)");
+    /// Counts one error for a connection that a stopping node has closed. The client library
+    /// returns `CS_ERR_LIBRARY` without sending a request, so the failed calls themselves cannot be
+    /// counted.
+    pub(crate) fn connection_lost(&mut self, connection: Connection) {
+        self.error(connection, "lost connection (CS_ERR_LIBRARY)");
     }
 
     pub(crate) fn ncs_call(&mut self, function: &str) {
         self.ncs_calls.add(function, 1);
+        // List both callbacks even if they never occur.
         for event in [EPOCH, EVICTION] {
             self.events.entry(event).or_default();
         }
@@ -107,34 +130,36 @@ impl Counters {
 }
 
 impl SimDaemons {
-    /// Counts something of a connection, unless that is a check's.
-    pub(crate) fn count(
-        &mut self,
-        connection: Connection,
-        count: impl FnOnce(&mut Counters, Connection),
-    ) {
+    /// Lets `count` update the coverage counts, unless the connection belongs to a scenario's check
+    /// or property.
+    pub(crate) fn count(&mut self, connection: Connection, count: impl FnOnce(&mut CallCounts)) {
         if !connection.is_check {
-            count(&mut self.counters, connection);
+            count(&mut self.counters);
         }
     }
 
-    /// Leaves the processes for which this holds out of [`Self::coverage`] and [`Self::behaviours`].
+    /// Sets the test by which the daemons recognize, from a process id, the commands of a
+    /// scenario's checks and properties. Their calls are left out of [`Self::coverage`] and
+    /// [`Self::behaviours`], and neither slow starts nor the rate limit of queries hold them up.
     pub fn ignore_checks(&mut self, is_check: fn(u32) -> bool) {
         self.counters.is_check = Some(is_check);
     }
 
-    /// Records [`Self::behaviours`] from now on.
+    /// Starts to record the hashes that [`Self::behaviours`] returns.
     pub fn record_behaviours(&mut self) {
         self.counters.behaviours.get_or_insert_default();
     }
 
-    /// What the clients have done and received.
+    /// Returns a hash for each distinct short sequence of calls, errors and events that programs
+    /// have gone through since [`Self::record_behaviours`]. A search compares the hashes to tell
+    /// whether a run has reached something new.
     pub fn behaviours(&self) -> impl Iterator<Item = Behaviour> {
         let seen = self.counters.behaviours.iter().flat_map(|all| &all.seen);
         seen.copied()
     }
 
-    /// The calls, errors and events of all clients so far.
+    /// Returns how often programs have called each function, and received each error and event, so
+    /// far.
     #[must_use]
     pub fn coverage(&self) -> Coverage {
         let counters = &self.counters;
@@ -144,11 +169,10 @@ impl SimDaemons {
             errors: counters.errors.clone(),
             ..Coverage::default()
         };
-        if counters
-            .calls
-            .contains_key(Function::connecting(Service::Cpg).name)
-        {
-            // The client library refuses these multicasts itself, so only the periods can be counted.
+        let cpg_initialize = Function::connecting(Service::Cpg).name;
+        if counters.calls.contains_key(cpg_initialize) {
+            // The client library refuses multicasts during flow control without asking the daemon,
+            // so only the periods of flow control can be counted.
             let name = "period of flow control (CS_ERR_TRY_AGAIN)";
             coverage.errors.add(name, self.flow_control.periods);
         }

@@ -1,5 +1,17 @@
-//! Reduces what the programs of each node do and receive to a set of hashes, by which a search tells whether a run has
-//! reached something new.
+//! Gives a search its coverage feedback: a set of hashes that tells whether a run has reached
+//! something new.
+//!
+//! The programs are not instrumented, so the search cannot see which of their branches run. It uses
+//! what the daemons see instead. Each call, error and event on a node is hashed together with the
+//! two before it, and each such hash is a [`Behaviour`]:
+//!
+//! ```text
+//! on one node:  join  confchg  mcast  mcast  deliver
+//! behaviours:   (join)  (join, confchg)  (join, confchg, mcast)  (confchg, mcast, deliver)
+//! ```
+//!
+//! An immediate repetition adds nothing. Changes of a membership, of quorum or of a subscription
+//! also form a sequence of their own, in which the messages between them count only roughly.
 //!
 //! Times, ring numbers and the contents of messages are left out, since they differ in every run.
 
@@ -11,34 +23,40 @@ use quorate_scenario::Behaviour;
 use quorate_scenario::api::Argument;
 use quorate_scenario::client_event::ClientEvent;
 
+/// Collects a hash for each distinct short sequence of calls, errors and events on a node.
 #[derive(Debug, Default)]
 pub(crate) struct Behaviours {
     pub(crate) seen: BTreeSet<Behaviour>,
-    nodes: BTreeMap<NodeId, Recent>,
+    nodes: BTreeMap<NodeId, RecentHistory>,
 }
 
-/// The past of one node, the latest first.
+/// What has happened last to the programs of one node. Each array holds hashes, the latest first.
 #[derive(Debug, Default)]
-struct Recent {
-    /// Calls, errors and events, without immediate repetitions.
+struct RecentHistory {
+    /// The last two calls, errors or events, without immediate repetitions.
     order: [u32; 2],
-    /// Changes of a membership, of quorum and of the connection.
+    /// The last two changes of a membership, of quorum or of a subscription.
     changes: [u32; 2],
-    /// The number of messages since the last of these.
+    /// The number of events since the last change of a membership, of quorum or of a subscription.
     messages: u32,
 }
 
 impl Behaviours {
-    /// Takes a call or an error.
+    /// Records a call, an error or an event on a node, in the context of the two before it.
     pub(crate) fn add(&mut self, node: NodeId, what: impl Hash) {
-        let (what, order) = (hash(what), &mut self.nodes.entry(node).or_default().order);
+        let what = hash(what);
+        let order = &mut self.nodes.entry(node).or_default().order;
         if order[0] != what {
             self.seen.insert(hash((what, *order)));
             *order = [what, order[0]];
         }
     }
 
-    pub(crate) fn event(&mut self, node: NodeId, event: &ClientEvent) {
+    /// Records an event on a node by its shape, which leaves out the details that differ between
+    /// runs. An event that lists nodes counts as a change of membership.
+    pub(crate) fn add_event(&mut self, node: NodeId, event: &ClientEvent) {
+        // The shape says whether a message is the node's own, its group and rough size, the flags,
+        // and for a list of nodes its length and whether this node is the lowest.
         let shape = event.arguments.iter().map(|argument| match argument {
             ("from", Argument::Number(from)) => u32::from(*from == u64::from(node.0)),
             ("group", Argument::Text(name)) => hash(name),
@@ -52,18 +70,21 @@ impl Behaviours {
         });
         let has_nodes = |(_, argument): &_| matches!(argument, Argument::Nodes(_));
         if event.arguments.iter().any(has_nodes) {
-            self.change(node, shape);
+            self.add_change(node, shape);
         } else {
             self.add(node, shape);
             self.nodes.entry(node).or_default().messages += 1;
         }
     }
 
-    /// Takes a change. It is new if it follows other changes than before, or interrupts their messages at another point.
-    pub(crate) fn change(&mut self, node: NodeId, what: impl Hash) {
+    /// Records a change of a membership, of quorum or of a subscription. The change is new
+    /// behaviour if it follows other changes than before, or if it interrupts the messages after
+    /// the previous change at another point.
+    pub(crate) fn add_change(&mut self, node: NodeId, what: impl Hash) {
         let what = hash(what);
         self.add(node, what);
         let recent = self.nodes.entry(node).or_default();
+        // Tell apart 0, up to 2, up to 6, up to 14, and more messages.
         let messages = (std::mem::take(&mut recent.messages) + 1).ilog2().min(4);
         let sequence = hash(("sequence", what, recent.changes));
         for behaviour in [sequence, hash(("round", what, recent.changes[0], messages))] {
@@ -73,7 +94,8 @@ impl Behaviours {
     }
 }
 
-/// The same in all processes of one executable.
+/// Hashes a value without a random key, so that all processes of one executable get the same
+/// result.
 fn hash(value: impl Hash) -> u32 {
     let mut hasher = std::hash::DefaultHasher::new();
     value.hash(&mut hasher);

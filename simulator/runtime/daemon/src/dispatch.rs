@@ -1,4 +1,10 @@
-//! Dispatches requests to the services, and the cluster's output to the services and their clients.
+//! Routes clients' requests to the services, and the cluster model's outputs back to the services
+//! and their clients.
+//!
+//! A node's [`NodeServices`] answer requests to cfg, cmap and quorum. Requests to votequorum and
+//! cpg go to the model, because these services exchange messages with other nodes. The model does
+//! no I/O: it collects its replies, events and changes of state as [`Output`]s. So every change of
+//! the model must be followed by [`SimDaemons::dispatch_all`].
 
 use quorate_engine::NodeId;
 use quorate_ipc::Service;
@@ -9,26 +15,27 @@ use quorate_scenario::fault::Function;
 use quorate_scenario::log::LogEvent;
 
 use crate::node_services::NodeServices;
-use crate::services::cfg::{self, Cfg};
+use crate::services::cfg::{Cfg, CfgContext};
 use crate::services::cmap;
 use crate::services::votequorum;
 use crate::{Connection, DaemonError, SimDaemons};
 use quorate_cluster::{Output, OutputKind, with_event};
 
-/// Maximum number of a node's messages that wait for the token. While programs run, virtual time
-/// may stop, and the token with it.
-const BACKLOG: usize = 4096;
+/// The number of a node's votequorum messages that may wait for the token before further requests
+/// get `CS_ERR_NO_RESOURCES`. While programs run, virtual time may stand still, and the token with
+/// it, so the queue could otherwise grow without limit.
+const MAX_BACKLOG: usize = 4096;
 
 impl SimDaemons {
-    /// Sends clients all output of the cluster, and handles delayed requests that are due, until
-    /// nothing is left.
+    /// Sends clients all outputs of the cluster, and handles the delayed requests that are due.
+    /// Each request can cause new outputs, so this repeats until nothing is left.
     pub(crate) fn dispatch_all(&mut self) -> Result<(), DaemonError> {
         loop {
             self.dispatch_outputs()?;
             self.activity |= self.flow_control.update(&mut self.server, &self.cluster);
             if let Some((conn, bytes)) = self.flow_control.take_next(None) {
                 self.handle_request(conn, &bytes)?;
-            } else if !self.apply_faults()? {
+            } else if !self.advance_faults()? {
                 self.update_statistics();
                 self.trace_sent();
                 self.stamp_outputs();
@@ -47,27 +54,19 @@ impl SimDaemons {
         Ok(())
     }
 
+    /// Applies one output of the cluster model to the services of its node, or sends it to the
+    /// client that it is meant for.
     fn dispatch(&mut self, output: Output) -> Result<(), DaemonError> {
         let node = output.node;
         match output.kind {
-            OutputKind::Started => {
-                let dir = self.run_dir(node);
-                let config = self.cluster.running_config(node);
-                let configured = self.cluster.keys(node);
-                let keys = configured.unwrap_or(config.keys());
-                let (server, compat) = (&mut self.server, self.cluster.compat());
-                let services = NodeServices::start(server, &dir, (config, keys), compat, node)?;
-                self.nodes.insert(node, services);
-                self.slow_starts
-                    .draw(node, self.cluster.now(), &mut self.rng);
-                return Ok(());
-            }
+            OutputKind::Started => return self.start_node(node),
             OutputKind::Stopped => {
                 self.stop_node(node);
                 return Ok(());
             }
             _ => {}
         }
+        // All other outputs concern a running node.
         let Some(services) = self.nodes.get_mut(&node) else {
             return Ok(());
         };
@@ -113,9 +112,9 @@ impl SimDaemons {
                 accepted,
             } => {
                 let config = self.cluster.running_config(node);
-                let own = self.cluster.own_entry(node).filter(|_| accepted);
+                let own = accepted.then(|| self.cluster.own_entry(node)).flatten();
                 let position = own.map(|own| own.position);
-                services.update_config(server, config, position, (keys.as_deref(), accepted));
+                services.update_config(server, config, position, keys.as_deref(), accepted);
                 services.cfg.reloaded(server, number, accepted);
             }
             OutputKind::TimerExpired(number) => {
@@ -135,6 +134,21 @@ impl SimDaemons {
         Ok(())
     }
 
+    /// Opens the sockets of a node whose corosync has started, and decides whether the start is
+    /// slow.
+    fn start_node(&mut self, node: NodeId) -> Result<(), DaemonError> {
+        let dir = self.run_dir(node);
+        let config = self.cluster.running_config(node);
+        let keys = self.cluster.keys(node).unwrap_or(config.keys());
+        let compat = self.cluster.compat();
+        let services = NodeServices::start(&mut self.server, &dir, config, keys, compat, node)?;
+        self.nodes.insert(node, services);
+        self.slow_starts
+            .draw(node, self.cluster.now(), &mut self.rng);
+        Ok(())
+    }
+
+    /// Closes the sockets and all connections of a node whose corosync has stopped.
     fn stop_node(&mut self, node: NodeId) {
         self.trace_sent();
         let Some(services) = self.nodes.remove(&node) else {
@@ -146,31 +160,26 @@ impl SimDaemons {
         let closed = closed.map(|(conn, connection)| (*conn, *connection));
         for (conn, connection) in closed.collect::<Vec<_>>() {
             let unread = self.server.unread_events(conn);
-            if let Some(deliveries) = &mut self.deliveries {
-                deliveries.closed(conn, unread, self.cluster.steps_begun);
-            }
-            self.count(connection, |all, client| all.connection_lost(client));
+            self.count(connection, |counts| counts.connection_lost(connection));
             self.processes.lost(&connection, unread, self.cluster.now());
-            self.connections.remove(&conn);
-            self.held.remove(conn);
-            self.retries.disconnected(conn);
-            self.flow_control.disconnected(conn, node);
+            self.remove_connection(conn, unread);
             self.server.close(conn);
         }
         self.client_conns
             .retain(|_, conn| self.connections.contains_key(conn));
     }
 
-    /// Calls a function with a running node's cfg service.
+    /// Calls a function with a node's cfg service and the context that the service needs. Returns
+    /// `None` if the node is down.
     pub(crate) fn with_cfg<R>(
         &mut self,
         node: NodeId,
-        call: impl FnOnce(&mut Cfg, &mut cfg::Context<'_>) -> R,
+        call: impl FnOnce(&mut Cfg, &mut CfgContext<'_>) -> R,
     ) -> Option<R> {
         let NodeServices {
             cfg, cmap, members, ..
         } = self.nodes.get_mut(&node)?;
-        let mut context = cfg::Context {
+        let mut context = CfgContext {
             server: &mut self.server,
             cluster: &mut self.cluster,
             local: node,
@@ -181,29 +190,30 @@ impl SimDaemons {
         Some(call(cfg, &mut context))
     }
 
+    /// Handles a request, unless flow control or a pause of the node makes it wait, or flow control
+    /// refuses it with `CS_ERR_TRY_AGAIN`.
     pub(crate) fn handle_or_queue(
         &mut self,
         conn: ConnId,
         bytes: &[u8],
     ) -> Result<(), DaemonError> {
-        if self.flow_control.queue(conn, bytes) {
+        if self.flow_control.try_queue(conn, bytes) {
             return Ok(());
         }
-        match self.connections.get(&conn).copied() {
-            Some(connection)
-                if self
-                    .flow_control
-                    .refuses(connection.node, connection.service, bytes) =>
-            {
-                self.trace_request(connection, bytes);
-                self.retries.refused(conn, self.cluster.now());
-                self.server.reply(conn, status(0, CS_ERR_TRY_AGAIN));
-                Ok(())
-            }
-            _ => self.handle_request(conn, bytes),
+        let Some(&connection) = self.connections.get(&conn) else {
+            return Ok(());
+        };
+        let Connection { node, service, .. } = connection;
+        if !self.flow_control.refuses(node, service, bytes) {
+            return self.handle_request(conn, bytes);
         }
+        self.trace_request(connection, bytes);
+        self.retries.refused(conn, self.cluster.now());
+        self.server.reply(conn, status(0, CS_ERR_TRY_AGAIN));
+        Ok(())
     }
 
+    /// Logs a request and hands it to its service, regardless of faults and flow control.
     pub(crate) fn handle_request(&mut self, conn: ConnId, bytes: &[u8]) -> Result<(), DaemonError> {
         let Some(connection) = self.connections.get_mut(&conn) else {
             return Ok(());
@@ -215,13 +225,15 @@ impl SimDaemons {
         match self.dispatch_to_service(conn, connection, bytes) {
             Ok(None) => {}
             Ok(Some(change)) => {
+                // The client has changed a key that the cluster model uses. The model's output then
+                // updates cmap.
                 let result = self
                     .cluster
                     .set_key(connection.node, &change.key, change.value);
                 // Trackers are notified before the reply.
                 self.dispatch_all()?;
                 let error = result.map_or(CS_ERR_ACCESS, |()| CS_OK);
-                self.server.reply(conn, status(change.reply, error));
+                self.server.reply(conn, status(change.reply_id, error));
             }
             Err(bad) => match bad.reply() {
                 Some(reply) => self.server.reply(conn, reply),
@@ -231,7 +243,8 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Refuses a request that does not reach votequorum, which logs all other requests itself.
+    /// Answers a request to votequorum with an error, and logs the refusal. The model logs only the
+    /// requests that reach it.
     fn refuse(&mut self, conn: ConnId, connection: Connection, bytes: &[u8], error: CsError) {
         self.server.reply(conn, status(0, error));
         if let Some(function) = Function::of_request(connection.service, bytes) {
@@ -240,12 +253,14 @@ impl SimDaemons {
         }
     }
 
+    /// Passes a request to the service of its connection. If the request changes a cmap key that
+    /// the cluster model uses, returns that change, which the caller must apply and answer.
     fn dispatch_to_service(
         &mut self,
         conn: ConnId,
         connection: Connection,
         bytes: &[u8],
-    ) -> Result<Option<cmap::Change>, BadRequest> {
+    ) -> Result<Option<cmap::KeyChange>, BadRequest> {
         let server = &mut self.server;
         let Some(services) = self.nodes.get_mut(&connection.node) else {
             return Ok(None);
@@ -253,9 +268,9 @@ impl SimDaemons {
         match (connection.service, connection.client) {
             (Service::VoteQuorum, Some(client)) => {
                 let request = votequorum::decode(bytes)?;
-                let is_old = self.cluster.compat().no_extra_info;
-                let is_full = self.cluster.backlog(connection.node) >= BACKLOG;
-                if is_old && votequorum::requires_8_1(&request) {
+                let lacks_8_1 = self.cluster.compat().no_extra_info;
+                let is_full = self.cluster.backlog(connection.node) >= MAX_BACKLOG;
+                if lacks_8_1 && votequorum::requires_8_1(&request) {
                     self.refuse(conn, connection, bytes, CS_ERR_INVALID_PARAM);
                 } else if is_full && votequorum::is_multicast(&request) {
                     self.refuse(conn, connection, bytes, CS_ERR_NO_RESOURCES);

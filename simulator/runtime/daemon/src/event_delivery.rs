@@ -1,8 +1,10 @@
 //! Follows each event from the daemon to the program's callback, for a scenario's expectations.
 //!
-//! A daemon sees how many events are left in a client's ring. Quorate's C libraries take an event
-//! from the ring only to run its callback, and say in their handshake which callbacks are set. So
-//! an event that has left the ring has run its callback, if the program has set that callback.
+//! A scenario can expect that a program's callback runs, but the daemon cannot see callbacks. It
+//! only sees how many events are left in the client's ring buffer. That is enough, because
+//! Quorate's C libraries take an event from the buffer only to run its callback, and say in their
+//! handshake which callbacks are set. So an event that has left the buffer has run its callback, if
+//! the program has set that callback.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -21,29 +23,35 @@ use zerocopy::{FromBytes as _, IntoBytes as _};
 
 use crate::{Connection, SimDaemons};
 
-/// The events that programs were sent.
+/// Records the events that were sent to programs, and in which step of the scenario each event was
+/// read.
 #[derive(Debug, Default)]
 pub(crate) struct Deliveries {
-    /// Its services are all [`Usage::Closed`], because `receivers` has the open connections.
+    /// All events so far. The trace lists every service as [`Usage::Closed`];
+    /// [`SimDaemons::client_trace`] adds the usage of the open connections from `receivers`.
     trace: ClientTrace,
     receivers: BTreeMap<ConnId, Receiver>,
 }
 
-/// An open connection.
+/// An open connection whose events are being followed to the program's callbacks.
 #[derive(Debug)]
 struct Receiver {
     node: NodeId,
     service: &'static str,
+    /// The callbacks that the program has set, as its library has told in the handshake.
     callbacks: CallbackSet,
+    /// Whether the client has asked for events on this connection.
     usage: Usage,
-    unread: VecDeque<Unread>,
+    /// The events that the client is not yet known to have read, the oldest first.
+    unread: VecDeque<UnreadEvent>,
 }
 
 #[derive(Debug)]
-struct Unread {
-    /// The event's position in the trace.
+struct UnreadEvent {
+    /// The event's index in [`ClientTrace::events`].
     position: usize,
-    /// For an event of cmap, the client's number for its tracker.
+    /// For an event of cmap, the number by which the client identifies the tracker that has caused
+    /// the event.
     cookie: Option<u64>,
 }
 
@@ -71,13 +79,15 @@ impl Deliveries {
         self.receivers.insert(conn, receiver);
     }
 
-    /// Follows the requests with which a client subscribes and unsubscribes.
+    /// Updates a connection's [`Usage`] if the request subscribes to events or unsubscribes.
     pub(crate) fn requested(&mut self, conn: ConnId, service: Service, request: &[u8]) {
         let subscribes = Function::of_request(service, request).and_then(Function::subscribes);
         let Some((receiver, subscribes)) = self.receivers.get_mut(&conn).zip(subscribes) else {
             return;
         };
         receiver.usage = match track_flags(service, request) {
+            // The client asks only for the current state, which does not end an earlier
+            // subscription.
             Some(flags) if flags & (CS_TRACK_CHANGES | CS_TRACK_CHANGES_ONLY) == 0 => {
                 receiver.usage.max(Usage::AskedOnce)
             }
@@ -86,7 +96,8 @@ impl Deliveries {
         };
     }
 
-    /// Notes that a deleted tracker's unread events will run no callback.
+    /// Inspects a reply of cmap. If it confirms that a tracker is deleted, notes that the tracker's
+    /// unread events will run no callback.
     pub(crate) fn cmap_replied(&mut self, conn: ConnId, reply: &[u8]) {
         let Some((receiver, cookie)) = self.receivers.get(&conn).zip(deleted_tracker(reply)) else {
             return;
@@ -98,17 +109,19 @@ impl Deliveries {
         }
     }
 
+    /// Records an event that was sent to a client, and what the client's library will do when it
+    /// reads the event.
     pub(crate) fn sent(&mut self, connection: &Connection, sent: &Sent, event: ClientEvent) {
         let Some(receiver) = self.receivers.get_mut(&sent.conn) else {
             return;
         };
-        let position = events_of(Some(event.service))
+        let callback = events_of(Some(event.service))
             .iter()
             .position(|name| *name == event.name);
-        let handling = match position.and_then(|position| receiver.callbacks.contains(position)) {
+        let handling = match callback.and_then(|index| receiver.callbacks.contains(index)) {
             None => Handling::Unknown,
             Some(false) => Handling::NullCallback,
-            Some(true) if connection.service == Service::Cpg && is_unfinished(&sent.bytes) => {
+            Some(true) if connection.service == Service::Cpg && is_early_fragment(&sent.bytes) => {
                 Handling::Fragment
             }
             Some(true) => Handling::Callback,
@@ -117,7 +130,7 @@ impl Deliveries {
             Service::Cmap => cmap::Event::decode(&sent.bytes).ok().flatten(),
             _ => None,
         };
-        receiver.unread.push_back(Unread {
+        receiver.unread.push_back(UnreadEvent {
             position: self.trace.events.len(),
             cookie: change.map(|change| change.cookie),
         });
@@ -129,7 +142,8 @@ impl Deliveries {
         });
     }
 
-    /// Records an epoch callback, which libncssdk reports when it begins.
+    /// Records that libncssdk has begun to run a program's epoch callback during scenario step
+    /// `step`. The library reports that itself, because epochs are not events of a daemon.
     pub(crate) fn called_back(&mut self, node: NodeId, event: ClientEvent, step: usize) {
         self.trace.events.push(Delivered {
             node,
@@ -139,6 +153,8 @@ impl Deliveries {
         });
     }
 
+    /// Stops following a connection that has ended in scenario step `step`. The client has read all
+    /// events but the last `unread`.
     pub(crate) fn closed(&mut self, conn: ConnId, unread: usize, step: usize) {
         if let Some(mut receiver) = self.receivers.remove(&conn) {
             receiver.mark_read(&mut self.trace, unread, step);
@@ -147,7 +163,7 @@ impl Deliveries {
 }
 
 impl Receiver {
-    /// Marks all events but the last `unread` as read in this step.
+    /// Marks all of the connection's events but the last `unread` as read in scenario step `step`.
     fn mark_read(&mut self, trace: &mut ClientTrace, unread: usize, step: usize) {
         let count = self.unread.len().saturating_sub(unread);
         for read in self.unread.drain(..count) {
@@ -156,6 +172,7 @@ impl Receiver {
     }
 }
 
+/// Returns the `CS_TRACK_*` flags if the request is a `trackstart` of votequorum or quorum.
 fn track_flags(service: Service, request: &[u8]) -> Option<u32> {
     match service {
         Service::VoteQuorum => match votequorum::Request::decode(request) {
@@ -170,15 +187,16 @@ fn track_flags(service: Service, request: &[u8]) -> Option<u32> {
     }
 }
 
-/// The client's number for the tracker, if this is the reply to a successful `cmap_track_delete`.
+/// Returns the client's number for the deleted tracker, if `reply` answers a successful
+/// `cmap_track_delete`.
 fn deleted_tracker(reply: &[u8]) -> Option<u64> {
     let cookie = HandleReply::read_from_bytes(reply).ok()?.handle;
     let success = HandleReply::new(cmap::reply_id::TRACK_DELETE, CsError::CS_OK, cookie);
     (success.as_bytes() == reply).then_some(cookie)
 }
 
-/// Whether an event of cpg is a part of a long message, other than the last part.
-fn is_unfinished(event: &[u8]) -> bool {
+/// Returns whether an event of cpg is a fragment of a long message, other than the last fragment.
+fn is_early_fragment(event: &[u8]) -> bool {
     matches!(
         cpg::Event::decode(event),
         Ok(Some(cpg::Event::PartialDeliver { kind, .. })) if kind != cpg::fragment_kind::LAST
@@ -186,29 +204,29 @@ fn is_unfinished(event: &[u8]) -> bool {
 }
 
 impl SimDaemons {
-    /// Follows the events of clients that connect from now on, for [`Self::client_trace`].
+    /// Starts to record the events of clients that connect from now on, for [`Self::client_trace`].
     pub fn trace_clients(&mut self) {
         self.deliveries.get_or_insert_default();
     }
 
-    /// Notes which events the clients have read by now. Call this before a step begins.
+    /// Marks the events that clients have read by now as read in the scenario's current step. Call
+    /// this before the next step begins.
     pub fn note_read_events(&mut self) {
         let Some(Deliveries { trace, receivers }) = &mut self.deliveries else {
             return;
         };
         for (conn, receiver) in receivers {
-            // The server reports a connection that has ended later, with its unread events.
+            // Skip a connection that has ended. The server will report its disconnect later, with
+            // the number of its unread events.
             if !receiver.unread.is_empty() && self.server.client_info(*conn).is_some() {
-                receiver.mark_read(
-                    trace,
-                    self.server.unread_events(*conn),
-                    self.cluster.steps_begun,
-                );
+                let unread = self.server.unread_events(*conn);
+                receiver.mark_read(trace, unread, self.cluster.steps_begun);
             }
         }
     }
 
-    /// What has become of the events since [`Self::trace_clients`].
+    /// Returns the events that were sent since [`Self::trace_clients`], with the step in which each
+    /// was read, and how far each node's programs have subscribed to each service.
     pub fn client_trace(&mut self) -> ClientTrace {
         self.handle_ncs_reports();
         self.note_read_events();

@@ -1,7 +1,11 @@
-//! Injects faults into the requests of clients.
+//! Injects a scenario's faults into the calls of clients, and holds all requests that are delayed.
 //!
-//! Faults apply to requests before a service sees them, and to replies after it has sent them.
-//! Services contain no code for faults.
+//! A fault applies to a request before the service sees it, or to the reply after the service has
+//! sent it. So the services contain no code for faults.
+//!
+//! The queue of delayed requests also serves `retries` and `query_rate_limit`, which slow down busy
+//! loops. A request that arrives while an earlier request of its connection is delayed waits behind
+//! that request.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,89 +20,111 @@ use quorate_scenario::log::LogEvent;
 use crate::{Connection, DaemonError, SimDaemons};
 use quorate_cluster::Cluster;
 
-/// Requests, replies and events that faults delay.
+/// The state of the faults that are in progress: delayed requests, withheld replies, and the events
+/// that a burst would repeat.
 #[derive(Debug, Default)]
-pub(crate) struct HeldMessages {
-    /// Delayed requests by their time; and whether the fault has been applied to them, or they only
-    /// wait behind one of the same connection.
-    delayed: BTreeMap<(Duration, u64), (ConnId, Vec<u8>, bool)>,
-    number: u64,
-    /// Connections whose replies wait until a fault is switched off.
+pub(crate) struct FaultInjector {
+    /// The delayed requests, by the virtual time at which they are due and then by a serial number,
+    /// which keeps requests with equal times in order.
+    delayed: BTreeMap<(Duration, u64), DelayedRequest>,
+    last_serial: u64,
+    /// The connections whose replies are withheld, each with the index of the fault that must be
+    /// switched off to release them.
     stalled: BTreeMap<ConnId, usize>,
-    /// Connections that are closed in place of the next reply.
+    /// The connections that a fault will close in place of sending their next reply.
     dropping: BTreeSet<ConnId>,
-    /// The last [`Faults::changes`](crate::fault::Faults::changes) that was applied.
-    changes: u64,
-    /// The last event of each kind on each connection, for bursts.
-    last: BTreeMap<ConnId, Vec<Vec<u8>>>,
+    /// The value of the cluster's `faults.changes` when the connections were last updated. That
+    /// counter rises whenever a fault is switched on or off.
+    applied_changes: u64,
+    /// The last event of each kind on each connection, which [`Action::Burst`] sends again.
+    last_events: BTreeMap<ConnId, Vec<Vec<u8>>>,
 }
 
-impl HeldMessages {
-    pub(crate) fn remove(&mut self, conn: ConnId) {
-        self.delayed.retain(|_, (other, ..)| *other != conn);
+/// A client's request that its service will see only at a later virtual time.
+#[derive(Debug)]
+struct DelayedRequest {
+    conn: ConnId,
+    bytes: Vec<u8>,
+    /// True if a fault has caused the delay. False if the request has not yet been matched against
+    /// the faults, because it is rate-limited or waits behind another request.
+    is_fault_applied: bool,
+}
+
+impl FaultInjector {
+    pub(crate) fn disconnected(&mut self, conn: ConnId) {
+        self.delayed.retain(|_, request| request.conn != conn);
         self.stalled.remove(&conn);
         self.dropping.remove(&conn);
-        self.last.remove(&conn);
+        self.last_events.remove(&conn);
     }
 
+    /// Keeps an event for later bursts, in place of the connection's previous event of the same
+    /// kind.
     pub(crate) fn remember_event(&mut self, sent: &Sent) {
-        let last = self.last.entry(sent.conn).or_default();
+        let last = self.last_events.entry(sent.conn).or_default();
+        // The first four bytes of an event are the id of its kind.
         last.retain(|other| other.first_chunk::<4>() != sent.bytes.first_chunk());
         last.push(sent.bytes.clone());
     }
 
-    /// Takes the delayed requests of a connection.
+    /// Removes and returns the delayed requests of a connection, in the order in which they are
+    /// due.
     pub(crate) fn take_delayed(&mut self, conn: ConnId) -> Vec<Vec<u8>> {
-        let own = |(_, (other, ..)): &(_, &(ConnId, _, _))| *other == conn;
-        let own: Vec<_> = self.delayed.iter().filter(own).map(|(at, _)| *at).collect();
-        let taken = own.iter().filter_map(|at| self.delayed.remove(at));
-        taken.map(|(_, bytes, _)| bytes).collect()
+        let all = self.delayed.iter();
+        let own = all.filter(|(_, request)| request.conn == conn);
+        let keys: Vec<_> = own.map(|(key, _)| *key).collect();
+        let taken = keys.iter().filter_map(|key| self.delayed.remove(key));
+        taken.map(|request| request.bytes).collect()
     }
 
-    /// When the last delayed request of a connection is due.
-    fn until(&self, conn: ConnId) -> Option<Duration> {
-        let own = self
-            .delayed
-            .iter()
-            .rev()
-            .find(|(_, (other, ..))| *other == conn);
-        own.map(|((at, _), _)| *at)
+    /// Returns the virtual time at which the last delayed request of a connection is due.
+    fn last_due(&self, conn: ConnId) -> Option<Duration> {
+        let mut latest_first = self.delayed.iter().rev();
+        let ((at, _), _) = latest_first.find(|(_, request)| request.conn == conn)?;
+        Some(*at)
     }
 
-    fn delay(&mut self, at: Duration, conn: ConnId, bytes: &[u8], applied: bool) {
-        self.number += 1;
-        self.delayed
-            .insert((at, self.number), (conn, bytes.to_vec(), applied));
+    fn delay(&mut self, at: Duration, conn: ConnId, bytes: &[u8], is_fault_applied: bool) {
+        self.last_serial += 1;
+        let request = DelayedRequest {
+            conn,
+            bytes: bytes.to_vec(),
+            is_fault_applied,
+        };
+        self.delayed.insert((at, self.last_serial), request);
     }
 }
 
-/// Counts a call, and logs the fault that applies to it.
-fn apply(cluster: &mut Cluster, call: Call, client: Option<u64>) -> Option<(usize, Action)> {
+/// Counts a call for the scenario's faults. If a fault applies to the call, logs the fault and
+/// returns its index and its action.
+fn find_fault(cluster: &mut Cluster, call: Call, client: Option<u64>) -> Option<(usize, Action)> {
     let (fault, action) = cluster.faults.apply(&call)?;
     let text = format!("{} {action}", call.function.name);
     cluster.record_on(call.node, LogEvent::Fault { client, text });
     Some((fault, action))
 }
 
-/// The handshake's error if a fault applies to a new connection.
-pub(crate) fn connecting(cluster: &mut Cluster, node: NodeId, service: Service) -> Option<i32> {
+/// Returns the errno with which a node refuses a new connection, if a fault applies to the attempt.
+pub(crate) fn connect_error(cluster: &mut Cluster, node: NodeId, service: Service) -> Option<i32> {
     let function = Function::connecting(service);
-    match apply(cluster, Call { node, function }, None)?.1 {
+    match find_fault(cluster, Call { node, function }, None)?.1 {
         Action::Error(error) => connect_errno(error),
         _ => Some(libc::EAGAIN),
     }
 }
 
-/// The name of the error, if a fault applies to a call of the SDK.
+/// Returns the name of the error that a call of libncssdk must return, if a fault applies to the
+/// call.
 pub(crate) fn sdk_error(cluster: &mut Cluster, call: Call) -> Option<&'static str> {
-    match apply(cluster, call, None)?.1 {
+    match find_fault(cluster, call, None)?.1 {
         Action::SdkError(error) => Some(error),
         _ => None,
     }
 }
 
 impl SimDaemons {
-    /// Handles a request, or applies a fault to it.
+    /// Takes a request that has just arrived. Delays it if its client is in a busy loop or has an
+    /// earlier request delayed, and otherwise passes it on to the faults and its service.
     pub(crate) fn receive_request(
         &mut self,
         conn: ConnId,
@@ -109,17 +135,19 @@ impl SimDaemons {
             .retries
             .delay(conn, now)
             .or_else(|| self.charge_query(conn, bytes));
+        let own_time = delay.map(|delay| now + delay);
         // Requests of a connection stay in order.
-        if let Some(at) = self.held.until(conn).or(delay.map(|delay| now + delay)) {
-            self.held.delay(at, conn, bytes, false);
+        if let Some(at) = self.injector.last_due(conn).or(own_time) {
+            self.injector.delay(at, conn, bytes, false);
             self.cluster.wake_at(at);
             return Ok(());
         }
         self.apply_fault(conn, bytes)
     }
 
-    /// Returns the delay of a request, if it is a query on a new connection, or of a program that
-    /// keeps polling.
+    /// Charges a query to its node's rate limit. Returns a delay if the node is over the limit, or
+    /// if the connection is too new to get answers. Requests other than queries are free, as are
+    /// the queries of checks.
     fn charge_query(&mut self, conn: ConnId, bytes: &[u8]) -> Option<Duration> {
         let connection = self.connections.get(&conn)?;
         let is_free = connection.is_check || !self.retries.are_delayed;
@@ -132,15 +160,19 @@ impl SimDaemons {
         if now < connection.answers_from && !function.name.ends_with("_local_get") {
             return Some(connection.answers_from - now);
         }
-        self.polling.charge(connection.node, now)
+        self.query_limit.charge(connection.node, now)
     }
 
-    /// When the last delayed request is due.
+    /// Returns the virtual time at which the last of all delayed requests is due, or `None` if no
+    /// request is delayed.
     #[must_use]
     pub fn delayed_until(&self) -> Option<Duration> {
-        self.held.delayed.last_key_value().map(|((at, _), _)| *at)
+        let ((at, _), _) = self.injector.delayed.last_key_value()?;
+        Some(*at)
     }
 
+    /// Carries out the fault that applies to a request, if any, and passes the request on unless
+    /// the fault fails, delays or drops it.
     fn apply_fault(&mut self, conn: ConnId, bytes: &[u8]) -> Result<(), DaemonError> {
         let Some(connection) = self.connections.get(&conn).copied() else {
             return Ok(());
@@ -152,8 +184,9 @@ impl SimDaemons {
             return self.handle_or_queue(conn, bytes);
         }
         let node = connection.node;
-        let (call, client) = (Call { node, function }, Some(connection.number));
-        let Some((fault, action)) = apply(&mut self.cluster, call, client) else {
+        let call = Call { node, function };
+        let client = Some(connection.number);
+        let Some((fault, action)) = find_fault(&mut self.cluster, call, client) else {
             return self.handle_or_queue(conn, bytes);
         };
         match action {
@@ -165,18 +198,19 @@ impl SimDaemons {
             }
             Action::Delay(time) => {
                 let at = self.cluster.now() + time;
-                self.held.delay(at, conn, bytes, true);
+                self.injector.delay(at, conn, bytes, true);
                 self.cluster.wake_at(at);
             }
             Action::DropRequest => self.close(conn),
             Action::DropReply => {
+                // `advance_faults` closes the connection once the service has replied.
                 self.server.hold_replies(conn, true);
-                self.held.dropping.insert(conn);
+                self.injector.dropping.insert(conn);
                 self.handle_or_queue(conn, bytes)?;
             }
             Action::Stall => {
                 self.server.hold_replies(conn, true);
-                self.held.stalled.insert(conn, fault);
+                self.injector.stalled.insert(conn, fault);
                 self.handle_or_queue(conn, bytes)?;
             }
             Action::Burst(times) => {
@@ -188,56 +222,58 @@ impl SimDaemons {
         Ok(())
     }
 
+    /// Sends every client of this connection's service and node its last event of each kind again,
+    /// `times` times.
     fn burst(&mut self, connection: Connection, times: u32) {
-        let same_service = |other: &Connection| {
-            other.node == connection.node && other.service == connection.service
-        };
-        let conns = self
-            .connections
-            .iter()
-            .filter(|(_, other)| same_service(other));
-        for conn in conns.map(|(conn, _)| *conn).collect::<Vec<_>>() {
-            let last = self.held.last.get(&conn).cloned().unwrap_or_default();
-            for event in std::iter::repeat_n(&last, times as usize).flatten() {
-                self.server.event(conn, &event[..]);
+        for (conn, other) in &self.connections {
+            if other.node != connection.node || other.service != connection.service {
+                continue;
+            }
+            let last = self.injector.last_events.get(conn);
+            let last = last.map_or(&[][..], Vec::as_slice);
+            for event in std::iter::repeat_n(last, times as usize).flatten() {
+                self.server.event(*conn, &event[..]);
             }
         }
     }
 
-    /// Applies changed faults and handles delayed requests that are due. Must be called again until
-    /// it returns false.
-    pub(crate) fn apply_faults(&mut self) -> Result<bool, DaemonError> {
+    /// Reacts to faults that were switched on or off, closes the connections whose reply a fault
+    /// drops, and handles at most one delayed request that is due. Returns whether it has handled a
+    /// request; the caller must then call it again.
+    pub(crate) fn advance_faults(&mut self) -> Result<bool, DaemonError> {
         let changes = self.cluster.faults.changes;
-        if std::mem::replace(&mut self.held.changes, changes) != changes {
+        if std::mem::replace(&mut self.injector.applied_changes, changes) != changes {
             for conn in self.connections.keys().copied().collect::<Vec<_>>() {
                 self.hold_events_of(conn);
             }
             let over = |(_, fault): &(&ConnId, &usize)| !self.cluster.faults.is_on(**fault);
-            let stalled = self.held.stalled.iter().filter(over);
+            let stalled = self.injector.stalled.iter().filter(over);
             for conn in stalled.map(|(conn, _)| *conn).collect::<Vec<_>>() {
-                self.held.stalled.remove(&conn);
+                self.injector.stalled.remove(&conn);
                 self.server.hold_replies(conn, false);
             }
         }
-        for conn in self.held.dropping.clone() {
+        for conn in self.injector.dropping.clone() {
             if self.server.has_held_reply(conn) {
                 self.close(conn);
             }
         }
-        let due = self.held.delayed.first_entry();
+        let due = self.injector.delayed.first_entry();
         let Some(due) = due.filter(|next| next.key().0 <= self.cluster.now()) else {
             return Ok(false);
         };
-        let (conn, bytes, applied) = due.remove();
+        let request = due.remove();
         self.activity = true;
-        match applied {
-            true => self.handle_or_queue(conn, &bytes)?,
-            false => self.apply_fault(conn, &bytes)?,
+        if request.is_fault_applied {
+            self.handle_or_queue(request.conn, &request.bytes)?;
+        } else {
+            self.apply_fault(request.conn, &request.bytes)?;
         }
         Ok(true)
     }
 
-    /// Holds or releases a connection's events, as the faults require.
+    /// Holds or releases a connection's events, according to whether a fault that holds events is
+    /// on for its node and service.
     pub(crate) fn hold_events_of(&mut self, conn: ConnId) {
         if let Some(Connection { node, service, .. }) = self.connections.get(&conn) {
             let hold = self.cluster.faults.holds_events(*node, *service);
@@ -245,6 +281,7 @@ impl SimDaemons {
         }
     }
 
+    /// Closes a connection from the daemon's side, because a fault drops a request or a reply.
     fn close(&mut self, conn: ConnId) {
         self.activity = true;
         let unread = self.server.unread_events(conn);

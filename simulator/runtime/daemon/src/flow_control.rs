@@ -1,8 +1,15 @@
-//! Flow control: corosync reads no requests while its node synchronizes or its send queue is full.
+//! Simulates corosync's flow control: a node reads no requests while it synchronizes or its send
+//! queue is full.
 //!
-//! This concerns the connections that exist when flow control begins. Only a full queue stops those to votequorum, so that a
-//! quorum device can vote during a synchronization. On newer connections, corosync answers the requests that need no message to other nodes, and the others
-//! with `CS_ERR_TRY_AGAIN`.
+//! Flow control holds the connections that exist when it begins. On newer connections, corosync
+//! answers the requests that need no message to other nodes, and refuses the others with
+//! `CS_ERR_TRY_AGAIN`.
+//!
+//! Connections to votequorum are held only by a full queue, so that a quorum device can vote during
+//! a synchronization.
+//!
+//! The queue of waiting requests also takes the requests that were already read when a node was
+//! paused.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -13,26 +20,39 @@ use quorate_scenario::fault::Function;
 
 use quorate_cluster::Cluster;
 
-/// libqb's values. While flow control is on, `cpg_mcast_joined` returns `CS_ERR_TRY_AGAIN` and
-/// all other functions block.
+/// The values of libqb's flow control word, which the client reads from shared memory. While it is
+/// `ON`, `cpg_mcast_joined` returns `CS_ERR_TRY_AGAIN` and all other functions block.
 const ON: u32 = 2;
 const OFF: u32 = 0;
 
-/// The connections that have flow control together: a node, and whether they are those to votequorum.
-type Scope = (NodeId, bool);
+/// A set of connections for which flow control begins and ends together: the connections to some
+/// services of one node.
+type Scope = (NodeId, Services);
 
-/// Flow control of all nodes, and requests that it delays.
+/// Separates votequorum from the other services, because a synchronization starts flow control only
+/// for the others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Services {
+    Others,
+    VoteQuorum,
+}
+
+/// The state of flow control on all nodes, and the requests that it delays.
 #[derive(Debug, Default)]
 pub(crate) struct FlowControl {
+    /// The open connections of each scope. A scope without connections has no entry.
     connections: BTreeMap<Scope, BTreeSet<ConnId>>,
+    /// The scopes in which flow control is on.
     active: BTreeSet<Scope>,
-    /// How often it began on a node with clients.
+    /// How often flow control has begun on a node that had clients of services other than
+    /// votequorum.
     pub(crate) periods: u64,
-    /// The connections whose requests wait.
+    /// The connections that were open when flow control began, and whose requests wait until it
+    /// ends.
     held: BTreeSet<ConnId>,
-    /// The connections of paused nodes.
+    /// The connections to paused nodes, except those to votequorum.
     paused: BTreeSet<ConnId>,
-    /// Requests that were received before flow control was on, or before a pause.
+    /// The waiting requests, the oldest first. They were sent before flow control or a pause began.
     queued: VecDeque<(ConnId, Vec<u8>)>,
 }
 
@@ -44,8 +64,12 @@ impl FlowControl {
         service: Service,
         cluster: &Cluster,
     ) {
-        let scope = (node, service == Service::VoteQuorum);
-        // Flow control is only tracked where there are connections, but has begun before this one.
+        let scope = match service {
+            Service::VoteQuorum => (node, Services::VoteQuorum),
+            _ => (node, Services::Others),
+        };
+        // `update` tracks only scopes with connections. Mark the scope as active here, or `update`
+        // would hold this connection, although flow control began before it was opened.
         if !self.connections.contains_key(&scope) && is_flow_controlled(cluster, scope) {
             self.active.insert(scope);
             self.periods += u64::from(service != Service::VoteQuorum);
@@ -56,7 +80,7 @@ impl FlowControl {
     pub(crate) fn disconnected(&mut self, conn: ConnId, node: NodeId) {
         self.held.remove(&conn);
         self.paused.remove(&conn);
-        for scope in [(node, false), (node, true)] {
+        for scope in [(node, Services::Others), (node, Services::VoteQuorum)] {
             if let Some(here) = self.connections.get_mut(&scope) {
                 here.remove(&conn);
                 if here.is_empty() {
@@ -66,8 +90,9 @@ impl FlowControl {
         }
     }
 
-    /// Queues the request if flow control is on or its node is paused; false if it can be handled now.
-    pub(crate) fn queue(&mut self, conn: ConnId, bytes: &[u8]) -> bool {
+    /// Queues a request if flow control holds its connection, or its node is paused. Returns false
+    /// if the request can be handled now.
+    pub(crate) fn try_queue(&mut self, conn: ConnId, bytes: &[u8]) -> bool {
         let is_held = self.waits(conn);
         if is_held {
             self.queued.push_back((conn, bytes.to_vec()));
@@ -79,25 +104,29 @@ impl FlowControl {
         self.held.contains(&conn) || self.paused.contains(&conn)
     }
 
-    /// Makes the requests of a node wait that have been read already, or ends that.
+    /// Sets whether a node is paused. During a pause, the node's requests that the server has
+    /// already read wait in the queue.
     pub(crate) fn pause(&mut self, node: NodeId, is_paused: bool) {
-        // votequorum keeps its own.
-        for conn in self.connections.get(&(node, false)).into_iter().flatten() {
-            match is_paused {
-                true => self.paused.insert(*conn),
-                false => self.paused.remove(conn),
-            };
+        // The model of votequorum queues the requests to a paused node itself.
+        let connections = self.connections.get(&(node, Services::Others));
+        for conn in connections.into_iter().flatten() {
+            if is_paused {
+                self.paused.insert(*conn);
+            } else {
+                self.paused.remove(conn);
+            }
         }
     }
 
-    /// Whether a request on a connection that is not held has to be repeated later.
+    /// Returns whether a request must be refused with `CS_ERR_TRY_AGAIN`, on a connection that was
+    /// opened during flow control.
     pub(crate) fn refuses(&self, node: NodeId, service: Service, bytes: &[u8]) -> bool {
-        self.active.contains(&(node, false))
+        self.active.contains(&(node, Services::Others))
             && Function::of_request(service, bytes).is_some_and(Function::is_flow_controlled)
     }
 
-    /// Takes the next queued request of a connection, or without one of any whose flow control is
-    /// off.
+    /// Removes and returns the oldest queued request of the connection `of`. If `of` is `None`,
+    /// takes the oldest request that no longer has to wait.
     pub(crate) fn take_next(&mut self, of: Option<ConnId>) -> Option<(ConnId, Vec<u8>)> {
         let mut queued = self.queued.iter();
         let found = queued.position(|(conn, _)| match of {
@@ -108,12 +137,13 @@ impl FlowControl {
         self.queued.remove(found?)
     }
 
-    /// Switches flow control on and off, as each node requires. Returns whether it has switched any off.
+    /// Switches flow control on and off, as the state of each node requires. Returns whether it has
+    /// released a connection, which may wake a client.
     pub(crate) fn update(&mut self, server: &mut Server, cluster: &Cluster) -> bool {
         let mut has_ended = false;
         self.active
             .retain(|scope| self.connections.contains_key(scope));
-        for (&scope @ (_, is_votequorum), connections) in &self.connections {
+        for (&scope @ (_, services), connections) in &self.connections {
             let is_flow_controlled = is_flow_controlled(cluster, scope);
             let changed = if is_flow_controlled {
                 self.active.insert(scope)
@@ -123,7 +153,7 @@ impl FlowControl {
             if !changed {
                 continue;
             }
-            self.periods += u64::from(is_flow_controlled && !is_votequorum);
+            self.periods += u64::from(is_flow_controlled && services == Services::Others);
             for conn in connections {
                 if is_flow_controlled {
                     self.held.insert(*conn);
@@ -137,16 +167,16 @@ impl FlowControl {
         has_ended
     }
 
-    /// The connections whose flow control is on.
+    /// Returns the connections whose requests wait for flow control to end.
     pub(crate) fn held(&self) -> impl Iterator<Item = ConnId> {
         self.held.iter().copied()
     }
 }
 
-fn is_flow_controlled(cluster: &Cluster, (node, is_votequorum): Scope) -> bool {
-    if is_votequorum {
-        cluster.has_full_queue(node)
-    } else {
-        cluster.is_flow_controlled(node)
+/// Returns whether the cluster model requires flow control for a scope now.
+fn is_flow_controlled(cluster: &Cluster, (node, services): Scope) -> bool {
+    match services {
+        Services::VoteQuorum => cluster.has_full_queue(node),
+        Services::Others => cluster.is_flow_controlled(node),
     }
 }

@@ -1,4 +1,8 @@
-//! Records clients' requests, replies and events, for the log and the search's summary.
+//! Records the requests, replies and events that pass between clients and daemons.
+//!
+//! The services send their messages straight to the IPC server, which keeps a copy of each. This
+//! module takes the copies, writes them to the log, and passes them on to the coverage counts, to
+//! the records of client processes, and to the tracking of event delivery.
 
 use quorate_ipc::Service;
 use quorate_ipc::server::{ConnId, Sent};
@@ -10,7 +14,8 @@ use quorate_scenario::log::LogEvent;
 use crate::{Connection, SimDaemons};
 
 impl SimDaemons {
-    /// Records sent messages. Must be called before a connection is removed.
+    /// Records the replies and events that the server has sent since the last call. Must be called
+    /// before a connection is removed, or the connection's last messages go unrecorded.
     pub(crate) fn trace_sent(&mut self) {
         for sent in self.server.take_sent() {
             let Some(connection) = self.connections.get(&sent.conn).copied() else {
@@ -25,28 +30,29 @@ impl SimDaemons {
     }
 
     fn trace_event(&mut self, connection: Connection, sent: &Sent) {
-        self.held.remember_event(sent);
+        self.injector.remember_event(sent);
         if let Some(connection) = self.connections.get_mut(&sent.conn) {
             connection.events += 1;
         }
         let Some(event) = ClientEvent::decode(connection.service, &sent.bytes) else {
             return;
         };
-        // The cluster itself logs the events of the others.
-        let is_logged = matches!(connection.service, Service::VoteQuorum | Service::Cpg);
-        if !is_logged && !self.server.is_in_lockstep() {
-            let (client, notification) = (connection.number, event.to_string());
+        // The model logs the events of votequorum and cpg itself. In lockstep, `trace_release` logs
+        // all events.
+        let is_logged_by_cluster = matches!(connection.service, Service::VoteQuorum | Service::Cpg);
+        if !is_logged_by_cluster && !self.server.is_in_lockstep() {
             let event = LogEvent::Notification {
-                client,
-                notification,
+                client: connection.number,
+                notification: event.to_string(),
             };
             self.cluster.record_on(connection.node, event);
         }
-        self.count(connection, |all, client| all.event(client, &event));
+        self.count(connection, |counts| counts.event(connection, &event));
         if connection.is_internal {
             return;
         }
         self.processes.event_sent(&connection);
+        // The event is a multicast message of cpg.
         if event.name.ends_with("deliver") {
             self.processes.message_sent(&connection, self.cluster.now());
         }
@@ -55,45 +61,49 @@ impl SimDaemons {
         }
     }
 
-    /// Logs the event that a seeded schedule is about to release, so that the log has the program's order of events.
+    /// Logs the event that lockstep is about to release on a connection, so that the log shows
+    /// events in the order in which the program gets them. Returns `None` if the next output is not
+    /// an event that can be decoded.
     pub(crate) fn trace_release(&mut self, conn: ConnId) -> Option<()> {
-        let (connection, bytes) = (self.connections.get(&conn)?, self.server.held_event(conn)?);
+        let connection = self.connections.get(&conn)?;
+        let bytes = self.server.held_event(conn)?;
         let notification = match connection.service {
             Service::VoteQuorum => quorate_cluster::notification(
                 &votequorum::Event::decode(&mut bytes.to_vec()).ok()??,
             ),
             service => ClientEvent::decode(service, bytes)?.log_text(),
         };
-        let client = connection.number;
-        self.cluster.record_on(
-            connection.node,
-            LogEvent::Notification {
-                client,
-                notification,
-            },
-        );
+        let event = LogEvent::Notification {
+            client: connection.number,
+            notification,
+        };
+        self.cluster.record_on(connection.node, event);
         Some(())
     }
 
     fn trace_reply(&mut self, connection: Connection, sent: &Sent) {
-        const ERROR: usize = 16;
+        // The offset of the error code in the header of every reply.
+        const ERROR_AT: usize = 16;
         if let (Some(deliveries), Service::Cmap) = (&mut self.deliveries, connection.service) {
             deliveries.cmap_replied(sent.conn, &sent.bytes);
         }
-        let error = sent.bytes.get(ERROR..).and_then(|rest| rest.first_chunk());
+        let error = sent.bytes.get(ERROR_AT..).and_then(<[u8]>::first_chunk);
         let error = CsError::from_reply(error.map_or(0, |bytes| i32::from_ne_bytes(*bytes)));
-        self.count(connection, |all, client| all.reply(client, error));
-        let (client, reply) = (connection.number, error.to_string());
+        self.count(connection, |counts| counts.reply(connection, error));
+        let client = connection.number;
+        let reply = error.to_string();
         self.trace_call(connection, LogEvent::Reply { client, reply });
     }
 
-    /// Logs a request that is handled now.
+    /// Logs a request at the moment when the daemon handles or refuses it.
     pub(crate) fn trace_request(&mut self, connection: Connection, bytes: &[u8]) {
-        let (client, request) = (connection.number, request(connection.service, bytes));
+        let client = connection.number;
+        let request = describe_request(connection.service, bytes);
         self.trace_call(connection, LogEvent::Request { client, request });
     }
 
-    /// Records whether the client receives events after this request.
+    /// Records whether the client is subscribed to events, if this request subscribes or
+    /// unsubscribes.
     pub(crate) fn record_subscription(&mut self, conn: ConnId, bytes: &[u8]) {
         let Some(connection) = self.connections.get_mut(&conn) else {
             return;
@@ -111,7 +121,8 @@ impl SimDaemons {
         }
     }
 
-    /// Logs a request or a reply, unless the cluster itself does, as for votequorum.
+    /// Logs a request or a reply, except on a connection to votequorum, whose calls the cluster
+    /// model logs itself.
     fn trace_call(&mut self, connection: Connection, event: LogEvent) {
         if connection.service != Service::VoteQuorum {
             self.cluster.record_on(connection.node, event);
@@ -119,13 +130,14 @@ impl SimDaemons {
     }
 }
 
-/// Summary of a request: its function and the arguments that do not vary between runs.
-fn request(service: Service, bytes: &[u8]) -> String {
+/// Returns a request's text for the log: the name of its function, and an argument that does not
+/// vary between runs, such as a key or a group.
+fn describe_request(service: Service, bytes: &[u8]) -> String {
     let Some(function) = Function::of_request(service, bytes) else {
         return "unknown request".to_owned();
     };
     let argument = match service {
-        Service::Cmap => cmap::Request::decode(bytes).ok().and_then(|r| key(&r)),
+        Service::Cmap => cmap_key(bytes),
         Service::Quorum => match quorum::Request::decode(bytes) {
             Ok(quorum::Request::TrackStart { flags }) => Some(flags.to_string()),
             _ => None,
@@ -146,9 +158,10 @@ fn request(service: Service, bytes: &[u8]) -> String {
     }
 }
 
-fn key(request: &cmap::Request<'_>) -> Option<String> {
+/// Returns the key or the prefix that a request to cmap names.
+fn cmap_key(bytes: &[u8]) -> Option<String> {
     use cmap::Request;
-    let key = match request {
+    let key = match Request::decode(bytes).ok()? {
         Request::Set { name, .. }
         | Request::Delete { name }
         | Request::Get { name, .. }

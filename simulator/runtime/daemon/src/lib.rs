@@ -1,4 +1,4 @@
-//! Simulated corosync daemons: every node of a [`Cluster`] has the sockets of corosync's services,
+//! Simulated corosync daemons: every node of a [`Cluster`] gets the sockets of corosync's services,
 //! so that unmodified programs can connect.
 //!
 //! Internal to Quorate: any release may change its interface.
@@ -21,8 +21,24 @@
 //! # }
 //! ```
 //!
-//! The cluster's log grows with every request. A long-running process empties it now and then with
-//! `daemons.with_cluster(Cluster::take_log)`.
+//! The cluster's log grows with every request. A long-running process empties the log now and then
+//! with `daemons.with_cluster(Cluster::take_log)`.
+//!
+//! # The path of a request
+//!
+//! [`Cluster`] is a model without I/O. [`SimDaemons`] connects the model to one IPC server, which
+//! has the sockets of all nodes. A request passes through these modules:
+//!
+//! ```text
+//! serve            reads the request, and runs the scenario's on_call steps
+//! fault_injection  delays, fails or drops it; retries and query_rate_limit may delay it too
+//! flow_control     queues or refuses it while the node synchronizes or its send queue is full
+//! dispatch         hands it to one of the node's services, or to the model
+//! lockstep         with a seeded schedule, holds the reply until the scheduler releases it
+//! ```
+//!
+//! `ipc_trace` sees the requests, replies and events, and feeds the log and the other records by
+//! which a run is judged: `coverage`, `event_delivery` and `client_process`.
 //!
 //! # Differences from a real corosync
 //!
@@ -36,9 +52,9 @@
 //! **Access.** The sockets are in a directory that only the user who runs the simulation and root
 //! can enter. Root can admit other users: [`SimDaemons::allow_other_users`].
 //!
-//! **cmap** has the keys of corosync.conf and those that corosync sets itself, except `resources.*`.
-//! Its map `stats` has all keys; `docs/model.md` says which count.
-//! `runtime.services.*.rx` and `tx` are always 0.
+//! **cmap** has the keys of corosync.conf and the keys that corosync sets itself, but `resources.*`
+//! never change by themselves. The map `stats` has all of corosync's keys; `docs/model.md` says
+//! which of its counters rise. `runtime.services.*.rx` and `tx` are always 0.
 //!
 //! **cfg.** Links go up and down with the simulated network at once; corosync first waits for
 //! missing replies. Their MTU is that of Ethernet without encryption. `cfg.shutdown_timeout` counts
@@ -77,6 +93,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use quorate_cluster::Cluster;
 use quorate_engine::{ClientId, NodeId};
 use quorate_ipc::server::{ConnId, Server};
 use quorate_ipc::{Error, Service};
@@ -86,127 +103,146 @@ use thiserror::Error;
 pub use client_library::ClientLibraries;
 use client_process::ClientProcesses;
 pub use client_process::{ClientProcess, NewProcess};
-use coverage::Counters;
+use coverage::CallCounts;
 use event_delivery::Deliveries;
-use fault_injection::HeldMessages;
+use fault_injection::FaultInjector;
 use flow_control::FlowControl;
 pub use lockstep::HeldOutput;
 pub use ncssdk_reports::NcsProcess;
 use ncssdk_reports::NcsReports;
 use node_services::NodeServices;
+use query_rate_limit::QueryRateLimit;
 pub use queue_overflow::Overflow;
 use queue_overflow::limits;
-use query_rate_limit::Polling;
-use quorate_cluster::Cluster;
 use retries::Retries;
 use sdk_calls::SdkCalls;
 pub use slow_starts::SlowStarts;
 
-/// The operating system refused a directory, a socket or memory. Clients can't cause this.
+/// The operating system has refused the daemons a directory, a socket or memory. Clients can't
+/// cause this error.
 #[derive(Debug, Error)]
 pub enum DaemonError {
     /// A directory for sockets could not be created or read.
     #[error("{}: {error}", path.display())]
-    Directory {
-        /// The directory.
-        path: PathBuf,
-        /// The cause.
-        error: io::Error,
-    },
+    Directory { path: PathBuf, error: io::Error },
     /// A socket or its shared memory failed.
     #[error(transparent)]
     Server(#[from] Error),
 }
 
-/// A client's connection.
+/// Describes an open connection of a client to a service of a simulated node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Client {
-    /// The node.
+    /// The node to which the client has connected.
     pub node: NodeId,
-    /// The service.
     pub service: Service,
-    /// The client's process id; 0 if it is in another namespace.
+    /// The client's process id, or 0 if the client is in another PID namespace.
     pub pid: u32,
 }
 
-/// What the daemon knows of a connection.
+/// The state that the daemons keep for an open connection of a client.
 #[derive(Clone, Copy, Debug)]
 struct Connection {
     node: NodeId,
     service: Service,
-    /// Its number in the log.
+    /// The number by which the log names the connection. Later connections have higher numbers.
     number: u64,
-    /// Its client in the cluster, for votequorum and cpg.
+    /// The connection's id in the cluster model. Only connections to votequorum and cpg have one,
+    /// because the model implements these services.
     client: Option<ClientId>,
-    /// The client's process id.
+    /// The client's process id, or 0 if the client is in another PID namespace.
     process: u32,
-    /// The client belongs to a check or a property, and not to a program.
+    /// Whether the client is the command of a scenario's check or property, rather than a program
+    /// under test.
     is_check: bool,
-    /// Whether libncssdk has opened the connection for itself.
+    /// Whether libncssdk has opened the connection for its own use, without the program knowing of
+    /// it.
     is_internal: bool,
-    /// Whether libncssdk only tests the ring on this connection. Faults and `on_call` steps ignore
-    /// its calls, so that they reach the calls that a scenario's author knows of.
+    /// Whether libncssdk uses the connection only to test that the ring works. Faults and `on_call`
+    /// steps ignore the calls on such a connection, so that they hit the calls that a scenario's
+    /// author knows of.
     is_probe: bool,
-    /// The client receives events.
+    /// Whether the client has asked for events (by tracking, or by joining a group), and has not
+    /// cancelled that since.
     is_subscribed: bool,
-    /// The client has reason to read its events. Corosync sends cpg's rings also to one that has never joined a group.
+    /// Whether the client has a reason to read the connection's events. A client of cpg has none
+    /// before it joins a group, although corosync already sends it the changes of the ring.
     expects_events: bool,
-    /// The virtual time before which its queries are not answered.
+    /// The virtual time before which the node does not answer the client's queries; see
+    /// [`query_rate_limit::first_answer_time`].
     answers_from: Duration,
-    /// The number of its requests, and of events that it was sent.
+    /// The number of requests that were handled on the connection, for cmap's map `stats`.
     requests: u64,
+    /// The number of events that were sent on the connection, for cmap's map `stats`.
     events: u64,
 }
 
-/// The corosync daemons of a simulated cluster.
+/// The corosync daemons of all nodes of a simulated cluster. They serve real programs over real
+/// sockets, and take their answers from the cluster model.
 #[derive(Debug)]
 pub struct SimDaemons {
     cluster: Cluster,
     server: Server,
+    /// The services of each node whose corosync is running or paused.
     nodes: BTreeMap<NodeId, NodeServices>,
     connections: BTreeMap<ConnId, Connection>,
-    /// Closed connections that have not been reaped, with the number of unread events.
+    /// The connections that have ended but that `reap_closed` has not yet removed, each with the
+    /// number of events that its client left unread.
     closed: Vec<(ConnId, usize)>,
+    /// The first connection that was closed because its send queue was full.
     overflow: Option<Overflow>,
+    /// The connection of each client that the cluster model knows, for the model's replies and
+    /// events.
     client_conns: BTreeMap<ClientId, ConnId>,
     flow_control: FlowControl,
     retries: Retries,
-    polling: Polling,
-    /// The nodes that refuse the first connection after their start.
+    query_limit: QueryRateLimit,
+    /// The nodes that will refuse the first connection after their start.
     pub slow_starts: SlowStarts,
-    /// Decides the races with clients. It is separate, so that they leave the cluster's draws alone.
+    /// Decides the races between daemons and clients: slow starts and lost multicasts. The
+    /// generator is separate from the cluster's, so that clients do not change the cluster's random
+    /// draws.
     rng: Rng,
-    /// The first counter of the map `stats` that a program has asked for and that is not simulated.
+    /// The name of the first counter in cmap's map `stats` that a program has asked for although
+    /// the simulation does not measure it.
     unmeasured_key: Option<String>,
-    /// What was held in lockstep, until the caller takes it.
-    outputs: Vec<HeldOutput>,
+    /// The replies, events and disconnects that lockstep has held since the last
+    /// [`Self::take_outputs`].
+    held_outputs: Vec<HeldOutput>,
+    /// Whether anything has happened since the last [`Self::take_activity`] that may have woken a
+    /// client.
     activity: bool,
-    /// Whether the last poll has refused a connection, which the log then has.
+    /// Whether the last poll of the sockets has refused a connection. The server reports no event
+    /// for a refusal, but the caller must learn that the log may have grown.
     has_refused: bool,
+    /// Whether a node has refused a connection, and thereby ended its slow start, since the last
+    /// [`Self::take_readiness`].
     has_become_ready: bool,
-    /// Describes the multicasts that the latest hang-up has lost.
+    /// A message for the user about the last time that a node dropped multicasts because their
+    /// sender had closed its connection.
     pub last_loss: Option<String>,
-    held: HeldMessages,
-    counters: Counters,
-    /// Present if a scenario expects events.
+    injector: FaultInjector,
+    counters: CallCounts,
+    /// Follows events to the programs' callbacks. Present only if the scenario expects events.
     deliveries: Option<Deliveries>,
     ncs_reports: NcsReports,
     sdk_calls: SdkCalls,
     processes: ClientProcesses,
     libraries: ClientLibraries,
-    /// User id of the simulation.
+    /// The id of the user who runs the simulation, who may always connect.
     owner: u32,
     /// Whether other users can enter the nodes' directories.
     admits_others: bool,
+    /// The corosync.conf that nodes read on a reload.
     config_file: Option<PathBuf>,
-    /// The wall clock at virtual time 0.
+    /// The date that the programs' wall clock shows at virtual time 0.
     start_date: SystemTime,
 }
 
 impl SimDaemons {
-    /// Creates a directory for sockets and shared memory in `base`, usually `/dev/shm`. All nodes
-    /// of the cluster must be down. The directory is removed on drop; those of killed processes are
-    /// removed here.
+    /// Creates the daemons, and a directory for their sockets and shared memory in `base`, usually
+    /// `/dev/shm`. All nodes of the cluster must be down. The directory is removed on drop. This
+    /// function also removes the directories that killed simulations have left in `base`.
     ///
     /// # Errors
     ///
@@ -215,11 +251,11 @@ impl SimDaemons {
         Self::with_server(cluster, Server::new(base, limits())?)
     }
 
-    /// As [`new`](Self::new), with the directory `quorate-{name}`.
+    /// Creates the daemons as [`new`](Self::new) does, but names their directory `quorate-{name}`.
     ///
     /// # Errors
     ///
-    /// As [`new`](Self::new), and if another process uses the name.
+    /// If the directory can't be created, or another process uses the name.
     pub fn named(cluster: Cluster, base: &Path, name: &str) -> Result<Self, DaemonError> {
         Self::with_server(cluster, Server::named(base, name, limits())?)
     }
@@ -235,6 +271,7 @@ impl SimDaemons {
             ncs_reports,
             sdk_calls: SdkCalls::default(),
             slow_starts: SlowStarts::default(),
+            // Derived from the cluster's seed, but a different sequence of numbers.
             rng: Rng::new(!cluster.seed().rotate_left(32)),
             cluster,
             libraries: ClientLibraries::new(server.runtime_dir()),
@@ -246,15 +283,15 @@ impl SimDaemons {
             client_conns: BTreeMap::new(),
             flow_control: FlowControl::default(),
             retries: Retries::default(),
-            polling: Polling::default(),
+            query_limit: QueryRateLimit::default(),
             unmeasured_key: None,
-            outputs: Vec::new(),
+            held_outputs: Vec::new(),
             activity: false,
             has_refused: false,
             has_become_ready: false,
             last_loss: None,
-            held: HeldMessages::default(),
-            counters: Counters::default(),
+            injector: FaultInjector::default(),
+            counters: CallCounts::default(),
             deliveries: None,
             processes: ClientProcesses::default(),
             owner,
@@ -266,14 +303,15 @@ impl SimDaemons {
         Ok(daemons)
     }
 
-    /// Creates the directories of nodes that the cluster has got since the last call.
+    /// Creates the directories of the nodes that were added to the cluster since the last call, and
+    /// subscribes to the outputs of these nodes.
     fn prepare_new_nodes(&mut self) -> Result<(), DaemonError> {
         for node in self.cluster.take_new_nodes() {
             let path = self.run_dir(node);
             let made = DirBuilder::new().mode(0o700).create(&path);
             made.map_err(|error| DaemonError::Directory { path, error })?;
             if self.admits_others {
-                self.make_passable(node)?;
+                self.make_traversable(node)?;
             }
             self.listen_for_sdk_calls(node)?;
             // Fails for unknown nodes only.
@@ -282,10 +320,11 @@ impl SimDaemons {
         Ok(())
     }
 
-    fn make_passable(&self, node: NodeId) -> Result<(), DaemonError> {
+    /// Lets other users reach the sockets in a node's directory, but not list the directory.
+    fn make_traversable(&self, node: NodeId) -> Result<(), DaemonError> {
         let path = self.run_dir(node);
-        let passable = std::fs::Permissions::from_mode(0o711);
-        std::fs::set_permissions(&path, passable)
+        let traversable = std::fs::Permissions::from_mode(0o711);
+        std::fs::set_permissions(&path, traversable)
             .map_err(|error| DaemonError::Directory { path, error })
     }
 
@@ -299,46 +338,50 @@ impl SimDaemons {
         self.server.allow_other_users()?;
         self.admits_others = true;
         let mut nodes = self.cluster.known_nodes();
-        nodes.try_for_each(|node| self.make_passable(node))
+        nodes.try_for_each(|node| self.make_traversable(node))
     }
 
-    /// Sets the corosync.conf that nodes read on a reload (`corosync-cfgtool -R`). Without it they
-    /// keep their configuration.
+    /// Sets the corosync.conf that nodes read on a reload (`corosync-cfgtool -R`). Without such a
+    /// file, a reload uses the configuration that the cluster model holds.
     pub fn set_config_file(&mut self, file: &Path) {
         self.config_file = Some(file.to_path_buf());
     }
 
-    /// The directory of a node's sockets: `QUORATE_RUN_DIR` of the programs on that node.
+    /// Returns the directory of a node's sockets, which is `QUORATE_RUN_DIR` of the programs on
+    /// that node.
     #[must_use]
     pub fn run_dir(&self, node: NodeId) -> PathBuf {
         run_dir(self.server.runtime_dir(), node)
     }
 
-    /// The cluster.
+    /// Returns the cluster model for reading. To change it, use [`Self::with_cluster`].
     #[must_use]
     pub fn cluster(&self) -> &Cluster {
         &self.cluster
     }
 
-    /// Since when a node's corosync has been accepting connections, if it does.
+    /// Returns the virtual time since which a node's corosync has been accepting connections, or
+    /// `None` if the node is down or has not yet synchronized.
     #[must_use]
     pub fn ready_since(&self, node: NodeId) -> Option<Duration> {
         self.nodes.get(&node)?.ready_since
     }
 
-    /// A counter of the map `stats` that a program has asked for, and that is always 0 here.
+    /// Returns the name of the first counter in cmap's map `stats` that a program has asked for
+    /// although the simulation always reports it as 0, such as a latency.
     #[must_use]
     pub fn unmeasured_key(&self) -> Option<&str> {
         self.unmeasured_key.as_deref()
     }
 
-    /// The IPC server.
+    /// Returns the IPC server that has the sockets and connections of all nodes.
     #[must_use]
     pub fn server(&self) -> &Server {
         &self.server
     }
 
-    /// Calls a function with the cluster, and sends clients the resulting replies and events.
+    /// Lets `act` change the cluster model, and then sends clients the resulting replies and
+    /// events.
     ///
     /// # Errors
     ///
@@ -354,7 +397,7 @@ impl SimDaemons {
     }
 }
 
-/// The directory of a node's sockets in that of its cluster.
+/// Returns the directory of a node's sockets, given the directory of the whole cluster.
 #[must_use]
 pub fn run_dir(cluster: &Path, node: NodeId) -> PathBuf {
     cluster.join(format!("node{node}"))

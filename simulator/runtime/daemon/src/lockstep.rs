@@ -1,4 +1,8 @@
-//! Holds what clients are sent, until the scheduler releases it.
+//! Holds the daemons' replies, events and disconnects until the scheduler releases them.
+//!
+//! A seed can repeat a run only if the simulation, not the kernel, decides which process continues.
+//! So in *lockstep* the daemons send nothing by themselves. The caller takes the held outputs,
+//! chooses one, releases it, and waits until all programs are blocked again.
 
 use std::time::Duration;
 
@@ -9,27 +13,31 @@ use crate::SimDaemons;
 /// A reply, an event or the end of a connection that waits for [`SimDaemons::release`].
 #[derive(Clone, Copy, Debug)]
 pub struct HeldOutput {
-    /// Its connection and kind.
+    /// The connection on which the output is held, and the kind of output.
     pub held: Held,
-    /// When the daemon sent it.
+    /// The virtual time at which the daemon produced the output.
     pub at: Duration,
-    /// The id and the token timeout of the node, unless the connection has ended.
+    /// The id and the token timeout of the sending node, or `None` if the connection has ended.
     pub sender: Option<(u32, Duration)>,
 }
 
 impl SimDaemons {
-    /// Holds all outputs from now on. The caller [serves](Self::serve) clients only while all of them are blocked.
+    /// Holds all replies, events and disconnects from now on, until the caller
+    /// [releases](Self::release) them. The caller must [serve](Self::serve) clients only while all
+    /// of them are blocked.
     pub fn begin_lockstep(&mut self) {
         self.server.begin_lockstep();
+        // Events are logged when they are released.
         self.cluster.stop_logging_notifications();
     }
 
-    /// Gives new outputs their time and sender.
+    /// Takes the outputs that the server has newly held, and records their virtual time and sending
+    /// node.
     pub(crate) fn stamp_outputs(&mut self) {
         for held in self.server.take_held() {
-            let node = self.connections.get(&held.conn).map(|held| held.node);
+            let node = self.connections.get(&held.conn).map(|open| open.node);
             let token = |node| self.cluster.running_config(node).timing().token;
-            self.outputs.push(HeldOutput {
+            self.held_outputs.push(HeldOutput {
                 held,
                 at: self.cluster.now(),
                 sender: node.map(|node| (node.0, token(node))),
@@ -37,18 +45,20 @@ impl SimDaemons {
         }
     }
 
-    /// The outputs that were held since the last call, in order.
+    /// Returns the outputs that lockstep has held since the last call, the oldest first.
     pub fn take_outputs(&mut self) -> Vec<HeldOutput> {
-        std::mem::take(&mut self.outputs)
+        std::mem::take(&mut self.held_outputs)
     }
 
-    /// Sends the oldest held output of a connection. Faults react to it in the next [`with_cluster`](Self::with_cluster).
+    /// Sends the oldest held output of a connection. A fault that waits for this output takes
+    /// effect in the next [`with_cluster`](Self::with_cluster).
     pub fn release(&mut self, conn: ConnId) {
         self.trace_release(conn);
         self.server.release(conn);
     }
 
-    /// The process that was woken while clients were served in lockstep.
+    /// Returns the id of the process that serving clients in lockstep has woken, if any: by
+    /// answering its handshake or its call of libncssdk, or by refilling its ring buffer.
     pub fn take_woken(&mut self) -> Option<u32> {
         self.server.take_woken().or(self.sdk_calls.woken.take())
     }

@@ -1,22 +1,25 @@
-//! Loses the last multicasts of a process that ends without waiting for corosync.
+//! Loses the last multicasts of a process that exits without waiting for corosync.
 //!
-//! libqb closes a connection at its hang-up, and discards the requests that corosync has not read.
-//! Only multicasts can be among those, because every other call waits for its reply. So nothing is
-//! lost after `cpg_finalize` or `cpg_leave`. In a seeded run, the seed decides how far corosync had
-//! read. In other runs, corosync has always read everything.
+//! When a client hangs up, libqb closes the connection and discards the requests that corosync has
+//! not yet read. Only multicasts can be among these requests, because every other call waits for
+//! its reply. So nothing is lost after `cpg_finalize` or `cpg_leave`.
+//!
+//! In a seeded run, the seed decides how far corosync had read. In other runs, corosync has always
+//! read everything.
 
 use quorate_ipc::server::{ConnId, ServerEvent};
 use quorate_scenario::fault::Function;
 
 use crate::{DaemonError, SimDaemons};
 
-/// The chance that corosync notices a hang-up before it has read all multicasts.
+/// The chance that corosync notices a client's hang-up before it has read all of the client's
+/// multicasts.
 const LOSS_PERCENT: usize = 50;
 
 impl SimDaemons {
-    /// Removes the lost requests from the events of a poll. In lockstep, the last requests of a
-    /// connection stand right before its hang-up.
-    pub(crate) fn lose_unread(&mut self, events: Vec<ServerEvent>) -> Vec<ServerEvent> {
+    /// Removes from the events of a poll the multicasts that are lost because their sender has hung
+    /// up. In lockstep, the last requests of a connection stand right before its disconnect.
+    pub(crate) fn drop_lost_multicasts(&mut self, events: Vec<ServerEvent>) -> Vec<ServerEvent> {
         let mut kept = Vec::with_capacity(events.len());
         for event in events {
             if let ServerEvent::Disconnected { conn: closed, .. } = event {
@@ -32,13 +35,14 @@ impl SimDaemons {
         kept
     }
 
-    /// Handles the requests that flow control or a fault has delayed beyond their client's hang-up.
-    pub(crate) fn handle_delayed(&mut self, conn: ConnId) -> Result<(), DaemonError> {
+    /// Handles the requests of a closed connection that flow control or a fault is still delaying,
+    /// except for the last multicasts if they are lost.
+    pub(crate) fn flush_delayed_requests(&mut self, conn: ConnId) -> Result<(), DaemonError> {
         let mut unread = Vec::new();
         while let Some((_, bytes)) = self.flow_control.take_next(Some(conn)) {
             unread.push(bytes);
         }
-        unread.extend(self.held.take_delayed(conn));
+        unread.extend(self.injector.take_delayed(conn));
         let lost = self.draw_loss(conn, unread.iter().rev());
         for bytes in &unread[..unread.len() - lost] {
             self.handle_request(conn, bytes)?;

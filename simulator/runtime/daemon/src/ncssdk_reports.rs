@@ -1,4 +1,10 @@
-//! Reads what libncssdk [reports](quorate_proto::ncs_report), for the log, for expectations and for the search's summary.
+//! Reads the [reports](quorate_proto::ncs_report) in which libncssdk describes a program's calls
+//! and callbacks.
+//!
+//! libncssdk implements Novell's Cluster Services SDK on corosync. Its locks and epochs (numbered
+//! memberships) exist only inside the library, so the daemons cannot see them in its requests. The
+//! library therefore writes a line for each call, return and callback into a FIFO of the cluster.
+//! The lines feed the log, the scenario's expectations and the summary of a search.
 
 use std::collections::BTreeMap;
 use std::fs::{File, Permissions};
@@ -16,35 +22,41 @@ use rustix::fs::{CWD, Mode, mkfifoat};
 
 use crate::SimDaemons;
 
-/// What libncssdk is doing in a process.
+/// What libncssdk is doing in one process, according to the library's reports.
 #[derive(Debug)]
 pub struct NcsProcess {
-    /// The calls that have not returned, by thread, each with the virtual time of its start.
+    /// The calls of libncssdk that have not returned, by thread id, each with the virtual time of
+    /// its start.
     pub calls: BTreeMap<u32, (NcsCall, Duration)>,
-    /// The library's threads with unfinished work, and since when they have had it.
+    /// The ids of libncssdk's own threads that have unfinished work, each with the real time at
+    /// which it reported that work.
     pub busy: BTreeMap<u32, Instant>,
     /// Whether `NCS_Register` has succeeded, and `NCS_Deregister` has not been called since.
     pub is_registered: bool,
-    /// When the process got `Members == 0`, unless it has registered again since.
+    /// The virtual time at which an epoch with `Members == 0` told the process that it is out of
+    /// the cluster. `None` once the process has registered again.
     pub evicted_at: Option<Duration>,
-    /// When the process has last reported anything.
+    /// The real time at which the process's latest report was handled.
     pub reported_at: Instant,
 }
 
-/// The FIFO, and what has been read from it.
+/// The FIFO to which libncssdk writes its reports, and the state of the processes that have
+/// reported.
 #[derive(Debug)]
 pub(crate) struct NcsReports {
     fifo: File,
-    /// Lines wait here until programs are served, so that their place in the log does not depend on the machine's timing.
+    /// The lines that were read from the FIFO but not yet handled. They wait until programs are
+    /// served, so that their place in the log does not depend on the machine's timing.
     unhandled: Vec<u8>,
     processes: BTreeMap<(NodeId, u32), NcsProcess>,
 }
 
 impl NcsReports {
+    /// Creates the FIFO in the cluster's directory, and opens it without blocking.
     pub(crate) fn create(cluster: &Path) -> io::Result<Self> {
         let path = cluster.join(FIFO);
         mkfifoat(CWD, &path, Mode::RUSR | Mode::WUSR)?;
-        // Without a writer, the FIFO would always be readable.
+        // Open it for writing too: without a writer, the FIFO would always be readable.
         let fifo = File::options()
             .read(true)
             .write(true)
@@ -67,7 +79,8 @@ impl NcsReports {
         !self.unhandled.is_empty()
     }
 
-    /// Empties the FIFO. Each line was written at once, so no part of a line remains.
+    /// Moves everything in the FIFO to the unhandled lines. The library writes each line with a
+    /// single call, so no partial line is read.
     pub(crate) fn read(&mut self) {
         let mut buffer = [0; 1024];
         while let Ok(length @ 1..) = self.fifo.read(&mut buffer) {
@@ -77,24 +90,25 @@ impl NcsReports {
 }
 
 impl SimDaemons {
-    /// The processes that have used libncssdk, by node and id. The caller removes those that have ended.
+    /// Returns the processes that have used libncssdk, by node and process id. The caller removes
+    /// the processes that have ended.
     pub fn ncs_processes(&mut self) -> &mut BTreeMap<(NodeId, u32), NcsProcess> {
         &mut self.ncs_reports.processes
     }
 
-    /// Handles the new reports, and returns whether there were any.
+    /// Reads and handles libncssdk's new reports. Returns whether there were any.
     pub(crate) fn handle_ncs_reports(&mut self) -> bool {
         self.ncs_reports.read();
         let lines = std::mem::take(&mut self.ncs_reports.unhandled);
-        for report in String::from_utf8_lossy(&lines)
-            .lines()
-            .filter_map(Report::parse)
-        {
+        let text = String::from_utf8_lossy(&lines);
+        for report in text.lines().filter_map(Report::parse) {
             self.handle_ncs_report(report);
         }
         !lines.is_empty()
     }
 
+    /// Updates the state of the reporting process, and counts and logs a call, a return or an
+    /// epoch.
     fn handle_ncs_report(&mut self, report: Report) {
         let node = NodeId(report.node);
         let now = Instant::now();
@@ -141,11 +155,8 @@ impl SimDaemons {
                 };
                 self.counters.epoch(&epoch);
                 if let Some(deliveries) = &mut self.deliveries {
-                    deliveries.called_back(
-                        node,
-                        ClientEvent::from(&epoch),
-                        self.cluster.steps_begun,
-                    );
+                    let event = ClientEvent::from(&epoch);
+                    deliveries.called_back(node, event, self.cluster.steps_begun);
                 }
                 self.cluster.record_on(node, LogEvent::Epoch(epoch));
             }
@@ -155,7 +166,7 @@ impl SimDaemons {
     }
 }
 
-/// The node ids in a mask of the SDK, whose lowest bit is node 1.
+/// Returns the node ids in a bit mask of Novell's SDK, whose lowest bit stands for node 1.
 fn nodes_of(mask: u32) -> Vec<u32> {
     (1..=u32::BITS)
         .filter(|node| mask & (1 << (node - 1)) != 0)

@@ -1,4 +1,7 @@
-//! The services of one running node.
+//! The sockets and the services cfg, cmap and quorum of one running node.
+//!
+//! The cluster model reports new rings, quorum decisions and reloads. This module applies them to
+//! the services, and sets the cmap keys that corosync would set, in corosync's order.
 
 use quorate_conf::{ClusterConfig, Keys, RELOADED, Value};
 use quorate_proto::CsError::*;
@@ -16,28 +19,35 @@ use crate::services::cmap::Cmap;
 use crate::services::cmap::runtime_keys as keys;
 use crate::services::quorum::Quorum;
 
-/// State of a node's services that clients use directly. votequorum and cpg belong to the cluster.
+/// The sockets of a running node, and the state of its services cmap, quorum and cfg. The state of
+/// votequorum and cpg belongs to the cluster model.
 #[derive(Debug, Default)]
 pub(crate) struct NodeServices {
     pub(crate) cmap: Cmap,
     pub(crate) quorum: Quorum,
     pub(crate) cfg: Cfg,
     listeners: Vec<ListenerId>,
+    /// The number of connections that have ended since the node's start, for cmap's map `stats`.
     pub(crate) closed_connections: u64,
-    /// When the first synchronization was completed: until then connecting returns `EAGAIN`.
+    /// The virtual time at which the node completed its first synchronization. Until then,
+    /// connecting fails with `EAGAIN`.
     pub(crate) ready_since: Option<Duration>,
-    /// The members of the latest ring, synchronized or not.
+    /// The members of the node's latest ring, even if the services have not yet synchronized on
+    /// that ring.
     pub(crate) members: Vec<NodeId>,
+    /// How often each node has joined this node's ring, for the cmap key
     /// `runtime.members.N.join_count`.
     join_counts: BTreeMap<NodeId, u32>,
 }
 
 impl NodeServices {
-    /// Opens the sockets and fills cmap from the configuration.
+    /// Opens the sockets of the node `local` in `dir`, and fills its cmap with the `configured`
+    /// keys and the keys that corosync sets at its start.
     pub(crate) fn start(
         server: &mut Server,
         dir: &Path,
-        (config, configured): (&ClusterConfig, &Keys),
+        config: &ClusterConfig,
+        configured: &Keys,
         compat: Compat,
         local: NodeId,
     ) -> Result<Self, Error> {
@@ -53,7 +63,7 @@ impl NodeServices {
         Ok(services)
     }
 
-    /// Closes the sockets.
+    /// Closes the node's listening sockets. The caller closes the connections.
     pub(crate) fn stop(self, server: &mut Server) {
         for listener in self.listeners {
             server.unbind(listener);
@@ -64,14 +74,15 @@ impl NodeServices {
         self.listeners.contains(&listener)
     }
 
-    /// Stops reading requests, or resumes.
+    /// Stops reading from the node's sockets while its corosync is paused, or resumes reading.
     pub(crate) fn pause(&self, server: &mut Server, paused: bool) -> Result<(), Error> {
         let mut listeners = self.listeners.iter();
         listeners.try_for_each(|listener| server.set_paused(*listener, paused))
     }
 
-    /// Updates `runtime.members` in cmap, as `confchg_fn` in corosync's `main.c` does. A member of
-    /// both rings that has not `stayed` first leaves and then joins.
+    /// Updates `runtime.members` in cmap for a new ring, as `confchg_fn` in corosync's `main.c`
+    /// does. `stayed` lists the members that come directly from this node's previous ring. Any
+    /// other member of both rings first leaves and then joins.
     pub(crate) fn install_ring(
         &mut self,
         server: &mut Server,
@@ -94,7 +105,8 @@ impl NodeServices {
         self.members = members;
     }
 
-    /// Applies votequorum's decision to the quorum service.
+    /// Passes votequorum's decision on to the quorum service. The first decision with members makes
+    /// the node ready for connections.
     pub(crate) fn update_quorum(
         &mut self,
         server: &mut Server,
@@ -109,7 +121,7 @@ impl NodeServices {
         }
         self.ready_since.get_or_insert(now);
         for node in members {
-            // By now each member has sent its version, unless the version is 0.
+            // By now each member has sent its `config_version`, unless that version is 0.
             let (key, value) = keys::default_config_version(*node);
             if self.cmap.map.get(key.as_bytes()).is_none() {
                 self.cmap.map.set(server, key.as_bytes(), Some(value));
@@ -118,22 +130,28 @@ impl NodeServices {
         self.quorum.update(server, ring, members, quorate);
     }
 
-    /// Updates cmap after a reload; `None` if corosync.conf is invalid.
+    /// Updates cmap after a reload of corosync.conf.
+    ///
+    /// `keys` are the keys of the file, or `None` if the node could not parse it. `accepted` says
+    /// whether the node has accepted the file, and `position` is then the node's own index in the
+    /// nodelist.
     pub(crate) fn update_config(
         &mut self,
         server: &mut Server,
         config: &ClusterConfig,
         position: Option<usize>,
-        (keys, accepted): (Option<&Keys>, bool),
+        keys: Option<&Keys>,
+        accepted: bool,
     ) {
         const RELOADING: &str = "config.reload_in_progress";
         const TOTEM: &str = "config.totemconfig_reload_in_progress";
         let map = &mut self.cmap.map;
         map.set(server, TOTEM.as_bytes(), Some(Value::U8(1)));
-        // As in corosync 3.1.7 the key stays 1 if the file is invalid.
+        // As in corosync 3.1.7, the key `TOTEM` stays 1 if the file is invalid.
         let Some(keys) = keys else { return };
         map.set(server, RELOADING.as_bytes(), Some(Value::U8(1)));
         let new = keys::reloaded(keys, config);
+        // Remove the keys that the file no longer has, under the prefixes that a reload replaces.
         for prefix in RELOADED {
             let mut last: Option<Vec<u8>> = None;
             while let Some((name, _)) = map.after(prefix.as_bytes(), last.as_deref()) {

@@ -1,8 +1,17 @@
-//! Lets virtual time pass for programs that query corosync without a pause.
+//! Lets virtual time pass for programs that query corosync in a busy loop.
 //!
-//! Virtual time advances only while programs are blocked, so such a loop would wait for ever. A
-//! node therefore answers queries at a limited rate, after a burst that is free. The delays depend
-//! only on the number of queries, so a seed still repeats its run.
+//! Virtual time advances only while programs are blocked, so a loop that polls for a change would
+//! wait for ever. A node therefore answers queries at a limited rate, after a burst that is free.
+//! The delays depend only on the number of queries, so a seed still repeats its run.
+//!
+//! The limit is a leaky bucket. Each query adds [`QUERY_COST`] to its node's debt, and the passing
+//! of virtual time pays the debt off:
+//!
+//! ```text
+//! queries 1 to 10,000   the debt grows to 5 s; all are answered at once
+//! query 10,001          the debt exceeds 5 s; the query waits 10 ms, which pays for 20 queries
+//! from then on          every 20th query waits 10 ms
+//! ```
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,40 +21,46 @@ use quorate_ipc::Service;
 
 use quorate_cluster::Cluster;
 
-/// About the real time in which a process starts and connects. The token rotates many times.
-const CONNECTING: Duration = Duration::from_millis(2);
+/// How long the queries on a new connection wait while messages are in flight. This is about the
+/// real time in which a process starts and connects, and the token rotates many times in it.
+const CONNECT_TIME: Duration = Duration::from_millis(2);
 
-/// Several times the real time of a query, so that loops on several nodes keep up with the clock.
-const QUERY: Duration = Duration::from_micros(500);
+/// The virtual time that the rate limit charges for one query. It is several times the real time of
+/// a query, so that busy loops on several nodes keep up with the clock.
+const QUERY_COST: Duration = Duration::from_micros(500);
 
-/// The time of the queries that are free: 10,000 of them.
-const ALLOWANCE: Duration = Duration::from_secs(5);
+/// The total cost of the queries that a node answers in a burst without any delay: 10,000 queries.
+const BURST_ALLOWANCE: Duration = Duration::from_secs(5);
 
-/// A delay takes more real time than a query, so one delay pays for many queries.
+/// How long a query waits once its node is over the rate limit. A delay takes more real time to
+/// simulate than a query, so one long delay pays for many queries.
 const DELAY: Duration = Duration::from_millis(10);
 
-/// For each node, the virtual time at which its queries so far are paid off.
+/// Limits the rate at which nodes answer queries. Holds, for each node, the virtual time at which
+/// the cost of its queries so far is paid off.
 #[derive(Debug, Default)]
-pub(crate) struct Polling(BTreeMap<NodeId, Duration>);
+pub(crate) struct QueryRateLimit(BTreeMap<NodeId, Duration>);
 
-impl Polling {
-    /// Counts a query, and returns its delay if it has one.
+impl QueryRateLimit {
+    /// Charges a node for one query. Returns the query's delay if the node is over the rate limit.
     pub(crate) fn charge(&mut self, node: NodeId, now: Duration) -> Option<Duration> {
         let paid_off = self.0.entry(node).or_default();
-        *paid_off = now.max(*paid_off) + QUERY;
-        (*paid_off > now + ALLOWANCE).then_some(DELAY)
+        *paid_off = now.max(*paid_off) + QUERY_COST;
+        (*paid_off > now + BURST_ALLOWANCE).then_some(DELAY)
     }
 }
 
-/// Returns from when a new connection gets answers to its queries. No virtual time passes between
-/// two commands of a script, but on a real node, the second command sees what the first has set.
-pub(crate) fn first_answer(cluster: &Cluster, node: NodeId, service: Service) -> Duration {
+/// Returns the virtual time from which a new connection gets answers to its queries.
+///
+/// No virtual time passes between two commands of a script, but on a real node the second command
+/// sees what the first has set. So while messages are in flight, the queries wait a little.
+pub(crate) fn first_answer_time(cluster: &Cluster, node: NodeId, service: Service) -> Duration {
     let is_changing = match service {
         Service::Cpg => !cluster.is_delivered(),
         _ => cluster.backlog(node) > 0,
     };
     if is_changing {
-        cluster.now() + CONNECTING
+        cluster.now() + CONNECT_TIME
     } else {
         Duration::ZERO
     }

@@ -1,4 +1,8 @@
-//! The limit of what a node queues for a client, which corosync does not have.
+//! Limits the events that a node queues for a client that does not read them.
+//!
+//! Corosync's send queues have no limit. The simulation limits them to protect the machine's
+//! memory, and closes a connection that exceeds the limit. The rest of such a run no longer shows
+//! what corosync would do, so the overflow is recorded for the user.
 
 use std::fmt;
 use std::time::Duration;
@@ -9,9 +13,11 @@ use quorate_ipc::server::{ConnId, Limits};
 
 use crate::SimDaemons;
 
-/// Maximum size of a connection's send queue in bytes: a few rounds of messages of a large group.
+/// The maximum size of a connection's send queue in bytes. It is enough for a few rounds of
+/// messages in a large group.
 const SEND_QUEUE: usize = 64 << 20;
 
+/// Returns the resource limits for the daemons' IPC server.
 pub(crate) fn limits() -> Limits {
     Limits {
         queued_bytes: SEND_QUEUE,
@@ -19,7 +25,8 @@ pub(crate) fn limits() -> Limits {
     }
 }
 
-/// A node has closed a connection at the limit. What follows would not have happened on corosync.
+/// The record that a node has closed a connection because its send queue reached the simulation's
+/// limit. Corosync has no such limit, so what follows would not have happened there.
 #[derive(Clone, Copy, Debug)]
 pub struct Overflow {
     node: NodeId,
@@ -29,8 +36,10 @@ pub struct Overflow {
 
 impl fmt::Display for Overflow {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (node, service, at) = (self.node, self.service.name(), self.at);
-        let (each, all) = (SEND_QUEUE >> 20, limits().queued_bytes_in_all >> 20);
+        let Self { node, service, at } = self;
+        let service = service.name();
+        let each = SEND_QUEUE >> 20;
+        let all = limits().queued_bytes_in_all >> 20;
         write!(
             f,
             "node {node} closed a connection to {service} at {at:?}, because its program was too far behind: the simulation \
@@ -41,6 +50,8 @@ impl fmt::Display for Overflow {
 }
 
 impl SimDaemons {
+    /// Records that a connection's send queue has overflowed, unless an earlier overflow is
+    /// recorded.
     pub(crate) fn note_overflow(&mut self, conn: ConnId) {
         let first = self.connections.get(&conn).map(|connection| Overflow {
             node: connection.node,
@@ -50,7 +61,8 @@ impl SimDaemons {
         self.overflow = self.overflow.or(first);
     }
 
-    /// The first connection that was closed at the limit.
+    /// Returns the first connection that a node has closed because its client left too many events
+    /// unread.
     #[must_use]
     pub fn overflow(&self) -> Option<Overflow> {
         self.overflow

@@ -1,47 +1,69 @@
 //! Lets virtual time pass for a client that repeats a refused request without a pause.
 //!
-//! Time advances only while programs are blocked, and the refusal ends only with time. So the client's requests are
-//! delayed, longer and longer, which blocks it.
+//! Virtual time advances only while programs are blocked, and a refusal such as `CS_ERR_TRY_AGAIN`
+//! ends only when time advances. A client that retries in a busy loop would therefore loop for
+//! ever. So the daemon delays the retries with an exponential backoff, which blocks the client:
+//!
+//! ```text
+//! retry   1 to 15   16       17       18       ...   25 and later
+//! delay   none      0.1 ms   0.2 ms   0.4 ms   ...   50 ms
+//! ```
+//!
+//! A request counts as a retry only if no virtual time has passed since the refusal. A client that
+//! sleeps between its attempts is never delayed.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_ipc::server::ConnId;
 
-/// Retries in a row that are answered at once.
-const FREE_RETRIES: u32 = 16;
+/// The number of the first retry in a row that is delayed. Earlier retries are answered at once.
+const FIRST_DELAYED_RETRY: u32 = 16;
 
-/// The first delay, which doubles up to the longest.
+/// The delay of the first retry that is delayed. It doubles with each further retry, up to
+/// [`LONGEST_DELAY`].
 const FIRST_DELAY: Duration = Duration::from_micros(100);
 const LONGEST_DELAY: Duration = Duration::from_millis(50);
 
-/// The connections whose last request was refused with `CS_ERR_TRY_AGAIN` or `CS_ERR_BUSY`.
+/// Detects clients that retry in a busy loop, by tracking the connections whose last request was
+/// refused with `CS_ERR_TRY_AGAIN` or `CS_ERR_BUSY`.
 #[derive(Debug, Default)]
 pub(crate) struct Retries {
-    /// Whether time advances at all. If not, a delayed request would wait for ever.
+    /// Whether the requests of busy loops are delayed at all. This must be false while virtual time
+    /// does not advance, or a delayed request would wait for ever.
     pub(crate) are_delayed: bool,
-    /// When, until the next request; and the number of retries in a row.
-    refused: BTreeMap<ConnId, (Option<Duration>, u32)>,
+    refused: BTreeMap<ConnId, Refusals>,
+}
+
+/// An unbroken series of refused requests on one connection.
+#[derive(Debug, Default)]
+struct Refusals {
+    /// The virtual time of the latest refusal, until the connection's next request arrives.
+    at: Option<Duration>,
+    /// The number of requests in a row that have followed a refusal without a pause.
+    retries: u32,
 }
 
 impl Retries {
+    /// Notes that a request was refused with an error that tells the client to try again.
     pub(crate) fn refused(&mut self, conn: ConnId, now: Duration) {
-        self.refused.entry(conn).or_default().0 = Some(now);
+        self.refused.entry(conn).or_default().at = Some(now);
     }
 
     pub(crate) fn disconnected(&mut self, conn: ConnId) {
         self.refused.remove(&conn);
     }
 
-    /// The delay of a request that arrives now.
+    /// Counts a request that arrives now, and returns its delay if it continues a long series of
+    /// retries. Any request that is not a retry ends the series.
     pub(crate) fn delay(&mut self, conn: ConnId, now: Duration) -> Option<Duration> {
-        let (at, retries) = self.refused.get_mut(&conn)?;
+        let Refusals { at, retries } = self.refused.get_mut(&conn)?;
         if at.take() != Some(now) || !self.are_delayed {
             self.refused.remove(&conn);
             return None;
         }
         *retries = retries.saturating_add(1);
-        let factor = 2_u32.saturating_pow(retries.checked_sub(FREE_RETRIES)?);
+        let factor = 2_u32.saturating_pow(retries.checked_sub(FIRST_DELAYED_RETRY)?);
         Some((FIRST_DELAY * factor).min(LONGEST_DELAY))
     }
 }

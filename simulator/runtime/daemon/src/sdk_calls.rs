@@ -1,7 +1,13 @@
-//! Holds calls of Novell's SDK until a scenario's faults and `on_call` steps have applied to them.
+//! Holds calls of libncssdk (Novell's SDK) until a scenario's faults and `on_call` steps have
+//! applied to them.
 //!
-//! [`quorate_proto::ncs_report`] describes the sockets. A call is decided in one pass of the event
-//! loop and answered in the next, so that a step's signal reaches the program before the answer.
+//! The library implements these calls itself, so the daemons get no request to which a fault could
+//! apply. Instead, a node has a socket for each function that the scenario *watches*, which means
+//! that a fault or a step names it. The library connects to that socket at the start of a call, and
+//! waits for the answer. [`quorate_proto::ncs_report`] describes the protocol.
+//!
+//! A call is decided in one pass of the event loop and answered in the next, so that a step's
+//! signal reaches the program before the answer.
 
 use std::collections::VecDeque;
 use std::fs::{self, File, Permissions};
@@ -19,29 +25,36 @@ use quorate_scenario::fault::{Action, Call, Fault};
 use crate::{DaemonError, SimDaemons, fault_injection};
 use quorate_cluster::Cluster;
 
-/// The calls that the scenario watches, and those that are waiting.
+/// The calls of libncssdk that the scenario's faults and steps name, and the callers that wait for
+/// permission to continue.
 #[derive(Debug, Default)]
 pub(crate) struct SdkCalls {
     watched: Vec<WatchedCall>,
+    /// The listening socket of each watched function on each node.
     sockets: Vec<(Call, UnixListener)>,
+    /// The callers to which the faults and steps have not yet been applied, the oldest first.
     undecided: VecDeque<(Call, UnixStream)>,
-    /// A caller, and the error that it is to return.
+    /// The caller that gets its answer in the next pass, and the name of the error that its call
+    /// must return, if any.
     decided: Option<(UnixStream, Option<&'static str>)>,
-    /// The process that the last answer has woken.
+    /// The id of the process that the last answer has woken.
     pub(crate) woken: Option<u32>,
 }
 
+/// A function of libncssdk on one node that a fault or a step names, with the counts that reveal a
+/// library that does not ask before its calls.
 #[derive(Debug)]
 struct WatchedCall {
     call: Call,
-    /// How often a library has asked before the call.
+    /// How often a library has asked the cluster before it began this call.
     asked: u64,
-    /// How often a library has reported the end of the call.
+    /// How often a library has reported that this call has returned.
     returned: u64,
 }
 
 impl SdkCalls {
-    /// Accepts the calls that have begun.
+    /// Accepts the connections of all programs that have begun a watched call, and queues them for
+    /// a decision.
     pub(crate) fn accept(&mut self) {
         for (call, socket) in &self.sockets {
             while let Ok((caller, _)) = socket.accept() {
@@ -50,12 +63,12 @@ impl SdkCalls {
         }
     }
 
-    /// Whether an accepted call has not been answered.
+    /// Returns whether an accepted call of libncssdk still waits for its answer.
     pub(crate) fn are_waiting(&self) -> bool {
         self.decided.is_some() || !self.undecided.is_empty()
     }
 
-    /// Counts a call whose end a library has reported.
+    /// Counts a library's report that a call has returned, if the scenario watches that call.
     pub(crate) fn returned(&mut self, node: NodeId, function: &str) {
         if let Some(watched) = self.find(node, function) {
             watched.returned += 1;
@@ -64,12 +77,13 @@ impl SdkCalls {
 
     fn find(&mut self, node: NodeId, function: &str) -> Option<&mut WatchedCall> {
         let mut all = self.watched.iter_mut();
-        all.find(|it| it.call.node == node && it.call.function.name == function)
+        all.find(|watched| watched.call.node == node && watched.call.function.name == function)
     }
 }
 
 impl SimDaemons {
-    /// Makes libncssdk wait for the cluster at the start of these calls.
+    /// Makes libncssdk ask the cluster at the start of each of these calls, so that faults and
+    /// `on_call` steps can apply to them.
     ///
     /// # Errors
     ///
@@ -87,6 +101,8 @@ impl SimDaemons {
             .try_for_each(|node| self.listen_for_sdk_calls(node))
     }
 
+    /// Creates a socket in a node's directory for each function of libncssdk that the scenario
+    /// watches on that node.
     pub(crate) fn listen_for_sdk_calls(&mut self, node: NodeId) -> Result<(), DaemonError> {
         let calls = self.sdk_calls.watched.iter().map(|watched| watched.call);
         for call in calls.filter(|call| call.node == node) {
@@ -99,15 +115,15 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// The watched calls that a library has made without asking, as that of an earlier release does.
+    /// Returns the watched calls that a libncssdk has made without first asking the cluster, as the
+    /// library of an earlier release does. Faults and steps have missed these calls.
     pub fn missed_sdk_calls(&self) -> impl Iterator<Item = Call> {
         let watched = self.sdk_calls.watched.iter();
-        watched
-            .filter(|it| it.returned > it.asked)
-            .map(|it| it.call)
+        let missed = watched.filter(|watched| watched.returned > watched.asked);
+        missed.map(|watched| watched.call)
     }
 
-    /// The faults of the SDK that have applied to no call.
+    /// Returns the scenario's faults for libncssdk that have not applied to any call.
     pub fn unused_sdk_faults(&self) -> impl Iterator<Item = &Fault> {
         self.cluster
             .faults
@@ -115,7 +131,8 @@ impl SimDaemons {
             .filter(|fault| matches!(fault.action, Action::SdkError(_)))
     }
 
-    /// Decides or answers one call. Returns whether a call was waiting.
+    /// Answers the call of libncssdk that was decided last, or else decides the next waiting call
+    /// by running `on_call` and applying the faults. Returns whether a call was waiting.
     pub(crate) fn serve_sdk_call<E: From<DaemonError>>(
         &mut self,
         on_call: &mut impl FnMut(&mut Cluster, &Call) -> Result<(), E>,
@@ -135,6 +152,8 @@ impl SimDaemons {
         if let Some(watched) = self.sdk_calls.find(call.node, call.function.name) {
             watched.asked += 1;
         }
+        // Record what the program has done before this call, ahead of any step that the call
+        // triggers.
         self.handle_ncs_reports();
         self.note_read_events();
         on_call(&mut self.cluster, &call)?;
@@ -145,8 +164,9 @@ impl SimDaemons {
     }
 }
 
+/// Creates a non-blocking socket in a node's directory, named after a function of libncssdk.
 fn listen(run_dir: &Path, function: &str) -> io::Result<UnixListener> {
-    // The path of a socket must be short.
+    // The path of a socket must be short, so reach the directory through a descriptor.
     let directory = File::open(run_dir)?;
     let path = format!("/proc/self/fd/{}/{function}", directory.as_raw_fd());
     let socket = UnixListener::bind(&path)?;

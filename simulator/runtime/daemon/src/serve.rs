@@ -1,4 +1,12 @@
-//! The event loop: waits for clients and serves their requests.
+//! Waits for clients, accepts or refuses their connections, and reads their requests.
+//!
+//! The caller owns the event loop. In each pass it calls [`SimDaemons::wait`] and
+//! [`SimDaemons::serve`], and advances the cluster's virtual time in between as it sees fit.
+//!
+//! When a process exits, the kernel closes its connections in any order, and that order must not
+//! reach the log or other clients. So a closed connection is at first only noted. Once no further
+//! disconnect follows, the noted connections are *reaped*: removed in the order in which they were
+//! opened.
 
 use std::time::Duration;
 
@@ -9,15 +17,19 @@ use quorate_proto::ncs_report::PROBE_MESSAGE_SIZE;
 use quorate_scenario::fault::{Call, Function};
 use quorate_scenario::log::LogEvent;
 
-use crate::{DaemonError, SimDaemons, access_control, connections, fault_injection};
+use crate::access_control::check_access;
+use crate::connections::{is_opened_by_ncssdk, with_repeatable_probe_name};
+use crate::{DaemonError, SimDaemons, fault_injection};
 use quorate_cluster::Cluster;
 
-/// How long to wait for further connections of a process that exits.
+/// How long to wait in real time, after one connection has closed, for the kernel to close the
+/// other connections of an exiting process.
 const EXIT_GRACE: Duration = Duration::from_millis(1);
 
 impl SimDaemons {
-    /// Waits for requests, which [`serve`](Self::serve) then handles, until `limit` or a signal.
-    /// Returns whether a watched descriptor is readable.
+    /// Blocks until a client needs to be [served](Self::serve), `limit` has passed, or a signal
+    /// arrives. Returns whether a descriptor is readable that the caller has asked the
+    /// IPC server to watch.
     ///
     /// # Errors
     ///
@@ -29,6 +41,7 @@ impl SimDaemons {
             limit
         };
         let is_readable = self.server.wait(limit)?;
+        // The side channel is the FIFO of libncssdk's reports.
         if self.server.is_side_channel_readable() {
             self.ncs_reports.read();
         }
@@ -36,7 +49,8 @@ impl SimDaemons {
         Ok(is_readable)
     }
 
-    /// Whether a client or a watched descriptor has to be served before virtual time may advance.
+    /// Polls the sockets without blocking. Returns whether a client or a watched descriptor has to
+    /// be served before virtual time may advance.
     ///
     /// # Errors
     ///
@@ -45,13 +59,14 @@ impl SimDaemons {
         Ok(!self.closed.is_empty() || self.can_serve_sdk_call() || self.server.receive_input()?)
     }
 
-    /// In lockstep, a call waits until all programs are blocked.
+    /// Returns whether a call of libncssdk is waiting that may be served at once. In lockstep, such
+    /// a call has to wait until all programs are blocked.
     fn can_serve_sdk_call(&self) -> bool {
         self.sdk_calls.are_waiting() && !self.server.is_in_lockstep()
     }
 
-    /// Waits for requests until `limit` or a signal, and handles them. Returns whether there were
-    /// any.
+    /// Waits until clients connect, send requests or disconnect, and handles what they have done.
+    /// Gives up after `limit` or at a signal. Returns whether there was anything to handle.
     ///
     /// # Errors
     ///
@@ -60,79 +75,90 @@ impl SimDaemons {
         self.serve_with(limit, |_, _| Ok(()))
     }
 
-    /// As [`serve`](Self::serve), and calls `on_call` before each request is handled.
+    /// Serves clients as [`serve`](Self::serve) does, and calls `on_call` before each call of a
+    /// client is handled. In `on_call`, a scenario can change the cluster at exactly that call.
     ///
     /// # Errors
     ///
-    /// As [`serve`](Self::serve), and any error of `on_call`.
+    /// If a socket can't be created or polled, or `on_call` fails.
     pub fn serve_with<E: From<DaemonError>>(
         &mut self,
         limit: Option<Duration>,
         mut on_call: impl FnMut(&mut Cluster, &Call) -> Result<(), E>,
     ) -> Result<bool, E> {
-        // In lockstep, requests that the program has sent before the call come first.
+        // In lockstep, the requests that a program has sent before its call of libncssdk come
+        // first.
         let has_served_sdk = !self.server.has_input() && self.serve_sdk_call(&mut on_call)?;
         if has_served_sdk && self.server.is_in_lockstep() {
+            // Serving the call may have woken a process, and lockstep wakes only one at a time.
             return Ok(true);
         }
         // The kernel closes the connections of an exiting process in any order: wait for all of
         // them, then close them in the order in which they were opened.
         let some_closed = !self.closed.is_empty();
         let limit = if some_closed { Some(EXIT_GRACE) } else { limit };
-        // In lockstep, nobody has run since the server last looked.
+        // In lockstep, no program has run since the server last polled, so the server knows whether
+        // libncssdk has written a report.
         let may_have_reports = !self.server.is_in_lockstep()
             || self.server.is_side_channel_readable()
             || self.ncs_reports.has_unhandled();
         let events = self.poll(limit)?;
-        let events = self.lose_unread(events);
+        let events = self.drop_lost_multicasts(events);
         let has_refused = std::mem::take(&mut self.has_refused);
         let has_reports = may_have_reports && self.handle_ncs_reports();
-        let anything =
+        let has_served =
             some_closed || has_served_sdk || has_reports || !events.is_empty() || has_refused;
         if events.is_empty() {
             self.reap_closed()?;
         }
         for event in events {
+            // Any other event ends a series of disconnects.
             if !matches!(event, ServerEvent::Disconnected { .. }) {
                 self.reap_closed()?;
             }
-            match event {
-                ServerEvent::Connected { conn, client } => {
-                    self.connected(conn, &client);
-                    self.before_call(
-                        conn,
-                        Some(Function::connecting(client.service)),
-                        &mut on_call,
-                    )?;
-                }
-                ServerEvent::Request { conn, bytes } => {
-                    let connection = self.connections.get(&conn);
-                    let function = connection
-                        .and_then(|connection| Function::of_request(connection.service, &bytes));
-                    let bytes = connection
-                        .and_then(|it| connections::with_repeatable_probe_name(it, &bytes))
-                        .unwrap_or(bytes);
-                    self.before_call(conn, function, &mut on_call)?;
-                    self.receive_request(conn, &bytes)?;
-                }
-                ServerEvent::Disconnected { conn, unread, why } => {
-                    if matches!(why, Error::Protocol(QUEUE_FULL)) {
-                        self.note_overflow(conn);
-                    }
-                    self.closed.push((conn, unread));
-                }
-            }
+            self.handle_server_event(event, &mut on_call)?;
             self.dispatch_all()?;
         }
         if self.server.is_in_lockstep() {
-            // All processes are blocked or have exited.
+            // All processes are blocked or have exited, so no further disconnect can follow.
             self.reap_closed()?;
         }
-        Ok(anything)
+        Ok(has_served)
     }
 
-    /// Returns whether a [slow start](super::SlowStarts) has ended since the last call. Programs
-    /// then need their time to settle again.
+    /// Handles a new connection or a request, or notes a disconnect for [`Self::reap_closed`].
+    fn handle_server_event<E: From<DaemonError>>(
+        &mut self,
+        event: ServerEvent,
+        on_call: &mut impl FnMut(&mut Cluster, &Call) -> Result<(), E>,
+    ) -> Result<(), E> {
+        match event {
+            ServerEvent::Connected { conn, client } => {
+                self.connected(conn, &client);
+                self.before_call(conn, Some(Function::connecting(client.service)), on_call)?;
+            }
+            ServerEvent::Request { conn, bytes } => {
+                let connection = self.connections.get(&conn);
+                let function = connection
+                    .and_then(|connection| Function::of_request(connection.service, &bytes));
+                let bytes = connection
+                    .and_then(|connection| with_repeatable_probe_name(connection, &bytes))
+                    .unwrap_or(bytes);
+                self.before_call(conn, function, on_call)?;
+                self.receive_request(conn, &bytes)?;
+            }
+            ServerEvent::Disconnected { conn, unread, why } => {
+                if matches!(why, Error::Protocol(QUEUE_FULL)) {
+                    self.note_overflow(conn);
+                }
+                self.closed.push((conn, unread));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether a node has ended its [slow start](super::SlowStarts) by refusing a
+    /// connection since the last call. Programs then need their time to settle again.
     pub fn take_readiness(&mut self) -> bool {
         std::mem::take(&mut self.has_become_ready)
     }
@@ -140,20 +166,18 @@ impl SimDaemons {
     /// Removes closed connections in the order in which they were opened.
     pub(crate) fn reap_closed(&mut self) -> Result<(), DaemonError> {
         let mut closed = std::mem::take(&mut self.closed);
-        closed.sort_by_key(|(conn, _)| {
-            self.connections
-                .get(conn)
-                .map(|connection| connection.number)
-        });
+        closed.sort_by_key(|(conn, _)| Some(self.connections.get(conn)?.number));
         for (conn, unread) in closed {
-            self.handle_delayed(conn)?;
+            self.flush_delayed_requests(conn)?;
             self.disconnected(conn, unread);
             self.dispatch_all()?;
         }
         Ok(())
     }
 
-    /// Calls `on_call` and dispatches its effects before the request is handled.
+    /// Counts a client's call, passes it to `on_call`, and sends clients what `on_call` has caused,
+    /// all before the call itself is handled. Skips unknown requests and the calls of libncssdk's
+    /// probe connections.
     fn before_call<E: From<DaemonError>>(
         &mut self,
         conn: ConnId,
@@ -162,9 +186,9 @@ impl SimDaemons {
     ) -> Result<(), E> {
         let connection = self.connections.get(&conn);
         let connection = connection.filter(|connection| !connection.is_probe);
-        if let (Some(connection), Some(function)) = (connection, function) {
+        if let (Some(&connection), Some(function)) = (connection, function) {
             let node = connection.node;
-            self.count(*connection, |all, client| all.call(client, function));
+            self.count(connection, |counts| counts.call(connection, function));
             self.note_read_events();
             on_call(&mut self.cluster, &Call { node, function })?;
             self.dispatch_all()?;
@@ -172,19 +196,23 @@ impl SimDaemons {
         Ok(())
     }
 
+    /// Polls the server for new connections, requests and disconnects, and decides for each
+    /// handshake whether the node admits the client.
     fn poll(&mut self, limit: Option<Duration>) -> Result<Vec<ServerEvent>, DaemonError> {
         let nodes = &mut self.nodes;
         let owner = self.owner;
-        let (cluster, libraries) = (&mut self.cluster, &mut self.libraries);
-        libraries.clear();
+        let cluster = &mut self.cluster;
+        self.libraries.clear_admitted();
+        // Runs before the handshake is answered. An error is the errno that the client gets.
         let admit = |client: &ClientInfo| {
             let owner_of_socket = nodes
                 .iter_mut()
                 .find(|(_, services)| services.owns(client.listener));
             let (node, services) = owner_of_socket.ok_or(libc::EAGAIN)?;
-            let is_check = |is: fn(u32) -> bool| is(client.credentials.pid as u32);
+            let process = client.credentials.pid as u32;
+            // A slow start refuses only programs under test, but any attempt to connect ends it.
             let is_slow = self.slow_starts.is_starting(*node, cluster.now())
-                && !self.counters.is_check.is_some_and(is_check);
+                && !self.counters.belongs_to_check(process);
             self.slow_starts.end(*node);
             let admission = match &mut services.ready_since {
                 Some(since) if is_slow => {
@@ -193,24 +221,25 @@ impl SimDaemons {
                     self.has_become_ready = true;
                     Err(libc::EAGAIN)
                 }
-                Some(_) => access_control::check_access(&services.cmap.map, &client.credentials, owner),
+                Some(_) => check_access(&services.cmap.map, &client.credentials, owner),
+                // The node has not yet synchronized with a ring.
                 None => Err(libc::EAGAIN),
             };
-            if let (Err(errno), false) = (admission, connections::is_of_ncssdk(client)) {
+            // The log leaves out the attempts that libncssdk makes by itself.
+            if let (Err(errno), false) = (admission, is_opened_by_ncssdk(client)) {
                 let function = Function::connecting(client.service);
-                cluster.record_on(
-                    *node,
-                    LogEvent::refusal(function.name, CsError::from_errno(errno)),
-                );
+                let refusal = LogEvent::refusal(function.name, CsError::from_errno(errno));
+                cluster.record_on(*node, refusal);
             }
             self.has_refused |= admission.is_err();
             admission?;
-            libraries.examine(client);
-            self.processes.admit(client.credentials.pid as u32);
+            self.libraries.admit(client);
+            self.processes.admit(process);
+            // Faults do not apply to the connection on which libncssdk tests the ring.
             if client.requested_size == PROBE_MESSAGE_SIZE {
                 return Ok(());
             }
-            fault_injection::connecting(cluster, *node, client.service).map_or(Ok(()), Err)
+            fault_injection::connect_error(cluster, *node, client.service).map_or(Ok(()), Err)
         };
         Ok(self.server.poll(limit, admit)?)
     }

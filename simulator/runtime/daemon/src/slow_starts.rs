@@ -1,8 +1,9 @@
 //! Lets a program that reconnects meet a corosync that is still starting.
 //!
 //! Between opening its sockets and its first synchronization, corosync refuses connections with
-//! `CS_ERR_TRY_AGAIN`. In the simulation that takes about a millisecond, which a program that tries
-//! once a second would hardly ever hit. So the seed lets some starts last until the first attempt.
+//! `CS_ERR_TRY_AGAIN`. In the simulation that phase takes about a millisecond, which a program that
+//! tries once a second would hardly ever hit. So the seed makes some starts *slow*: they last until
+//! the first attempt to connect, which is refused.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,25 +11,29 @@ use std::time::Duration;
 use quorate_engine::NodeId;
 use quorate_random::Rng;
 
-/// A corosync that has run for this long accepts the first attempt too.
+/// The virtual time after which a slow start of corosync ends even if no program has tried to
+/// connect.
 const LONGEST_START: Duration = Duration::from_secs(3);
 
+/// One in this many starts of corosync is slow, and refuses the first connection.
 const SLOW_START_ONE_IN: u64 = 2;
 
 /// The nodes that will refuse the first connection after their start.
 #[derive(Debug, Default)]
 pub struct SlowStarts {
     is_enabled: bool,
-    /// For each of these nodes, the virtual time at which its start ends at the latest.
+    /// For each node with a slow start, the virtual time at which the start ends at the latest.
     ends: BTreeMap<NodeId, Duration>,
 }
 
 impl SlowStarts {
-    /// Lets the seed slow down the starts of corosync from now on.
+    /// Lets the seed choose, from now on, starts of corosync that refuse the first connection.
     pub fn enable(&mut self) {
         self.is_enabled = true;
     }
 
+    /// Decides whether the start of a node's corosync is slow. Draws a random number even while
+    /// slow starts are disabled, so that enabling them does not shift later draws.
     pub(crate) fn draw(&mut self, node: NodeId, now: Duration, rng: &mut Rng) {
         let is_slow = rng.one_in(SLOW_START_ONE_IN);
         if self.is_enabled && is_slow {
@@ -36,12 +41,13 @@ impl SlowStarts {
         }
     }
 
+    /// Returns whether a node is in a slow start, and so has to refuse the next connection.
     pub(crate) fn is_starting(&self, node: NodeId, now: Duration) -> bool {
         self.ends.get(&node).is_some_and(|end| now < *end)
     }
 
-    /// Completes a node's start, because somebody has tried to connect, or a program has waited
-    /// for the node.
+    /// Ends a node's slow start, because a client has tried to connect, or a program has waited for
+    /// the node.
     pub fn end(&mut self, node: NodeId) {
         self.ends.remove(&node);
     }

@@ -1,4 +1,9 @@
-//! The quorum service of one node (libquorum).
+//! The quorum service of one node, which clients use through libquorum.
+//!
+//! The service decides nothing itself. It repeats votequorum's decisions, and reports the changes
+//! of the ring. A client chooses one of two *models*, which are versions of the API. Model 0 has a
+//! single callback for quorum. Model 1 adds a callback that lists the nodes that have joined and
+//! left.
 
 use std::collections::BTreeMap;
 
@@ -6,33 +11,41 @@ use quorate_engine::{self as engine, NodeId};
 use quorate_ipc::server::{ConnId, Server};
 use quorate_proto::CsError::*;
 use quorate_proto::quorum::{Event, Request, RingId, reply_id};
-use quorate_proto::{BadRequest, WordReply, status};
+use quorate_proto::{
+    BadRequest, CS_TRACK_CHANGES, CS_TRACK_CHANGES_ONLY, CS_TRACK_CURRENT, WordReply, status,
+};
 use zerocopy::IntoBytes;
 
 use quorate_cluster::ring_id;
 
-/// `QUORUM_SET`: a quorum provider (votequorum) is configured.
+/// The quorum type that tells a client that a quorum provider (votequorum) is configured.
 const QUORUM_SET: u32 = 1;
-/// `CS_TRACK_CURRENT` or `CS_TRACK_CHANGES`: notify of the current state.
-const TRACK_NOW: u32 = 1 | 2;
-/// `CS_TRACK_CHANGES` or `CS_TRACK_CHANGES_ONLY`: notify of changes.
-const TRACK_CHANGES: u32 = 2 | 4;
+/// The flags of `quorum_trackstart` that ask for an immediate notification of the current state.
+const TRACK_NOW: u32 = CS_TRACK_CURRENT | CS_TRACK_CHANGES;
+/// The flags of `quorum_trackstart` that ask for a notification of each later change.
+const TRACK_CHANGES: u32 = CS_TRACK_CHANGES | CS_TRACK_CHANGES_ONLY;
 
-/// The quorum service of one node.
+/// The quorum service of one node: the state that it reports, and its clients.
 #[derive(Debug, Default)]
 pub(crate) struct Quorum {
     quorate: bool,
-    /// The ring and the members of votequorum's last decision, and of this service's last synchronization.
+    /// The ring of votequorum's last decision, to which `quorate` and `members` belong.
     ring: RingId,
     members: Vec<u32>,
-    node_list: (RingId, Vec<u32>),
-    /// corosync notifies the newest first.
-    clients: BTreeMap<ConnId, Client>,
+    /// The ring on which this service has last synchronized. The service does that before
+    /// votequorum, so this ring can be newer than `ring`.
+    synchronized_ring: RingId,
+    synchronized_members: Vec<u32>,
+    /// The clients that have sent a request. Corosync notifies the newest connection first.
+    clients: BTreeMap<ConnId, QuorumClient>,
 }
 
+/// What a client of the quorum service has asked for.
 #[derive(Clone, Copy, Debug, Default)]
-struct Client {
+struct QuorumClient {
+    /// The version of libquorum's API that the client uses: 0 or 1.
     model: u32,
+    /// Whether the client is notified of changes.
     tracking: bool,
 }
 
@@ -92,16 +105,15 @@ impl Quorum {
         Ok(())
     }
 
-    fn trackers(&self) -> impl Iterator<Item = (ConnId, Client)> {
-        let all = self
-            .clients
-            .iter()
-            .rev()
-            .map(|(conn, client)| (*conn, *client));
+    /// Returns the clients that track changes, in the order in which corosync notifies them.
+    fn trackers(&self) -> impl Iterator<Item = (ConnId, QuorumClient)> {
+        let newest_first = self.clients.iter().rev();
+        let all = newest_first.map(|(conn, client)| (*conn, *client));
         all.filter(|(_, client)| client.tracking)
     }
 
-    /// Notifies tracking clients of a new ring.
+    /// Notifies tracking clients of a new ring. `stayed` lists the members that come directly from
+    /// this node's previous ring, which corosync calls the transitional ring.
     pub(crate) fn synchronized(
         &mut self,
         server: &mut Server,
@@ -110,18 +122,20 @@ impl Quorum {
         stayed: &[u32],
     ) {
         let members = members.iter().map(|node| node.0).collect();
-        let (_, before) = std::mem::replace(&mut self.node_list, (ring_id(ring), members));
-        // A node outside the transitional ring has left, and has joined if it is a member again.
+        self.synchronized_ring = ring_id(ring);
+        let before = std::mem::replace(&mut self.synchronized_members, members);
+        // A node outside the transitional ring has left, and has also joined if it is a member
+        // again.
         let has_stayed = |node: &u32| stayed.contains(node) && before.contains(node);
         let others =
             |list: &[u32]| Vec::from_iter(list.iter().copied().filter(|node| !has_stayed(node)));
-        let (joined, left) = (others(&self.node_list.1), others(&before));
+        let (joined, left) = (others(&self.synchronized_members), others(&before));
         for (conn, client) in self.trackers() {
             self.notify_members(server, conn, client, &joined, &left);
         }
     }
 
-    /// Applies votequorum's decision and notifies tracking clients.
+    /// Stores votequorum's decision on a ring, and notifies tracking clients.
     pub(crate) fn update(
         &mut self,
         server: &mut Server,
@@ -129,25 +143,28 @@ impl Quorum {
         members: &[NodeId],
         quorate: bool,
     ) {
-        (self.ring, self.quorate) = (ring_id(ring), quorate);
+        self.ring = ring_id(ring);
+        self.quorate = quorate;
         self.members = members.iter().map(|node| node.0).collect();
         for (conn, client) in self.trackers() {
             self.notify_quorum(server, conn, client);
         }
     }
 
+    /// Sends a client the ring's members, with the nodes that have joined and left. Only clients of
+    /// model 1 have a callback for this event.
     fn notify_members(
         &self,
         server: &mut Server,
         conn: ConnId,
-        client: Client,
+        client: QuorumClient,
         joined: &[u32],
         left: &[u32],
     ) {
         if client.model == 1 {
             let event = Event::NodeList {
-                ring: self.node_list.0,
-                members: &self.node_list.1,
+                ring: self.synchronized_ring,
+                members: &self.synchronized_members,
                 joined,
                 left,
             };
@@ -155,7 +172,8 @@ impl Quorum {
         }
     }
 
-    fn notify_quorum(&self, server: &mut Server, conn: ConnId, client: Client) {
+    /// Tells a client whether the node is quorate, in the event format of the client's model.
+    fn notify_quorum(&self, server: &mut Server, conn: ConnId, client: QuorumClient) {
         let event = match client.model {
             0 => Event::Notification {
                 quorate: self.quorate,

@@ -1,4 +1,5 @@
-//! The votequorum service: translates between its protocol and the engine.
+//! Translates between votequorum's wire protocol and the requests and replies of `quorate-engine`,
+//! which implements votequorum's rules.
 
 use quorate_engine as engine;
 use quorate_ipc::server::{ConnId, Server};
@@ -9,7 +10,7 @@ use zerocopy::IntoBytes;
 
 use engine::{NodeId, Reply};
 
-/// Decodes a client's request for the engine.
+/// Decodes a client's message into a request for the votequorum engine.
 pub(crate) fn decode(bytes: &[u8]) -> Result<engine::Request, BadRequest> {
     Ok(match Request::decode(bytes)? {
         Request::GetInfo { nodeid } => engine::Request::GetInfo {
@@ -61,7 +62,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<engine::Request, BadRequest> {
     })
 }
 
-/// Whether only votequorum 8.1 and later know the request.
+/// Returns whether a request exists only in votequorum 8.1 and later.
 pub(crate) fn requires_8_1(request: &engine::Request) -> bool {
     matches!(
         request,
@@ -69,7 +70,7 @@ pub(crate) fn requires_8_1(request: &engine::Request) -> bool {
     )
 }
 
-/// Whether the request makes the node multicast a message.
+/// Returns whether a request to votequorum can make the node multicast a message to the ring.
 pub(crate) fn is_multicast(request: &engine::Request) -> bool {
     !matches!(
         request,
@@ -80,6 +81,7 @@ pub(crate) fn is_multicast(request: &engine::Request) -> bool {
     )
 }
 
+/// Encodes the votequorum engine's reply, and sends it to the client.
 pub(crate) fn reply(server: &mut Server, conn: ConnId, reply: Reply) {
     match reply {
         Reply::Status(error) => server.reply(conn, status(reply_id::STATUS, error)),

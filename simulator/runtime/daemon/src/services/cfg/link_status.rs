@@ -1,4 +1,9 @@
-//! Node addresses and the status of knet links.
+//! Answers cfg's queries for the addresses of nodes and the status of links, which
+//! `corosync-cfgtool -s` and `-n` print.
+//!
+//! Addresses come from the node's configuration. With the transport knet, the state of each link
+//! comes from the simulated network. With other transports, a node is reachable if it is a member
+//! of the ring.
 
 use std::net::IpAddr;
 
@@ -10,33 +15,40 @@ use quorate_proto::cfg::{
     RingStatusReply,
 };
 
-use super::Context;
+use super::CfgContext;
 
 const AF_INET: u32 = libc::AF_INET as u32;
 const AF_INET6: u32 = libc::AF_INET6 as u32;
 
-/// Size of a link's status string in a reply, with its NUL.
+/// The size of the buffer for a link's status text in a reply, including the final NUL.
 const STATE_LEN: usize = 512;
-/// The MTU of Ethernet, and what the headers of IP, UDP and knet take of it without encryption.
+/// The MTU of Ethernet, which applies unless `totem.knet_mtu` is set.
 const MTU: u32 = 1500;
+/// The bytes of a packet that the headers of IP, UDP and knet take, without encryption.
 const HEADERS_IPV4: u32 = 54;
 const HEADERS_IPV6: u32 = 74;
-/// Other MTUs that corosync 3.1.7 reports.
+/// The MTU that corosync 3.1.7 reports for a link of the transport udpu.
 const MTU_UDPU: u32 = 1410;
+/// The MTU that corosync 3.1.7 reports for a node's knet link to itself.
 const MTU_LOCAL: u32 = 65535;
 
-/// A link to a node.
+/// The status of one knet link from the local node to a node, for cmap's map `stats`.
 pub(crate) struct KnetLink {
+    /// The id of the node at the other end of the link.
     pub(crate) node: u32,
+    /// The link's number: N in `ringN_addr` of corosync.conf.
     pub(crate) number: usize,
+    /// 1 if the link is up, and otherwise 0.
     pub(crate) connected: u8,
     pub(crate) mtu: u32,
     pub(crate) down_count: u32,
     pub(crate) up_count: u32,
 }
 
-impl Context<'_> {
-    /// `corosync_cfg_get_node_addrs`: the addresses of the first one's family.
+impl CfgContext<'_> {
+    /// Returns the reply to `corosync_cfg_get_node_addrs`. Node 0 stands for the local node. A
+    /// reply has only one address family, so it leaves out the addresses whose family differs from
+    /// that of the node's first address.
     pub(super) fn addresses(&self, node: u32) -> Vec<u8> {
         let node = if node == 0 { self.local } else { NodeId(node) };
         let found = self.config().node(node).map(|entry| {
@@ -53,17 +65,18 @@ impl Context<'_> {
         NodeAddrsReply::message(found.ok_or(CS_ERR_NOT_EXIST))
     }
 
-    /// `corosync_cfg_ring_status_get`: the status of each link of the local node; with knet one
-    /// letter for each node, ascending.
+    /// Returns the reply to `corosync_cfg_ring_status_get`, which has a status text for each link
+    /// of the local node.
     pub(super) fn ring_status(&self) -> Result<Vec<u8>, CsError> {
         let Some(own) = self.config().node(self.local) else {
             return Ok(RingStatusReply::message(&[]));
         };
         let mut links = Vec::new();
         for (number, address) in own.links() {
-            let state = match self.is_knet() {
-                true => self.status_letters(links.len()),
-                false => "OK".to_owned(),
+            let state = if self.is_knet() {
+                self.status_letters(links.len())
+            } else {
+                "OK".to_owned()
             };
             links.push((format!("{number} {address}"), state));
         }
@@ -77,7 +90,8 @@ impl Context<'_> {
         Ok(RingStatusReply::message(&links.collect::<Vec<_>>()))
     }
 
-    /// `corosync_cfg_node_status_get`.
+    /// Returns the reply to `corosync_cfg_node_status_get`, which describes the links from the
+    /// local node to `node`. `version` is the version of the structure that the client asks for.
     pub(super) fn node_status(&self, node: u32, version: u32) -> Vec<u8> {
         let mut status = NodeStatus::of(node);
         match self.config().node(NodeId(node)) {
@@ -94,7 +108,8 @@ impl Context<'_> {
         }
     }
 
-    /// The links of knet to each node; `None` with another transport.
+    /// Returns the knet links from the local node to each configured node, or `None` if the
+    /// transport is not knet.
     pub(crate) fn knet_links(&self) -> Option<Vec<KnetLink>> {
         if !self.is_knet() {
             return None;
@@ -120,6 +135,7 @@ impl Context<'_> {
         Some(links)
     }
 
+    /// Adds to `status` each knet link that both the local node and the node `entry` have.
     fn fill_knet(&self, status: &mut NodeStatus, entry: &NodeConfig) {
         let Some(own) = self.config().node(self.local) else {
             return;
@@ -136,7 +152,7 @@ impl Context<'_> {
                 IpAddr::V4(_) => on_wire.saturating_sub(HEADERS_IPV4),
             };
             let [from, to] = [from, to].map(|address| address.to_string());
-            let connected = self.link_status(entry.id, number).0;
+            let connected = self.is_connected(entry.id, number);
             status.reachable |= u8::from(connected);
             status.links[number] = Link::new(connected, mtu, from.as_bytes(), to.as_bytes());
             if entry.id == self.local {
@@ -146,6 +162,8 @@ impl Context<'_> {
         }
     }
 
+    /// Fills in the status of the node `entry` for a transport other than knet. Such a transport
+    /// has one link, which counts as connected while the node is in the ring.
     fn fill_udpu(&self, status: &mut NodeStatus, entry: &NodeConfig) {
         let reachable = self.members.contains(&entry.id);
         status.reachable = reachable.into();
@@ -154,20 +172,27 @@ impl Context<'_> {
         }
     }
 
-    /// A link's status in corosync's letters: `n` for the local node, `3` for a connected one, `1`
-    /// for a disconnected one, `d` for one without this link.
+    /// Returns the status of the local node's `link`th link in corosync's notation, which has one
+    /// character for each node, by ascending id: `n` for the local node, `3` for a connected node,
+    /// `1` for a disconnected node, and `d` for a node without this link.
     fn status_letters(&self, link: usize) -> String {
         let mut nodes: Vec<_> = self.config().nodes().iter().collect();
         nodes.sort_unstable_by_key(|entry| entry.id.0);
         let letter = |entry: &NodeConfig| match entry.links().nth(link) {
             _ if entry.id == self.local => 'n',
             None => 'd',
-            Some((number, _)) if self.link_status(entry.id, number).0 => '3',
+            Some((number, _)) if self.is_connected(entry.id, number) => '3',
             Some(_) => '1',
         };
         nodes.into_iter().map(letter).collect()
     }
 
+    fn is_connected(&self, node: NodeId, link: usize) -> bool {
+        self.link_status(node, link).0
+    }
+
+    /// Returns whether the local node's link to `node` is up, how often it has gone down, and how
+    /// often it has come up.
     fn link_status(&self, node: NodeId, link: usize) -> (bool, u32, u32) {
         if node == self.local {
             return (true, 0, 1);
@@ -180,6 +205,7 @@ impl Context<'_> {
     }
 }
 
+/// Returns the family of an IP address, and its bytes as a reply of cfg holds them.
 fn to_bytes(address: IpAddr) -> (u32, Address) {
     match address {
         IpAddr::V4(four) => {

@@ -1,4 +1,8 @@
-//! The cfg service: node and link status, shutdown, killing nodes, reloading corosync.conf.
+//! The cfg service of one node: reports the status of nodes and links, shuts down and kills nodes,
+//! and reloads corosync.conf.
+//!
+//! Most requests are answered at once. The reply to a shutdown request waits for the votes of the
+//! other clients, and the reply to a reload waits until the cluster model reports the result.
 
 pub(crate) mod link_status;
 mod shutdown;
@@ -14,43 +18,51 @@ use quorate_ipc::server::{ConnId, Server};
 use quorate_proto::CsError::{self, *};
 use quorate_proto::cfg::{Event, Request, RingStatusReply, reply_id};
 use quorate_proto::{BadRequest, WordReply, status};
-use shutdown::{Action, Shutdown};
+use shutdown::{Effect, Shutdown};
 use zerocopy::IntoBytes;
 
 use crate::services::cmap::map::Map;
 
-/// Default of `cfg.shutdown_timeout` in milliseconds.
+/// How many milliseconds clients get to vote on a shutdown, unless the cmap key
+/// `cfg.shutdown_timeout` is set.
 const SHUTDOWN_TIMEOUT: u32 = 5000;
 
-/// What the service needs of the node and the cluster to handle a request.
-pub(crate) struct Context<'a> {
+/// The parts of the node and the cluster that the cfg service borrows while it handles a request or
+/// a timer.
+pub(crate) struct CfgContext<'a> {
     pub(crate) server: &'a mut Server,
     pub(crate) cluster: &'a mut dyn Totem,
+    /// The node on which the service runs.
     pub(crate) local: NodeId,
+    /// The keys of the node's cmap.
     pub(crate) map: &'a Map,
-    /// Members of the node's ring.
+    /// The members of the node's latest ring.
     pub(crate) members: &'a [NodeId],
-    /// The corosync.conf that a reload reads; without one, the configuration stays.
+    /// The corosync.conf that a reload reads. Without a file, a reload uses the configuration that
+    /// the cluster model holds.
     pub(crate) file: Option<&'a Path>,
 }
 
-/// The cfg service of one node.
+/// The state of one node's cfg service: the shutdown and the reloads that clients wait for.
 #[derive(Debug, Default)]
 pub(crate) struct Cfg {
     shutdown: Shutdown<ConnId>,
+    /// The number of the cluster's timer that ends the vote on a shutdown.
     shutdown_timer: Option<u64>,
-    /// Connections that wait for a reload to finish, by its number.
+    /// The connections that wait for a reload to finish, by the number of the reload.
     reloads: BTreeMap<u64, ConnId>,
 }
 
 impl Cfg {
     pub(crate) fn handle_request(
         &mut self,
-        context: &mut Context<'_>,
+        context: &mut CfgContext<'_>,
         conn: ConnId,
         bytes: &[u8],
     ) -> Result<(), BadRequest> {
         let request = Request::decode(bytes)?;
+        // An arm yields the id and the error of a plain status reply. It returns early if its reply
+        // has another form, or comes later.
         let (id, error) = match request {
             Request::RingStatusGet => {
                 let message = context.ring_status();
@@ -61,13 +73,13 @@ impl Cfg {
                 (reply_id::KILL_NODE, context.kill(nodeid, reason))
             }
             Request::TryShutdown { flags } => {
-                let actions = self.shutdown.try_shutdown(conn, flags);
-                self.run(context, actions);
+                let effects = self.shutdown.try_shutdown(conn, flags);
+                self.carry_out(context, effects);
                 return Ok(());
             }
             Request::ReplyToShutdown { response } => {
-                let (error, actions) = self.shutdown.replyto_shutdown(conn, response != 0);
-                self.run(context, actions);
+                let (error, effects) = self.shutdown.replyto_shutdown(conn, response != 0);
+                self.carry_out(context, effects);
                 (reply_id::REPLY_TO_SHUTDOWN, error)
             }
             Request::GetNodeAddrs { nodeid } => {
@@ -92,26 +104,27 @@ impl Cfg {
                 return context.reply(conn, message);
             }
             Request::TrackStart { .. } => {
-                let actions = self.shutdown.track(conn);
-                self.run(context, actions);
+                let effects = self.shutdown.track(conn);
+                self.carry_out(context, effects);
                 (reply_id::TRACK_START, CS_OK)
             }
             Request::TrackStop => {
-                let actions = self.shutdown.untrack(conn);
-                self.run(context, actions);
+                let effects = self.shutdown.untrack(conn);
+                self.carry_out(context, effects);
                 (reply_id::TRACK_STOP, CS_OK)
             }
         };
         context.reply(conn, status(id, error))
     }
 
-    pub(crate) fn disconnect(&mut self, context: &mut Context<'_>, conn: ConnId) {
+    pub(crate) fn disconnect(&mut self, context: &mut CfgContext<'_>, conn: ConnId) {
         self.reloads.retain(|_, waiting| *waiting != conn);
-        let actions = self.shutdown.remove(conn);
-        self.run(context, actions);
+        let effects = self.shutdown.remove(conn);
+        self.carry_out(context, effects);
     }
 
-    /// Replies to `corosync_cfg_reload_config`.
+    /// Answers the client whose `corosync_cfg_reload_config` has started the reload with this
+    /// number, if that client is on this node.
     pub(crate) fn reloaded(&mut self, server: &mut Server, number: u64, valid: bool) {
         if let Some(conn) = self.reloads.remove(&number) {
             let error = if valid { CS_OK } else { CS_ERR_INVALID_PARAM };
@@ -119,21 +132,24 @@ impl Cfg {
         }
     }
 
-    pub(crate) fn on_timer(&mut self, context: &mut Context<'_>, number: u64) {
+    /// Ends the vote on a shutdown, if the expired timer with this number is the vote's timeout.
+    pub(crate) fn on_timer(&mut self, context: &mut CfgContext<'_>, number: u64) {
         if self.shutdown_timer == Some(number) {
-            let actions = self.shutdown.on_timeout();
-            self.run(context, actions);
+            let effects = self.shutdown.on_timeout();
+            self.carry_out(context, effects);
         }
     }
 
-    fn run(
+    /// Carries out the effects of a step in the vote on a shutdown, and cancels the vote's timer
+    /// once the vote is over.
+    fn carry_out(
         &mut self,
-        context: &mut Context<'_>,
-        actions: impl IntoIterator<Item = Action<ConnId>>,
+        context: &mut CfgContext<'_>,
+        effects: impl IntoIterator<Item = Effect<ConnId>>,
     ) {
-        for action in actions {
-            match action {
-                Action::Notify {
+        for effect in effects {
+            match effect {
+                Effect::Notify {
                     client,
                     error,
                     flags,
@@ -141,15 +157,15 @@ impl Cfg {
                     let event = Event { error, flags };
                     context.server.event(client, event.encode());
                 }
-                Action::Reply { client, error } => {
+                Effect::Reply { client, error } => {
                     let reply = status(reply_id::TRY_SHUTDOWN, error);
                     context.server.reply(client, reply);
                 }
-                Action::StartTimer => self.shutdown_timer = context.start_shutdown_timer(),
-                Action::ShutDown => context.cluster.send_shutdown(context.local),
+                Effect::StartTimer => self.shutdown_timer = context.start_shutdown_timer(),
+                Effect::ShutDown => context.cluster.send_shutdown(context.local),
             }
         }
-        if !self.shutdown.is_open() {
+        if !self.shutdown.is_pending() {
             if let Some(number) = self.shutdown_timer.take() {
                 context.cluster.cancel_timer(context.local, number);
             }
@@ -157,12 +173,14 @@ impl Cfg {
     }
 }
 
-impl Context<'_> {
+impl CfgContext<'_> {
+    /// Sends a reply. Always returns `Ok`, so that a request's handler can return the result.
     fn reply(&mut self, conn: ConnId, message: impl Into<Vec<u8>>) -> Result<(), BadRequest> {
         self.server.reply(conn, message);
         Ok(())
     }
 
+    /// Handles `corosync_cfg_kill_node`: tells a member of the ring to stop its corosync.
     fn kill(&mut self, node: u32, reason: &[u8]) -> CsError {
         let key = format!("runtime.members.{node}.status");
         if self.map.get(key.as_bytes()) != Some(&Value::from("joined")) {
@@ -173,17 +191,19 @@ impl Context<'_> {
         if is_sent { CS_OK } else { CS_ERR_TRY_AGAIN }
     }
 
-    /// The configuration that the node runs with.
+    /// Returns the configuration that the local node runs with.
     fn config(&self) -> &ClusterConfig {
         self.cluster.running_config(self.local)
     }
 
-    /// Starts a reload and returns its number; `None` if the node is down.
+    /// Starts a reload of corosync.conf, and returns the number of the reload. Returns `None` if
+    /// the node is down or paused.
     fn reload(&mut self) -> Option<u64> {
         let file = self.file.map(|file| read_config(self.config(), file));
         self.cluster.send_reload(self.local, file)
     }
 
+    /// Starts the timeout of the vote on a shutdown, and returns the number of the timer.
     fn start_shutdown_timer(&mut self) -> Option<u64> {
         let timeout = match self.map.get(b"cfg.shutdown_timeout") {
             Some(Value::U32(timeout)) => *timeout,
@@ -194,6 +214,7 @@ impl Context<'_> {
     }
 }
 
+/// Reads corosync.conf, and checks it as a node with the `running` configuration does at a reload.
 fn read_config(running: &ClusterConfig, file: &Path) -> FileRead {
     let name = file.display().to_string();
     let text = std::fs::read(file).map_err(|error| (format!("{name}: {error}"), None))?;

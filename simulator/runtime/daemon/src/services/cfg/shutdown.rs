@@ -1,17 +1,28 @@
-//! `corosync_cfg_try_shutdown`: clients vote on a node's shutdown, as in corosync 3.1.7's `cfg.c`.
+//! The vote by which a node's clients allow or veto its shutdown, as in corosync 3.1.7's `cfg.c`.
+//!
+//! A client asks for a shutdown with `corosync_cfg_try_shutdown`. Every other client that tracks
+//! cfg then gets a callback, and answers with `corosync_cfg_replyto_shutdown`. Once all have voted,
+//! or the vote has timed out, the requester gets its reply. If all have said yes, the node stops.
+//! Otherwise the reply is `CS_ERR_BUSY`, unless the request has the flag [`REGARDLESS`].
+//!
+//! [`Shutdown`] is a state machine without I/O. Its functions return [`Effect`]s, which the cfg
+//! service carries out.
 
 use quorate_proto::CsError::{self, *};
 use std::collections::BTreeMap;
 
-/// `COROSYNC_CFG_SHUTDOWN_FLAG_REGARDLESS`.
+/// `COROSYNC_CFG_SHUTDOWN_FLAG_REGARDLESS`: the clients are asked, but the node stops whatever they
+/// answer.
 const REGARDLESS: u32 = 1;
-/// `COROSYNC_CFG_SHUTDOWN_FLAG_IMMEDIATE`.
+/// `COROSYNC_CFG_SHUTDOWN_FLAG_IMMEDIATE`: the node stops without asking its clients.
 const IMMEDIATE: u32 = 2;
 
-/// What the cfg service has to do. `K` identifies a connection.
+/// Something that the cfg service must do as a result of the vote on a shutdown. `K` identifies a
+/// client's connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Action<K> {
-    /// Sends the shutdown callback to a tracking client; with an error if the vote has timed out.
+pub(super) enum Effect<K> {
+    /// Sends a tracking client the event for its shutdown callback. `error` is `CS_ERR_TIMEOUT` if
+    /// the vote has timed out.
     Notify {
         client: K,
         error: CsError,
@@ -25,29 +36,36 @@ pub(super) enum Action<K> {
     ShutDown,
 }
 
+/// A client of cfg, and its part in the vote on a shutdown.
 #[derive(Clone, Copy, Debug, Default)]
-struct Client {
+struct Voter {
+    /// Whether the client has called `corosync_cfg_trackstart`, and so is asked to vote.
     tracking: bool,
+    /// The client's latest vote, which is true if it allows the shutdown.
     vote: Option<bool>,
-    /// Whether it has ever requested a shutdown: only then it is notified of a timeout.
+    /// Whether the client has ever requested a shutdown. Only such clients are notified when a vote
+    /// times out.
     has_requested: bool,
 }
 
+/// A pending request to shut the node down, with the count of the votes so far.
 #[derive(Clone, Copy, Debug)]
 struct ShutdownRequest<K> {
     requester: K,
     flags: u32,
+    /// The number of clients that were asked to vote.
     expected: u32,
     yes: u32,
     no: u32,
-    /// No client tracks: the node is stopping already.
+    /// Whether there was no client to ask, so that the request is already granted and the node is
+    /// stopping.
     stopping: bool,
 }
 
 /// The cfg clients of a node, and the shutdown request that they vote on.
 #[derive(Debug)]
 pub(super) struct Shutdown<K> {
-    clients: BTreeMap<K, Client>,
+    clients: BTreeMap<K, Voter>,
     request: Option<ShutdownRequest<K>>,
 }
 
@@ -61,12 +79,14 @@ impl<K> Default for Shutdown<K> {
 }
 
 impl<K: Copy + Ord> Shutdown<K> {
-    pub(super) fn is_open(&self) -> bool {
+    /// Returns whether a request for a shutdown is in progress.
+    pub(super) fn is_pending(&self) -> bool {
         self.request.is_some()
     }
 
-    /// `corosync_cfg_trackstart`: the client takes part in votes, a pending one included.
-    pub(super) fn track(&mut self, key: K) -> Option<Action<K>> {
+    /// Handles `corosync_cfg_trackstart`: the client takes part in votes on shutdowns from now on,
+    /// including a vote that is in progress.
+    pub(super) fn track(&mut self, key: K) -> Option<Effect<K>> {
         let client = self.clients.entry(key).or_default();
         if std::mem::replace(&mut client.tracking, true) {
             return None;
@@ -75,16 +95,16 @@ impl<K: Copy + Ord> Shutdown<K> {
         client.vote = None;
         request.expected += 1;
         let flags = request.flags;
-        Some(Action::Notify {
+        Some(Effect::Notify {
             client: key,
             error: CS_OK,
             flags,
         })
     }
 
-    /// `corosync_cfg_trackstop`, or the client has disconnected: counts as yes. The request of the
-    /// client itself is cancelled.
-    pub(super) fn untrack(&mut self, key: K) -> Vec<Action<K>> {
+    /// Handles `corosync_cfg_trackstop` or a disconnect. If the client was tracking, its vote
+    /// becomes a yes. If the client has requested the pending shutdown, that request is cancelled.
+    pub(super) fn untrack(&mut self, key: K) -> Vec<Effect<K>> {
         if self.request.is_some_and(|request| request.requester == key) {
             self.request = None;
         }
@@ -96,6 +116,7 @@ impl<K: Copy + Ord> Shutdown<K> {
         }
         let vote = client.vote.replace(true);
         if let Some(request) = &mut self.request {
+            // Take back the client's earlier vote.
             match vote {
                 Some(true) => request.yes = request.yes.saturating_sub(1),
                 Some(false) => request.no = request.no.saturating_sub(1),
@@ -103,38 +124,39 @@ impl<K: Copy + Ord> Shutdown<K> {
             }
             request.yes += 1;
         }
-        self.count()
+        self.conclude()
     }
 
-    /// Removes a client; see [`untrack`](Self::untrack).
-    pub(super) fn remove(&mut self, key: K) -> Vec<Action<K>> {
-        let actions = self.untrack(key);
+    /// Forgets a client that has disconnected, with the effects of [`untrack`](Self::untrack).
+    pub(super) fn remove(&mut self, key: K) -> Vec<Effect<K>> {
+        let effects = self.untrack(key);
         self.clients.remove(&key);
-        actions
+        effects
     }
 
-    /// `corosync_cfg_try_shutdown`.
-    pub(super) fn try_shutdown(&mut self, key: K, flags: u32) -> Vec<Action<K>> {
-        let reply = |error| Action::Reply { client: key, error };
+    /// Handles `corosync_cfg_try_shutdown`: starts a vote among the other tracking clients, or
+    /// stops the node at once if there are none or the flag is [`IMMEDIATE`].
+    pub(super) fn try_shutdown(&mut self, key: K, flags: u32) -> Vec<Effect<K>> {
+        let reply = |error| Effect::Reply { client: key, error };
         if flags == IMMEDIATE {
-            return vec![Action::ShutDown, reply(CS_OK)];
+            return vec![Effect::ShutDown, reply(CS_OK)];
         }
         if self.request.is_some() {
             return vec![reply(CS_ERR_EXIST)];
         }
         self.clients.entry(key).or_default().has_requested = true;
-        let mut actions = Vec::new();
+        let mut effects = Vec::new();
         for (other, client) in &mut self.clients {
             if client.tracking && *other != key {
                 client.vote = None;
-                actions.push(Action::Notify {
+                effects.push(Effect::Notify {
                     client: *other,
                     error: CS_OK,
                     flags,
                 });
             }
         }
-        let expected = actions.len() as u32;
+        let expected = effects.len() as u32;
         self.request = Some(ShutdownRequest {
             requester: key,
             flags,
@@ -144,15 +166,16 @@ impl<K: Copy + Ord> Shutdown<K> {
             stopping: expected == 0,
         });
         if expected == 0 {
-            return vec![reply(CS_OK), Action::ShutDown];
+            return vec![reply(CS_OK), Effect::ShutDown];
         }
-        actions.push(Action::StartTimer);
-        actions
+        effects.push(Effect::StartTimer);
+        effects
     }
 
-    /// `corosync_cfg_replyto_shutdown`, and the result to return. Clients that do not track, and
-    /// repeated votes, count as well.
-    pub(super) fn replyto_shutdown(&mut self, key: K, yes: bool) -> (CsError, Vec<Action<K>>) {
+    /// Handles `corosync_cfg_replyto_shutdown`: counts a client's vote, and returns the result of
+    /// the call and the effects. Votes of clients that do not track, and repeated votes, count as
+    /// well.
+    pub(super) fn replyto_shutdown(&mut self, key: K, yes: bool) -> (CsError, Vec<Effect<K>>) {
         let Some(request) = &mut self.request else {
             return (CS_ERR_ACCESS, Vec::new());
         };
@@ -163,47 +186,44 @@ impl<K: Copy + Ord> Shutdown<K> {
         };
         *count = count.saturating_add(1);
         self.clients.entry(key).or_default().vote = Some(yes);
-        (CS_OK, self.count())
+        (CS_OK, self.conclude())
     }
 
-    /// Counts missing votes as no.
-    pub(super) fn on_timeout(&mut self) -> Vec<Action<K>> {
+    /// Ends a vote that has timed out, counting the missing votes as no.
+    pub(super) fn on_timeout(&mut self) -> Vec<Effect<K>> {
         let Some(request) = &mut self.request else {
             return Vec::new();
         };
         request.no = request.expected;
         let flags = request.flags;
-        let mut actions = self.count();
-        let trackers = |client: &Client| client.tracking && client.has_requested;
-        let trackers = self.clients.iter().filter(|(_, client)| trackers(client));
-        actions.extend(trackers.map(|(key, _)| Action::Notify {
+        let mut effects = self.conclude();
+        let is_notified = |client: &Voter| client.tracking && client.has_requested;
+        let all = self.clients.iter();
+        let trackers = all.filter(|(_, client)| is_notified(client));
+        effects.extend(trackers.map(|(key, _)| Effect::Notify {
             client: *key,
             error: CS_ERR_TIMEOUT,
             flags,
         }));
-        actions
+        effects
     }
 
-    fn count(&mut self) -> Vec<Action<K>> {
-        let counts = |request: &ShutdownRequest<K>| {
+    /// Ends the vote if all expected votes are in: replies to the requester, and stops the node
+    /// unless the shutdown was vetoed.
+    fn conclude(&mut self) -> Vec<Effect<K>> {
+        let is_complete = |request: &ShutdownRequest<K>| {
             !request.stopping && request.yes.saturating_add(request.no) >= request.expected
         };
-        let Some(request) = self.request.filter(counts) else {
+        let Some(request) = self.request.filter(is_complete) else {
             return Vec::new();
         };
         self.request = None;
         let client = request.requester;
+        let reply = |error| Effect::Reply { client, error };
         if request.yes >= request.expected || request.flags == REGARDLESS {
-            vec![
-                Action::Reply {
-                    client,
-                    error: CS_OK,
-                },
-                Action::ShutDown,
-            ]
+            vec![reply(CS_OK), Effect::ShutDown]
         } else {
-            let error = CS_ERR_BUSY;
-            vec![Action::Reply { client, error }]
+            vec![reply(CS_ERR_BUSY)]
         }
     }
 }
@@ -223,14 +243,14 @@ mod tests {
         shutdown
     }
 
-    fn reply(error: CsError) -> Action<u32> {
+    fn reply(error: CsError) -> Effect<u32> {
         let client = REQUESTER;
-        Action::Reply { client, error }
+        Effect::Reply { client, error }
     }
 
-    fn notify(client: u32, flags: u32) -> Action<u32> {
+    fn notify(client: u32, flags: u32) -> Effect<u32> {
         let error = CS_OK;
-        Action::Notify {
+        Effect::Notify {
             client,
             error,
             flags,
@@ -242,13 +262,13 @@ mod tests {
         let mut shutdown = shutdown(0);
         assert_eq!(
             shutdown.try_shutdown(REQUESTER, REQUEST),
-            [reply(CS_OK), Action::ShutDown]
+            [reply(CS_OK), Effect::ShutDown]
         );
         let client = 9;
         let error = CS_ERR_EXIST;
         assert_eq!(
             shutdown.try_shutdown(9, REQUEST),
-            [Action::Reply { client, error }]
+            [Effect::Reply { client, error }]
         );
         assert_eq!(shutdown.replyto_shutdown(9, true), (CS_OK, Vec::new()));
     }
@@ -262,13 +282,13 @@ mod tests {
             ([false, true], REGARDLESS, Some(CS_OK)),
         ] {
             let mut shutdown = shutdown(2);
-            let actions = [notify(1, flags), notify(2, flags), Action::StartTimer];
-            assert_eq!(shutdown.try_shutdown(REQUESTER, flags), actions);
+            let effects = [notify(1, flags), notify(2, flags), Effect::StartTimer];
+            assert_eq!(shutdown.try_shutdown(REQUESTER, flags), effects);
             assert_eq!(shutdown.replyto_shutdown(1, votes[0]), (CS_OK, Vec::new()));
-            let (error, actions) = shutdown.replyto_shutdown(2, votes[1]);
+            let (error, effects) = shutdown.replyto_shutdown(2, votes[1]);
             assert_eq!(error, CS_OK);
-            assert_eq!(actions.first().copied(), expected.map(reply), "{votes:?}");
-            assert_eq!(actions.contains(&Action::ShutDown), expected == Some(CS_OK));
+            assert_eq!(effects.first().copied(), expected.map(reply), "{votes:?}");
+            assert_eq!(effects.contains(&Effect::ShutDown), expected == Some(CS_OK));
             assert_eq!(
                 shutdown.replyto_shutdown(1, true),
                 (CS_ERR_ACCESS, Vec::new())
@@ -282,7 +302,7 @@ mod tests {
         shutdown.try_shutdown(REQUESTER, REQUEST);
         shutdown.replyto_shutdown(1, false);
         assert_eq!(shutdown.remove(1), []);
-        assert_eq!(shutdown.untrack(2), [reply(CS_OK), Action::ShutDown]);
+        assert_eq!(shutdown.untrack(2), [reply(CS_OK), Effect::ShutDown]);
     }
 
     #[test]
@@ -291,8 +311,8 @@ mod tests {
         shutdown.try_shutdown(REQUESTER, REQUEST);
         assert_eq!(shutdown.track(2), Some(notify(2, REQUEST)));
         assert_eq!(shutdown.replyto_shutdown(1, true), (CS_OK, Vec::new()));
-        let (_, actions) = shutdown.replyto_shutdown(2, true);
-        assert_eq!(actions, [reply(CS_OK), Action::ShutDown]);
+        let (_, effects) = shutdown.replyto_shutdown(2, true);
+        assert_eq!(effects, [reply(CS_OK), Effect::ShutDown]);
     }
 
     #[test]
@@ -301,7 +321,7 @@ mod tests {
         shutdown.track(REQUESTER);
         shutdown.try_shutdown(REQUESTER, REQUEST);
         let (error, flags) = (CS_ERR_TIMEOUT, REQUEST);
-        let trackers = Action::Notify {
+        let trackers = Effect::Notify {
             client: REQUESTER,
             error,
             flags,
@@ -319,7 +339,7 @@ mod tests {
             shutdown.replyto_shutdown(1, true),
             (CS_ERR_ACCESS, Vec::new())
         );
-        let actions = shutdown.try_shutdown(REQUESTER, IMMEDIATE);
-        assert_eq!(actions, [Action::ShutDown, reply(CS_OK)]);
+        let effects = shutdown.try_shutdown(REQUESTER, IMMEDIATE);
+        assert_eq!(effects, [Effect::ShutDown, reply(CS_OK)]);
     }
 }

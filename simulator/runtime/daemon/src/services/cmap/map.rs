@@ -1,18 +1,22 @@
-//! The key-value map behind cmap, and its trackers.
+//! The key-value store behind cmap, which notifies clients when keys that they track change.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use quorate_conf::Value;
 use quorate_ipc::server::{ConnId, Server};
-use quorate_proto::cmap::{Event, Value as Encoded, track};
+use quorate_proto::cmap::{Event, Value as Encoded, track, value_type};
 
-/// A `cmap_track_add`.
+/// A client's subscription, made with `cmap_track_add`, to the changes of a key or of all keys with
+/// a prefix.
 #[derive(Clone, Debug)]
 pub(crate) struct Tracker {
     pub(crate) conn: ConnId,
+    /// The tracked key, or the prefix if `events` contains [`track::PREFIX`].
     pub(crate) name: Vec<u8>,
+    /// The flags from [`track`] that select the kinds of change to report.
     pub(crate) events: u32,
+    /// The client's own number for the tracker, which each event repeats.
     pub(crate) cookie: u64,
 }
 
@@ -26,14 +30,16 @@ impl Tracker {
     }
 }
 
-/// A node's keys.
+/// The keys and values of one of a node's two cmap maps, with the trackers that watch them.
 #[derive(Debug, Default)]
 pub(crate) struct Map {
     values: BTreeMap<Vec<u8>, Value>,
-    /// Size of all names and values.
+    /// The total size of all names and values.
     bytes: usize,
+    /// The clients' trackers, by handle.
     pub(crate) trackers: BTreeMap<u64, Tracker>,
-    /// As in the map `stats`, notifications have the current value twice, or the last one.
+    /// Whether an event carries the same value as both old and new, as in corosync's map `stats`.
+    /// That value is the current one, or the last one of a deleted key.
     repeats_value: bool,
 }
 
@@ -53,12 +59,13 @@ impl Map {
         self.values.get(name)
     }
 
-    /// Size of all names and values in bytes.
+    /// Returns the total size of all names and values in bytes.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// The first key with a prefix, or the next one after `last`.
+    /// Returns the next key after `last`, with its value, if that key begins with `prefix`. Without
+    /// `last`, returns the first key that begins with `prefix`.
     pub(crate) fn after(&self, prefix: &[u8], last: Option<&[u8]>) -> Option<(&[u8], &Value)> {
         let from = last.map_or(Bound::Included(prefix), Bound::Excluded);
         let mut keys = self.values.range::<[u8], _>((from, Bound::Unbounded));
@@ -66,7 +73,8 @@ impl Map {
         name.starts_with(prefix).then_some((name, value))
     }
 
-    /// Replaces all keys as in the map `stats`. Returns whether there is a difference.
+    /// Replaces the whole content of the map, and notifies trackers in the manner of the map
+    /// `stats`. Returns whether any key has changed.
     pub(crate) fn replace(&mut self, server: &mut Server, keys: BTreeMap<Vec<u8>, Value>) -> bool {
         self.repeats_value = true;
         let removed = self.values.keys().filter(|key| !keys.contains_key(*key));
@@ -82,7 +90,8 @@ impl Map {
         changed
     }
 
-    /// Sets or removes a key and notifies trackers, unless the value stays the same.
+    /// Sets a key, or removes it if `value` is `None`, and notifies the key's trackers. Does
+    /// nothing if the value stays the same.
     pub(crate) fn set(&mut self, server: &mut Server, name: &[u8], value: Option<Value>) {
         if self.values.get(name) == value.as_ref() {
             return;
@@ -104,10 +113,12 @@ impl Map {
             _ => track::MODIFY,
         };
         let current = if new.is_some() { &new } else { &old };
-        let (new, old) = match self.repeats_value {
-            true => (current, current),
-            false => (&new, &old),
+        let (new, old) = if self.repeats_value {
+            (current, current)
+        } else {
+            (&new, &old)
         };
+        // An event shows a missing value as an empty one.
         let [new, old] = [new, old].map(|value| {
             let value = value.as_ref();
             value.map_or_else(Encoded::default, |(value_type, bytes)| Encoded {
@@ -127,5 +138,16 @@ impl Map {
                 server.event(tracker.conn, event.encode());
             }
         }
+    }
+}
+
+/// Returns the size in bytes of a value of a numeric cmap type, or `None` for any other type.
+pub(super) fn fixed_size(kind: u8) -> Option<usize> {
+    match kind {
+        value_type::I8 | value_type::U8 => Some(1),
+        value_type::I16 | value_type::U16 => Some(2),
+        value_type::I32 | value_type::U32 | value_type::F32 => Some(4),
+        value_type::I64 | value_type::U64 | value_type::F64 => Some(8),
+        _ => None,
     }
 }

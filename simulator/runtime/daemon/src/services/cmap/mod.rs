@@ -1,4 +1,11 @@
-//! The cmap service of one node.
+//! The cmap service of one node, through which clients read, change and track corosync's keys.
+//!
+//! A node has two maps. The main map holds the configuration and the runtime state. The map `stats`
+//! holds counters, which clients can only read and clear. Each connection uses one map at a time.
+//!
+//! Some keys of the main map, such as `quorum.*`, control the cluster model. This module does not
+//! store a client's change of such a key, but returns a [`KeyChange`]. The model applies that
+//! change, and reports the key's new value back to the map.
 
 pub(crate) mod map;
 pub(crate) mod runtime_keys;
@@ -15,51 +22,62 @@ use quorate_proto::cmap::{
 use quorate_proto::{BadRequest, HandleReply, status};
 use zerocopy::IntoBytes;
 
-use map::{Map, Tracker};
+use map::{Map, Tracker, fixed_size};
 use quorate_cluster::FORCE_GATHER;
 use statistics::{Cleared, Statistics};
 
-/// `CMAP_MAP_ICMAP` and `CMAP_MAP_STATS`.
-const MAPS: u32 = 2;
+/// The number of maps that a client can select: `CMAP_MAP_ICMAP` (0) and `CMAP_MAP_STATS` (1).
+const MAP_COUNT: u32 = 2;
 
-/// Maximum number of iterators and trackers of a connection. corosync has no limit, so that one
-/// client with many trackers can block the daemon.
-const HANDLES: usize = 1024;
-/// Maximum size of a map, names and values, in bytes. corosync has no limit.
-const MAP_BYTES: usize = 64 << 20;
+/// The maximum number of iterators and trackers that one connection may have. Corosync has no such
+/// limit, and there one client with many trackers can block the daemon.
+const MAX_HANDLES: usize = 1024;
+/// The size of all names and values up to which clients may fill the main map. Corosync has no such
+/// limit.
+const MAX_MAP_BYTES: usize = 64 << 20;
 
-/// The cmap service of one node.
+/// The cmap service of one node: its two maps, and the iterators of its clients.
 #[derive(Debug, Default)]
 pub(crate) struct Cmap {
+    /// The main map, with the node's configuration and runtime state.
     pub(crate) map: Map,
-    /// The map `stats`, while a client uses it.
+    /// The map `stats`, which is updated only while a client uses it.
     pub(crate) statistics: Map,
     pub(crate) cleared: Cleared,
-    clients: BTreeMap<ConnId, Client>,
+    clients: BTreeMap<ConnId, CmapClient>,
     next_handle: u32,
 }
 
+/// The state of one connection to cmap.
 #[derive(Debug, Default)]
-struct Client {
-    statistics: bool,
-    iterators: BTreeMap<u64, Iterator>,
+struct CmapClient {
+    /// Whether the client has selected the map `stats` in place of the main map.
+    uses_statistics: bool,
+    /// The client's open iterators, by handle.
+    iterators: BTreeMap<u64, KeyIterator>,
+    /// The number of the client's trackers. The selected map stores the trackers themselves.
     trackers: usize,
 }
 
-/// An iterator. As in corosync it reads the current map, not a snapshot.
+/// A client's iteration over the keys with a prefix. As in corosync, it reads the current map, not
+/// a snapshot.
 #[derive(Debug)]
-struct Iterator {
+struct KeyIterator {
     prefix: Vec<u8>,
+    /// The key that the iterator has returned last.
     last: Option<Vec<u8>>,
 }
 
-/// A client's change of a key that the cluster uses.
+/// A client's request to set or delete a cmap key that the cluster model uses. The model must apply
+/// the change before the client gets its reply.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Change {
+pub(crate) struct KeyChange {
     pub(crate) key: String,
+    /// The key's new value, or `None` to delete the key.
     pub(crate) value: Option<Value>,
-    /// Id of the reply, which is sent after the notifications of trackers.
-    pub(crate) reply: i32,
+    /// The message id of the reply to the client, which is sent after the notifications of
+    /// trackers.
+    pub(crate) reply_id: i32,
 }
 
 impl Cmap {
@@ -70,12 +88,13 @@ impl Cmap {
         }
     }
 
-    /// Whether a client uses the map `stats`.
+    /// Returns whether any client has selected the map `stats`.
     pub(crate) fn has_statistics_clients(&self) -> bool {
-        self.clients.values().any(|client| client.statistics)
+        self.clients.values().any(|client| client.uses_statistics)
     }
 
-    /// Whether a client waits for changes of a counter that also rises on an idle ring.
+    /// Returns whether a client tracks a counter of the map `stats` that rises even on an idle
+    /// ring: received tokens, or messages that look for other rings.
     pub(crate) fn tracks_passing_time(&self) -> bool {
         let mut trackers = self.statistics.trackers.values();
         trackers.any(|tracker| {
@@ -87,12 +106,13 @@ impl Cmap {
         })
     }
 
-    /// The key of a request that picks out a counter which is 0 here and never on a real node. A
-    /// client that lists all keys has no interest in that counter.
+    /// Returns the key that a request reads or tracks, if that key is a counter which is always 0
+    /// in the simulation but never on a real node, such as a latency. Ignores a client with an open
+    /// iterator, which lists all keys and has no interest in this counter.
     pub(crate) fn unmeasured_key(&self, conn: ConnId, request: &[u8]) -> Option<String> {
         self.clients
             .get(&conn)
-            .filter(|client| client.statistics && client.iterators.is_empty())?;
+            .filter(|client| client.uses_statistics && client.iterators.is_empty())?;
         let Ok(Request::Get { name, .. } | Request::TrackAdd { name, .. }) =
             Request::decode(request)
         else {
@@ -114,23 +134,24 @@ impl Cmap {
             .then(|| name.into_owned())
     }
 
-    /// Sets the keys of the map `stats`. Returns whether they have changed.
+    /// Replaces the content of the map `stats` by `keys`, less the counts that clients have
+    /// cleared. Returns whether any key has changed.
     pub(crate) fn update_statistics(&mut self, server: &mut Server, mut keys: Statistics) -> bool {
         self.cleared.subtract_from(&mut keys);
         self.statistics.replace(server, keys)
     }
 
-    /// Handles a request. A change of the cluster's configuration is returned: the caller applies
-    /// it to the cluster and replies.
+    /// Handles a client's request and replies to it. A change of a key that the cluster model uses
+    /// is returned instead: the caller applies it to the model and replies.
     pub(crate) fn handle_request(
         &mut self,
         server: &mut Server,
         conn: ConnId,
         bytes: &[u8],
-    ) -> Result<Option<Change>, BadRequest> {
+    ) -> Result<Option<KeyChange>, BadRequest> {
         let request = Request::decode(bytes)?;
-        if self.statistics(conn) {
-            if let Some(reply) = statistics_change(&request, &mut self.cleared) {
+        if self.uses_statistics(conn) {
+            if let Some(reply) = reply_to_statistics_write(&request, &mut self.cleared) {
                 server.reply(conn, reply);
                 return Ok(None);
             }
@@ -169,50 +190,31 @@ impl Cmap {
             Request::IterInit { prefix } => {
                 let handle = self.new_handle(conn);
                 if let Ok(handle) = handle {
-                    let (prefix, last) = (prefix.to_vec(), None);
-                    let iterator = Iterator { prefix, last };
+                    let prefix = prefix.to_vec();
+                    let iterator = KeyIterator { prefix, last: None };
                     self.client(conn).iterators.insert(handle, iterator);
                 }
                 server.reply(conn, handle_reply(reply_id::ITER_INIT, handle));
             }
             Request::IterNext { handle } => {
-                server.reply(conn, self.next(conn, handle).as_bytes());
+                server.reply(conn, self.next_key(conn, handle).as_bytes());
             }
             Request::IterFinalize { handle } => {
                 let gone = self.client(conn).iterators.remove(&handle);
                 let result = gone.map(drop).ok_or(CS_ERR_BAD_HANDLE);
-                server.reply(conn, status(reply_id::ITER_FINALIZE, code(result)));
+                server.reply(conn, status(reply_id::ITER_FINALIZE, error_code(result)));
             }
             Request::TrackAdd {
                 name,
                 track_type,
                 cookie,
             } => {
-                let both = track::ADD | track::DELETE;
-                let is_prefix = track_type & track::PREFIX != 0;
-                let is_statistics = self.statistics(conn);
-                let handle = match track_type {
-                    _ if track_type >= 2 * track::PREFIX => Err(CS_ERR_INVALID_PARAM),
-                    // Under a prefix, the map stats only reports new and removed keys, and only both.
-                    _ if is_statistics && is_prefix && track_type & both != both => {
-                        Err(CS_ERR_NOT_SUPPORTED)
-                    }
-                    _ => self.new_handle(conn),
-                };
-                let events = match is_statistics && is_prefix {
-                    true => track_type & !track::MODIFY,
-                    false => track_type,
-                };
-                if let Ok(handle) = handle {
-                    let tracker = Tracker {
-                        conn,
-                        name: name.to_vec(),
-                        events,
-                        cookie,
-                    };
-                    self.map_of(conn).trackers.insert(handle, tracker);
-                    self.client(conn).trackers += 1;
-                }
+                let handle = self.add_tracker(Tracker {
+                    conn,
+                    name: name.to_vec(),
+                    events: track_type,
+                    cookie,
+                });
                 server.reply(conn, handle_reply(reply_id::TRACK_ADD, handle));
             }
             Request::TrackDelete { handle } => {
@@ -226,56 +228,87 @@ impl Cmap {
                 server.reply(conn, handle_reply(reply_id::TRACK_DELETE, cookie));
             }
             Request::SetCurrentMap { map } => {
+                // Handles belong to a map, so a client that has any cannot switch.
                 let client = self.client(conn);
-                let result = if map >= MAPS {
+                let result = if map >= MAP_COUNT {
                     Err(CS_ERR_NOT_EXIST)
                 } else if client.trackers > 0 || !client.iterators.is_empty() {
                     Err(CS_ERR_BUSY)
                 } else {
-                    client.statistics = map == 1;
+                    client.uses_statistics = map == 1;
                     Ok(())
                 };
-                server.reply(conn, status(reply_id::SET_CURRENT_MAP, code(result)));
+                server.reply(conn, status(reply_id::SET_CURRENT_MAP, error_code(result)));
             }
         }
         Ok(None)
     }
 
-    fn client(&mut self, conn: ConnId) -> &mut Client {
+    fn client(&mut self, conn: ConnId) -> &mut CmapClient {
         self.clients.entry(conn).or_default()
     }
 
-    fn statistics(&mut self, conn: ConnId) -> bool {
-        self.client(conn).statistics
+    fn uses_statistics(&mut self, conn: ConnId) -> bool {
+        self.client(conn).uses_statistics
     }
 
+    /// Returns the map that a connection has selected.
     fn map_of(&mut self, conn: ConnId) -> &mut Map {
-        match self.statistics(conn) {
-            true => &mut self.statistics,
-            false => &mut self.map,
+        if self.uses_statistics(conn) {
+            &mut self.statistics
+        } else {
+            &mut self.map
         }
     }
 
-    /// A handle for a new iterator or tracker.
+    /// Handles `cmap_track_add`: checks the tracker's flags, adds it to its client's map, and
+    /// returns its handle.
+    fn add_tracker(&mut self, mut tracker: Tracker) -> Result<u64, CsError> {
+        let conn = tracker.conn;
+        // `PREFIX` is the highest valid flag.
+        if tracker.events >= 2 * track::PREFIX {
+            return Err(CS_ERR_INVALID_PARAM);
+        }
+        if self.uses_statistics(conn) && tracker.events & track::PREFIX != 0 {
+            // Under a prefix, the map `stats` reports only new and removed keys, and a client must
+            // ask for both.
+            let both = track::ADD | track::DELETE;
+            if tracker.events & both != both {
+                return Err(CS_ERR_NOT_SUPPORTED);
+            }
+            tracker.events &= !track::MODIFY;
+        }
+        let handle = self.new_handle(conn)?;
+        self.map_of(conn).trackers.insert(handle, tracker);
+        self.client(conn).trackers += 1;
+        Ok(handle)
+    }
+
+    /// Returns a handle for a new iterator or tracker, or `CS_ERR_NO_MEMORY` if the connection
+    /// already has [`MAX_HANDLES`].
     fn new_handle(&mut self, conn: ConnId) -> Result<u64, CsError> {
         let client = self.client(conn);
-        if client.iterators.len() + client.trackers >= HANDLES {
+        if client.iterators.len() + client.trackers >= MAX_HANDLES {
             return Err(CS_ERR_NO_MEMORY);
         }
         self.next_handle += 1;
-        // As libqb's hdb: a check value in the upper half, an index in the lower.
+        // As in libqb's handle database: a check value in the upper half, and an index in the
+        // lower.
         Ok(u64::from(self.next_handle) << 32 | u64::from(self.next_handle % 64))
     }
 
-    fn next(&mut self, conn: ConnId, handle: u64) -> NextReply {
-        let is_statistics = self.statistics(conn);
+    /// Handles `cmap_iter_next`: advances an iterator, and returns the reply that describes the
+    /// next key.
+    fn next_key(&mut self, conn: ConnId, handle: u64) -> NextReply {
+        let is_statistics = self.uses_statistics(conn);
         let client = self.clients.get_mut(&conn);
         let Some(iterator) = client.and_then(|client| client.iterators.get_mut(&handle)) else {
             return NextReply::new(Err(CS_ERR_BAD_HANDLE));
         };
-        let map = match is_statistics {
-            true => &self.statistics,
-            false => &self.map,
+        let map = if is_statistics {
+            &self.statistics
+        } else {
+            &self.map
         };
         let found = map.after(&iterator.prefix, iterator.last.as_deref());
         let Some((name, value)) = found else {
@@ -290,77 +323,87 @@ impl Cmap {
         }))
     }
 
-    /// Sets a key, removes it (`Ok(None)`), or replies with the error.
+    /// Completes a request that writes a key of the main map. `value` is the new value, `Ok(None)`
+    /// to delete the key, or the error to reply with. If the cluster model uses the key, returns
+    /// the change and leaves the reply to the caller.
     fn change(
         &mut self,
         server: &mut Server,
         conn: ConnId,
         name: &[u8],
         value: Result<Option<Value>, CsError>,
-        reply: i32,
-    ) -> Option<Change> {
+        reply_id: i32,
+    ) -> Option<KeyChange> {
         let value = match value {
             Ok(value) => value,
             Err(error) => {
-                server.reply(conn, status(reply, error));
+                server.reply(conn, status(reply_id, error));
                 return None;
             }
         };
         let size = value.as_ref().map_or(0, |value| value.encode().1.len());
-        if self.map.bytes() + name.len() + size > MAP_BYTES && size > 0 {
-            server.reply(conn, status(reply, CS_ERR_NO_MEMORY));
+        if self.map.bytes() + name.len() + size > MAX_MAP_BYTES && size > 0 {
+            server.reply(conn, status(reply_id, CS_ERR_NO_MEMORY));
             return None;
         }
-        // Values of types that corosync.conf does not produce are ignored.
+        // The model ignores values of types that corosync.conf does not produce, so these are only
+        // stored.
         if !matches!(value, Some(Value::Other { .. })) {
             if let Some(key) = cluster_key(name) {
-                return Some(Change { key, value, reply });
+                return Some(KeyChange {
+                    key,
+                    value,
+                    reply_id,
+                });
             }
         }
         self.map.set(server, name, value);
-        server.reply(conn, status(reply, CS_OK));
+        server.reply(conn, status(reply_id, CS_OK));
         None
     }
 }
 
-/// The name, if the cluster uses the key.
+/// Returns a key's name as a string if the cluster model uses the key, and otherwise `None`.
 fn cluster_key(name: &[u8]) -> Option<String> {
     let name = std::str::from_utf8(name).ok()?;
-    let used = ["quorum.", "nodelist.", "totem.", "uidgid.", FORCE_GATHER]
-        .iter()
-        .any(|p| name.starts_with(p));
-    used.then(|| name.to_owned())
+    let prefixes = ["quorum.", "nodelist.", "totem.", "uidgid.", FORCE_GATHER];
+    let is_used = prefixes.iter().any(|prefix| name.starts_with(prefix));
+    is_used.then(|| name.to_owned())
 }
 
-/// The reply to a change of the map `stats`: only its counters can be cleared. `None` if the request
-/// changes nothing.
-fn statistics_change(request: &Request<'_>, cleared: &mut Cleared) -> Option<Vec<u8>> {
+/// Handles a request that writes to the map `stats`, and returns the reply. The only write allowed
+/// is to set a key `stats.clear.*`, which clears counters. Returns `None` if the request is not a
+/// write.
+fn reply_to_statistics_write(request: &Request<'_>, cleared: &mut Cleared) -> Option<Vec<u8>> {
     let (name, reply) = match request {
         Request::Set { name, .. } => (name, reply_id::SET),
         Request::Delete { name } => (name, reply_id::DELETE),
         Request::AdjustInt { name, .. } => (name, reply_id::ADJUST_INT),
         _ => return None,
     };
-    let error = match name.starts_with(b"stats.clear.") {
-        true if reply == reply_id::SET && cleared.request(name) => CS_OK,
-        true => CS_ERR_NOT_SUPPORTED,
-        false => CS_ERR_ACCESS,
+    let error = if !name.starts_with(b"stats.clear.") {
+        CS_ERR_ACCESS
+    } else if reply == reply_id::SET && cleared.request(name) {
+        CS_OK
+    } else {
+        CS_ERR_NOT_SUPPORTED
     };
     Some(status(reply, error).to_vec())
 }
 
-/// A reply with a handle or a cookie.
+/// Encodes a reply that carries either an error, or a 64-bit handle or cookie.
 fn handle_reply(reply: i32, handle: Result<u64, CsError>) -> Vec<u8> {
     let error = handle.err().unwrap_or(CS_OK);
     let reply = HandleReply::new(reply, error, handle.unwrap_or(0));
     reply.as_bytes().to_vec()
 }
 
-fn code(result: Result<(), CsError>) -> CsError {
+fn error_code(result: Result<(), CsError>) -> CsError {
     result.err().unwrap_or(CS_OK)
 }
 
-/// Only for new keys: other requests do not find a key with an invalid name.
+/// Checks the length and the characters of a key's name. Only `cmap_set` needs this check, because
+/// other requests simply do not find a key with an invalid name.
 fn check_name(name: &[u8]) -> Result<(), CsError> {
     let allowed = |byte: &u8| byte.is_ascii_alphanumeric() || b"._-/:".contains(byte);
     if !(3..=KEY_MAX).contains(&name.len()) || !name.iter().all(allowed) {
@@ -369,6 +412,7 @@ fn check_name(name: &[u8]) -> Result<(), CsError> {
     Ok(())
 }
 
+/// Returns `CS_ERR_ACCESS` for a key that clients may not change.
 fn check_writable(name: &[u8]) -> Result<(), CsError> {
     let own = name.starts_with(b"runtime.votequorum.") || name.starts_with(b"runtime.members.");
     if own || std::str::from_utf8(name).is_ok_and(is_read_only) {
@@ -377,19 +421,10 @@ fn check_writable(name: &[u8]) -> Result<(), CsError> {
     Ok(())
 }
 
-fn width(kind: u8) -> Option<usize> {
-    match kind {
-        value_type::I8 | value_type::U8 => Some(1),
-        value_type::I16 | value_type::U16 => Some(2),
-        value_type::I32 | value_type::U32 | value_type::F32 => Some(4),
-        value_type::I64 | value_type::U64 | value_type::F64 => Some(8),
-        _ => None,
-    }
-}
-
+/// Decodes the value of a `cmap_set`, after checking that its length suits its type `kind`.
 fn checked_value(kind: u8, bytes: &[u8]) -> Result<Value, CsError> {
-    // Observed on corosync 3.1.7. An event with two longer values could exceed the size of a
-    // message.
+    // This limit was observed on corosync 3.1.7. An event with two longer values could exceed the
+    // size of a message.
     if bytes.len() > VALUE_MAX {
         return Err(CS_ERR_INVALID_PARAM);
     }
@@ -402,22 +437,25 @@ fn checked_value(kind: u8, bytes: &[u8]) -> Result<Value, CsError> {
         }
         value_type::BINARY => {}
         // Corosync accepts unknown types without a value.
-        _ if width(kind).unwrap_or(0) != bytes.len() => return Err(CS_ERR_INVALID_PARAM),
+        _ if fixed_size(kind).unwrap_or(0) != bytes.len() => return Err(CS_ERR_INVALID_PARAM),
         _ => {}
     }
     Ok(Value::decode(kind, &bytes))
 }
 
+/// Adds `step` to an integer value of any width, wrapping around at that width. Fails for a value
+/// that is not an integer.
 fn incremented(found: &Value, step: i32) -> Result<Value, CsError> {
     let (kind, bytes) = found.encode();
-    let integer = !matches!(kind, value_type::F32 | value_type::F64);
-    let width = width(kind)
-        .filter(|_| integer)
-        .ok_or(CS_ERR_INVALID_PARAM)?;
-    // Where the low bytes of a longer number are.
-    let low = match cfg!(target_endian = "big") {
-        true => 8 - width..8,
-        false => 0..width,
+    let is_float = matches!(kind, value_type::F32 | value_type::F64);
+    let width = if is_float { None } else { fixed_size(kind) };
+    let width = width.ok_or(CS_ERR_INVALID_PARAM)?;
+    // Add in 64 bits. `low` is the range of a `u64`'s bytes that holds the narrower number.
+    let is_big_endian = cfg!(target_endian = "big");
+    let low = if is_big_endian {
+        8 - width..8
+    } else {
+        0..width
     };
     let mut wide = [0; 8];
     wide[low.clone()].copy_from_slice(&bytes);

@@ -1,4 +1,5 @@
-//! Keys that corosync itself sets in cmap, as observed on corosync 3.1.7.
+//! The keys that corosync itself sets in cmap, beside those of corosync.conf, as observed on
+//! corosync 3.1.7.
 
 use std::collections::BTreeMap;
 
@@ -7,10 +8,10 @@ use quorate_engine::{Compat, NodeId};
 use quorate_ipc::Service;
 use quorate_proto::cmap::value_type;
 
-/// A key and its value.
-type Entry = (String, Value);
+type KeyValue = (String, Value);
 
-/// corosync's services by id: name, and number of message types between nodes.
+/// Corosync's services, indexed by their id. Each has its name, and the number of message types
+/// that it sends between nodes.
 const SERVICES: [(&str, usize); 8] = [
     ("cmap", 1),
     ("cfg", 5),
@@ -22,8 +23,8 @@ const SERVICES: [(&str, usize); 8] = [
     ("wd", 0),
 ];
 
-/// Keys that exist from the start.
-pub(crate) fn at_start(config: &ClusterConfig, compat: Compat, local: NodeId) -> Vec<Entry> {
+/// Returns the keys that the corosync of node `local` sets in cmap when it starts.
+pub(crate) fn at_start(config: &ClusterConfig, compat: Compat, local: NodeId) -> Vec<KeyValue> {
     let mut keys = services(config.has_votequorum(), compat);
     keys.extend(config.runtime_keys());
     for name in [
@@ -42,8 +43,9 @@ pub(crate) fn at_start(config: &ClusterConfig, compat: Compat, local: NodeId) ->
     keys
 }
 
-/// The keys of the services mon and wd, which watch nothing unless they are configured.
-fn resources() -> Vec<Entry> {
+/// Returns the keys `resources.*` of corosync's monitoring and watchdog services (mon and wd),
+/// which watch nothing unless they are configured.
+fn resources() -> Vec<KeyValue> {
     let mut keys = vec![("resources.watchdog_timeout".to_owned(), Value::U32(6))];
     let load = Value::Other {
         kind: value_type::F64,
@@ -61,13 +63,15 @@ fn resources() -> Vec<Entry> {
     keys
 }
 
-/// corosync's id of a service.
+/// Returns the number by which corosync's keys name a service.
 pub(crate) fn service_id(service: Service) -> usize {
     let mut names = SERVICES.iter().map(|(name, _)| *name);
     names.position(|name| name == service.name()).unwrap_or(0)
 }
 
-fn services(has_votequorum: bool, compat: Compat) -> Vec<Entry> {
+/// Returns the keys that list corosync's loaded services, and the counters of each service's
+/// messages.
+fn services(has_votequorum: bool, compat: Compat) -> Vec<KeyValue> {
     let mut keys = Vec::new();
     let numbered = SERVICES.into_iter().enumerate();
     for (number, (name, messages)) in
@@ -81,7 +85,7 @@ fn services(has_votequorum: bool, compat: Compat) -> Vec<Entry> {
         keys.push((format!("{internal}.ver"), Value::U32(0)));
         let runtime = format!("runtime.services.{name}");
         keys.push((format!("{runtime}.service_id"), Value::U16(number as u16)));
-        // Extra information of the quorum device has a message of its own.
+        // The quorum device's extra information has a message type of its own.
         let has_extra_info = name == "votequorum" && !compat.no_extra_info;
         for message in 0..messages + usize::from(has_extra_info) {
             // The simulation does not count messages.
@@ -92,21 +96,23 @@ fn services(has_votequorum: bool, compat: Compat) -> Vec<Entry> {
     keys
 }
 
-/// Keys after a reload: those of corosync.conf and `runtime.config.totem.*`.
+/// Returns the keys that a reload sets: the `keys` of corosync.conf, and `runtime.config.totem.*`.
 pub(crate) fn reloaded(keys: &Keys, config: &ClusterConfig) -> BTreeMap<String, Value> {
     let configured = keys.iter();
     let configured = configured.map(|(key, value)| (key.to_owned(), value.clone()));
     configured.chain(config.runtime_keys()).collect()
 }
 
-/// `nodelist.local_node_pos`.
-pub(crate) fn local_node_pos(position: usize) -> Entry {
+/// Returns the key `nodelist.local_node_pos`, which holds the index of the local node in the
+/// nodelist.
+pub(crate) fn local_node_pos(position: usize) -> KeyValue {
     let position = Value::U32(position as u32);
     ("nodelist.local_node_pos".to_owned(), position)
 }
 
-/// `runtime.members.N.*` of a node that joined, for the `times`th time.
-pub(crate) fn joined(config: &ClusterConfig, node: NodeId, times: u32) -> Vec<Entry> {
+/// Returns the keys `runtime.members.N.*` for a node that has joined the ring for the `times`th
+/// time. The address is set only at the first join.
+pub(crate) fn joined(config: &ClusterConfig, node: NodeId, times: u32) -> Vec<KeyValue> {
     let links = config.node(node).into_iter().flat_map(NodeConfig::links);
     let address: String = links
         .map(|(link, address)| format!("r({link}) ip({address}) "))
@@ -121,14 +127,15 @@ pub(crate) fn joined(config: &ClusterConfig, node: NodeId, times: u32) -> Vec<En
     entries
 }
 
-/// The version of a member whose corosync.conf has no `totem.config_version`.
-pub(crate) fn default_config_version(node: NodeId) -> Entry {
+/// Returns the key `runtime.members.N.config_version` for a member whose corosync.conf has no
+/// `totem.config_version`.
+pub(crate) fn default_config_version(node: NodeId) -> KeyValue {
     let key = format!("runtime.members.{node}.config_version");
     (key, Value::U64(0))
 }
 
-/// The status of a node that left the ring.
-pub(crate) fn left(node: NodeId) -> Entry {
+/// Returns the key `runtime.members.N.status` for a node that has left the ring.
+pub(crate) fn left(node: NodeId) -> KeyValue {
     (
         format!("runtime.members.{node}.status"),
         Value::from("left"),

@@ -1,7 +1,9 @@
-//! The keys of cmap's map `stats`, as in corosync 3.1.7.
+//! The names and values of the keys in cmap's map `stats`, as in corosync 3.1.7.
 //!
-//! Connections, links, messages, tokens, rings and pauses are counted. Packets and times are 0, because the
-//! simulation has neither a network nor a scheduler.
+//! The simulation counts connections, links, messages, tokens, rings and pauses. The counters of
+//! packets and the times are 0, because the simulation has neither real packets nor real processing
+//! times. Each `add_*` function for a fixed set of keys therefore sets all of them to 0 first, and
+//! then overwrites the keys that are counted.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
@@ -12,13 +14,16 @@ use quorate_ipc::Service;
 use quorate_proto::cmap::value_type as kind;
 
 use crate::services::cfg::link_status::KnetLink;
+use crate::services::cmap::map::fixed_size;
 
+/// The keys and values of a node's map `stats`.
 pub(crate) type Statistics = BTreeMap<Vec<u8>, Value>;
 
-/// Names, and the type that they have in common.
-type Names = (u8, &'static [&'static str]);
+/// A cmap value type, and the names of the keys that have this type, without their common prefix.
+type KeyGroup = (u8, &'static [&'static str]);
 
-const TOTEM: [Names; 4] = [
+/// The keys of totem, corosync's ring protocol, below `stats`.
+const TOTEM: [KeyGroup; 4] = [
     (
         kind::U32,
         &[
@@ -63,7 +68,8 @@ const TOTEM: [Names; 4] = [
     ),
 ];
 
-const KNET: [Names; 1] = [(
+/// The keys of the transport knet as a whole, below `stats.knet.handle`.
+const KNET: [KeyGroup; 1] = [(
     kind::U64,
     &[
         "tx_uncompressed_packets",
@@ -91,7 +97,8 @@ const KNET: [Names; 1] = [(
     ],
 )];
 
-const LINK: [Names; 3] = [
+/// The keys of each knet link, below `stats.knet.nodeN.linkM`.
+const LINK: [KeyGroup; 3] = [
     (kind::U8, &["enabled", "connected"]),
     (
         kind::U32,
@@ -142,7 +149,8 @@ const LINK: [Names; 3] = [
     ),
 ];
 
-const CONNECTION: [Names; 3] = [
+/// The keys of each client's connection, below [`ConnectionStatistics::prefix`].
+const CONNECTION: [KeyGroup; 3] = [
     (kind::I32, &["queueing"]),
     (kind::U32, &["queued", "sent", "flow_control"]),
     (
@@ -160,18 +168,19 @@ const CONNECTION: [Names; 3] = [
     ),
 ];
 
-/// A client's connection.
+/// What the map `stats` reports about one connection of a client.
 pub(crate) struct ConnectionStatistics {
     pub(crate) service: Service,
     pub(crate) process: u32,
-    /// In place of corosync's pointer.
+    /// The connection's number. It stands in the names of keys where corosync puts the address of
+    /// its connection object.
     pub(crate) number: u64,
     pub(crate) requests: u64,
     pub(crate) events: u64,
 }
 
 impl ConnectionStatistics {
-    /// The beginning of its keys.
+    /// Returns the common prefix of this connection's keys in the map `stats`.
     pub(crate) fn prefix(&self) -> String {
         let service = super::runtime_keys::service_id(self.service);
         let (process, number) = (self.process, self.number);
@@ -183,31 +192,33 @@ fn set(keys: &mut Statistics, name: String, value: Value) {
     keys.insert(name.into_bytes(), value);
 }
 
-fn add(keys: &mut Statistics, prefix: &str, names: &[Names]) {
+/// Adds the named keys below `prefix`, each with the value 0 in its own type.
+fn add_zeros(keys: &mut Statistics, prefix: &str, names: &[KeyGroup]) {
     for (kind, names) in names {
-        let zero = Value::decode(
-            *kind,
-            &0_u64.to_ne_bytes()[..super::width(*kind).unwrap_or(8)],
-        );
+        let size = fixed_size(*kind).unwrap_or(8);
+        let zero = Value::decode(*kind, &0_u64.to_ne_bytes()[..size]);
         for name in *names {
             set(keys, format!("{prefix}.{name}"), zero.clone());
         }
     }
 }
 
-/// A node's totem.
+/// What the map `stats` reports about totem, the ring protocol, on one node.
 pub(crate) struct TotemStatistics {
     pub(crate) counters: Counters,
-    /// Tokens received while the ring was idle.
+    /// The number of tokens that the node has received on an idle ring, which the cluster model
+    /// does not count.
     pub(crate) idle_tokens: u64,
-    /// Messages by which the ring's representative looks for other rings.
+    /// The number of messages by which the ring's representative has looked for other rings to
+    /// merge with.
     pub(crate) merges: u64,
+    /// Whether this node represents its ring, and so is the sender of the `merges`.
     pub(crate) is_representative: bool,
 }
 
-/// totem's keys.
+/// Adds the keys `stats.srp.*` and `stats.pg.*`, which describe the ring protocol.
 pub(crate) fn add_totem(keys: &mut Statistics, totem: &TotemStatistics) {
-    add(keys, "stats", &TOTEM);
+    add_zeros(keys, "stats", &TOTEM);
     let counters = totem.counters;
     let merges_sent = if totem.is_representative {
         totem.merges
@@ -235,21 +246,18 @@ pub(crate) fn add_totem(keys: &mut Statistics, totem: &TotemStatistics) {
     }
 }
 
-/// The keys of knet, without its links.
+/// Adds the keys `stats.knet.handle.*`, which count compression and encryption. All are 0.
 pub(crate) fn add_knet(keys: &mut Statistics) {
-    add(keys, "stats.knet.handle", &KNET);
+    add_zeros(keys, "stats.knet.handle", &KNET);
 }
 
-/// The keys of a link to another node.
+/// Adds the keys that describe one knet link to a node.
 pub(crate) fn add_link(keys: &mut Statistics, link: &KnetLink) {
     let prefix = format!("stats.knet.node{}.link{}", link.node, link.number);
-    add(keys, &prefix, &LINK);
+    add_zeros(keys, &prefix, &LINK);
     set(keys, format!("{prefix}.enabled"), Value::U8(1));
-    set(
-        keys,
-        format!("{prefix}.connected"),
-        Value::U8(link.connected),
-    );
+    let connected = Value::U8(link.connected);
+    set(keys, format!("{prefix}.connected"), connected);
     for (name, number) in [
         ("mtu", link.mtu),
         ("down_count", link.down_count),
@@ -259,14 +267,15 @@ pub(crate) fn add_link(keys: &mut Statistics, link: &KnetLink) {
     }
 }
 
-/// The keys of a connection. `name` is that of the client's program.
+/// Adds the keys that describe one connection of a client. `name` is the name of the client's
+/// program.
 pub(crate) fn add_connection(
     keys: &mut Statistics,
     connection: &ConnectionStatistics,
     name: Value,
 ) {
     let prefix = connection.prefix();
-    add(keys, &prefix, &CONNECTION);
+    add_zeros(keys, &prefix, &CONNECTION);
     for (name, number) in [
         ("requests", connection.requests),
         ("responses", connection.requests),
@@ -277,18 +286,16 @@ pub(crate) fn add_connection(
     set(keys, format!("{prefix}.procname"), name);
 }
 
-/// The number of open and of closed connections.
+/// Adds the keys `stats.ipcs.global.*`: the numbers of open and of closed connections.
 pub(crate) fn add_totals(keys: &mut Statistics, active: u64, closed: u64) {
     for (name, number) in [("active", active), ("closed", closed)] {
-        set(
-            keys,
-            format!("stats.ipcs.global.{name}"),
-            Value::U64(number),
-        );
+        let key = format!("stats.ipcs.global.{name}");
+        set(keys, key, Value::U64(number));
     }
 }
 
-/// The keys of the last ten long pauses, given the end and the length of all, the latest first.
+/// Adds the keys `stats.schedmiss.*` for the last ten times that corosync was paused for long.
+/// `misses` yields the end and the length of each pause, the latest first.
 pub(crate) fn add_scheduling_misses(
     keys: &mut Statistics,
     misses: impl Iterator<Item = (SystemTime, Duration)>,
@@ -299,26 +306,29 @@ pub(crate) fn add_scheduling_misses(
             .unwrap_or_default();
         let length = Value::decode(kind::F32, &(length.as_secs_f32() * 1000.0).to_ne_bytes());
         let prefix = format!("stats.schedmiss.{number}");
-        set(
-            keys,
-            format!("{prefix}.timestamp"),
-            Value::U64(end.as_millis() as u64),
-        );
+        let timestamp = Value::U64(end.as_millis() as u64);
+        set(keys, format!("{prefix}.timestamp"), timestamp);
         set(keys, format!("{prefix}.delay"), length);
     }
 }
 
-/// What `stats.clear.*` has removed from the counts since a node's start.
+/// The counts that clients have cleared by setting a key `stats.clear.*`.
+///
+/// The simulation's own counters run from the node's start and are never reset. Clearing a counter
+/// remembers its value, which is subtracted from then on.
 #[derive(Debug, Default)]
 pub(crate) struct Cleared {
-    /// The beginnings of the keys that the next update clears.
+    /// The prefixes of the keys that the next update of the map will clear.
     requested: Vec<&'static str>,
+    /// The value that each cleared counter had when it was last cleared, by key.
     counts: BTreeMap<Vec<u8>, u64>,
+    /// The number of the node's oldest pauses that were cleared from `stats.schedmiss`.
     misses: usize,
 }
 
 impl Cleared {
-    /// A client has set this key. Returns whether it clears anything.
+    /// Notes that a client has set a key `stats.clear.*`, so that the next update clears the
+    /// counters that the key stands for. Returns false if corosync has no such key.
     pub(crate) fn request(&mut self, key: &[u8]) -> bool {
         let commands = [
             ("stats.clear.knet", "stats.knet."),
@@ -334,18 +344,18 @@ impl Cleared {
         found.is_some()
     }
 
-    /// How many of a node's scheduling misses are cleared.
-    pub(crate) fn misses(&mut self, all: usize) -> usize {
-        if self
-            .requested
-            .iter()
-            .any(|prefix| "stats.schedmiss.".starts_with(prefix))
-        {
+    /// Clears the node's pauses, of which there are `all` so far, if a client has requested that.
+    /// Returns how many of the oldest pauses `stats.schedmiss` must leave out.
+    pub(crate) fn clear_misses(&mut self, all: usize) -> usize {
+        let mut requested = self.requested.iter();
+        if requested.any(|prefix| "stats.schedmiss.".starts_with(prefix)) {
             self.misses = all;
         }
         self.misses
     }
 
+    /// Carries out the pending requests to clear counters, and subtracts from each counter in
+    /// `keys` the value that it had when it was last cleared.
     pub(crate) fn subtract_from(&mut self, keys: &mut Statistics) {
         let requested = std::mem::take(&mut self.requested);
         self.counts.retain(|key, _| keys.contains_key(key));
@@ -353,20 +363,21 @@ impl Cleared {
             let is_requested = requested
                 .iter()
                 .any(|prefix| key.starts_with(prefix.as_bytes()));
-            let mut rest = |count: u64| {
+            let mut since_clearing = |count: u64| {
                 if is_requested {
                     self.counts.insert(key.clone(), count);
                 }
                 count.saturating_sub(self.counts.get(key).copied().unwrap_or(0))
             };
+            // Only counters are cleared, not values that describe the present state or a date.
             match value {
                 Value::U64(count)
                     if !key.ends_with(b".active") && !key.ends_with(b".timestamp") =>
                 {
-                    *count = rest(*count)
+                    *count = since_clearing(*count)
                 }
                 Value::U32(count) if key.ends_with(b"_count") => {
-                    *count = rest((*count).into()) as u32
+                    *count = since_clearing((*count).into()) as u32
                 }
                 _ => {}
             }
