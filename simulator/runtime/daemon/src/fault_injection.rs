@@ -187,7 +187,7 @@ impl SimDaemons {
         let call = Call { node, function };
         let client = Some(connection.number);
         let Some((fault, action)) = find_fault(&mut self.cluster, call, client) else {
-            return self.handle_or_queue(conn, bytes);
+            return self.handle_in_order(conn, bytes);
         };
         match action {
             Action::Error(error) => {
@@ -197,7 +197,8 @@ impl SimDaemons {
                 self.server.reply(conn, status(0, error));
             }
             Action::Delay(time) => {
-                let at = self.cluster.now() + time;
+                let earlier = self.injector.last_due(conn).unwrap_or_default();
+                let at = earlier.max(self.cluster.now() + time);
                 self.injector.delay(at, conn, bytes, true);
                 self.cluster.wake_at(at);
             }
@@ -215,9 +216,19 @@ impl SimDaemons {
             }
             Action::Burst(times) => {
                 self.burst(connection, times);
-                self.handle_or_queue(conn, bytes)?;
+                self.handle_in_order(conn, bytes)?;
             }
             Action::HoldEvents | Action::SdkError(_) => self.handle_or_queue(conn, bytes)?,
+        }
+        Ok(())
+    }
+
+    /// Passes a request on to its service, but not before an earlier request of its connection that
+    /// a fault has just delayed. Only multicasts can meet that, since other calls wait for a reply.
+    fn handle_in_order(&mut self, conn: ConnId, bytes: &[u8]) -> Result<(), DaemonError> {
+        match self.injector.last_due(conn) {
+            Some(at) if at > self.cluster.now() => self.injector.delay(at, conn, bytes, true),
+            _ => self.handle_or_queue(conn, bytes)?,
         }
         Ok(())
     }
