@@ -1,5 +1,5 @@
 //! Passes on what the build script of the crate `quorate` reports, and lists the manual pages, for
-//! `src/carried.rs`.
+//! `src/embedded.rs`.
 
 use std::path::Path;
 use std::{env, fs, io};
