@@ -8,9 +8,9 @@
 //! can wake most such threads, so they are examined only if their process is a [suspect](Suspects),
 //! one that may have run.
 
+mod cpu_usage;
 mod deadlines;
-mod family;
-mod relay;
+mod process_tree;
 mod report;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,11 +21,11 @@ use quorate_ipc::server::Shortage;
 
 use crate::ids::ThreadId;
 use crate::process;
-use crate::suspects::Suspects;
+use crate::dirty_set::Suspects;
 use crate::thread_state::{Call, State, Thread};
 use crate::threads::Examined;
 use crate::waits::{Announced, Waits};
-use relay::Relays;
+use cpu_usage::Relays;
 
 /// The CPU time after which virtual time stops waiting for a running thread to block.
 const COMPUTING_LIMIT: Duration = Duration::from_secs(1);

@@ -10,7 +10,7 @@ use quorate_preload_protocol::disks::{DiskAction, DiskRequest, FileUse, UNAFFECT
 use quorate_preload_protocol::programs::{FILES, NODE_PREFIX, NOT_PRELOADED, Obstacle};
 use quorate_random::Rng;
 
-use super::errors::{FailingDisk, Hit};
+use super::failing_disk::{FailingDisk, Hit};
 use super::loss::{Loss, stream};
 use super::node_disk::{Disk, INTERVAL};
 use super::tree::Tree;

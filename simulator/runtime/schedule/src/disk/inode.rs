@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_preload_protocol::disks::FileId;
 
-use super::history::History;
+use super::file_history::History;
 
 /// It is kept open, so that its number is not reused.
 #[derive(Debug)]

@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 use quorate_preload_protocol::disks::Change;
 use quorate_random::Rng;
 
-use super::history::History;
-use super::names::Paths;
+use super::file_history::History;
+use super::directory_entries::Paths;
 use super::snapshot::{Difference, SECTOR};
 
 /// How a path differs after a power cut. `Display` writes what follows the path in a sentence.
@@ -192,7 +192,7 @@ mod tests {
 
     use super::Change::{Extended, Overwrote, Resized};
     use super::*;
-    use crate::disk::history::Flush;
+    use crate::disk::file_history::Flush;
     use crate::disk::snapshot::Snapshot;
 
     /// The numbers of new bytes and of old ones that are left, for many seeds.

@@ -10,13 +10,13 @@
 //! **Consequence.** Only the syncs have to be seen. Where the reports of programs leave open whether something was synced, it
 //! is kept.
 
+mod directory_entries;
 mod disks;
-mod errors;
 mod extents;
-mod history;
+mod failing_disk;
+mod file_history;
 mod inode;
 mod loss;
-mod names;
 mod node_disk;
 mod restore;
 mod snapshot;

@@ -9,10 +9,10 @@ use std::rc::Rc;
 use quorate_preload_protocol::disks::{Change, FileId, HiddenSyncs, SMALL_FILE};
 use quorate_random::Rng;
 
-use super::history::{Flush, History};
+use super::file_history::{Flush, History};
 use super::inode::{Inode, Kind};
 use super::loss::{self, Loss};
-use super::names::{Name, Names};
+use super::directory_entries::{Name, Names};
 use super::restore::restore;
 use super::snapshot::Snapshot;
 use super::tree::{News, Tree};

@@ -16,7 +16,7 @@ use rustix::fs::{FallocateFlags, XattrFlags, fallocate, getxattr, listxattr, set
 use super::extents;
 use super::inode::{Inode, Kind};
 use super::loss::Remains;
-use super::names::Paths;
+use super::directory_entries::Paths;
 use super::tree::at;
 
 /// Changes the paths from those `before` to those `after`, and gives some files other `contents`.

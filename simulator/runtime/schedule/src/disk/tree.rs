@@ -9,7 +9,7 @@ use std::rc::{Rc, Weak};
 use quorate_preload_protocol::disks::FileId;
 
 use super::inode::{Inode, Kind, id_of};
-use super::names::{Name, Names};
+use super::directory_entries::{Name, Names};
 use super::watcher::Watcher;
 
 /// The number of names from which a tree is watched. A user has few instances of inotify, and closing one takes milliseconds.

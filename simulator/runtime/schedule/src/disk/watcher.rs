@@ -12,7 +12,7 @@ use rustix::fs::inotify::{self, CreateFlags, ReadFlags, Reader, WatchFlags};
 use rustix::io::Errno;
 
 use super::inode::Inode;
-use super::names::Name;
+use super::directory_entries::Name;
 
 #[derive(Debug)]
 pub(crate) struct Watcher {

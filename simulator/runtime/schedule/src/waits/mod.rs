@@ -23,7 +23,7 @@ use crate::findings::{Activity, ActivityKind};
 use crate::ids::{ThreadId, WaitId};
 use crate::page::Page;
 use crate::process::{self, start_order};
-use crate::suspects::Suspects;
+use crate::dirty_set::Suspects;
 use crate::turns::{Origin, Seeded, Stream, TurnPlan, Turns};
 
 /// The number of busy waits after which the user is warned about a program. A busy wait is a
