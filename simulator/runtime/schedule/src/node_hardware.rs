@@ -7,9 +7,9 @@ use std::path::Path;
 use std::sync::atomic::Ordering::{Acquire, Release};
 use std::time::Duration;
 
-use crate::disk::Disks;
 use quorate_random::Rng;
 
+use crate::disk::Disks;
 use crate::page::nanoseconds;
 use crate::virtual_clock::VirtualClock;
 
@@ -59,14 +59,10 @@ impl<'a> NodeHardware<'a> {
     }
 
     /// Simulates a [power cut](Disks::cut_power), in which a node loses unsynced writes to the
-    /// paths that `may_suffer` accepts. Halt the node's programs first.
-    pub fn cut_power(
-        &mut self,
-        node: u32,
-        may_suffer: impl FnMut(&Path) -> bool,
-    ) -> io::Result<()> {
+    /// paths that `may_lose` accepts. Halt the node's programs first.
+    pub fn cut_power(&mut self, node: u32, may_lose: impl FnMut(&Path) -> bool) -> io::Result<()> {
         self.0.serve()?;
-        self.0.disks.cut_power(node, may_suffer);
+        self.0.disks.cut_power(node, may_lose);
         Ok(())
     }
 }

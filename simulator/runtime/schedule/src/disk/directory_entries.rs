@@ -1,4 +1,5 @@
-//! The entries of all directories of a node, at one moment or as its disk has them.
+//! Maps the names in a node's directories to inodes. One such map describes the present
+//! directories, and a power cut derives others for earlier moments.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -9,21 +10,23 @@ use quorate_preload_protocol::disks::FileId;
 
 use super::inode::Inode;
 
-/// The inodes by their paths below the node's directory. A directory precedes what it contains.
+/// The inodes of a node, by their paths below the node's directory. A directory sorts before its
+/// contents.
 pub(crate) type Paths = BTreeMap<PathBuf, Rc<Inode>>;
 
-/// A directory, and a name in it.
-pub(crate) type Name = (FileId, OsString);
+/// Identifies a directory entry by the directory's inode and the file name within that directory.
+pub(crate) type EntryName = (FileId, OsString);
 
+/// The entries of all directories of a node at one moment.
 #[derive(Clone, Debug)]
-pub(crate) struct Names {
+pub(crate) struct DirectoryEntries {
     root: FileId,
-    entries: BTreeMap<Name, Rc<Inode>>,
-    /// The same, by inode.
-    links: BTreeSet<(FileId, Name)>,
+    entries: BTreeMap<EntryName, Rc<Inode>>,
+    /// An index of `entries` by inode, for finding all names (hard links) of an inode.
+    links: BTreeSet<(FileId, EntryName)>,
 }
 
-impl Names {
+impl DirectoryEntries {
     pub(crate) fn new(root: FileId) -> Self {
         Self {
             root,
@@ -32,12 +35,13 @@ impl Names {
         }
     }
 
-    pub(crate) fn all(&self) -> impl ExactSizeIterator<Item = &Name> {
+    pub(crate) fn all(&self) -> impl ExactSizeIterator<Item = &EntryName> {
         self.entries.keys()
     }
 
-    /// Gives a name to an inode or to none, and returns the one that had it.
-    pub(crate) fn set(&mut self, name: Name, inode: Option<Rc<Inode>>) -> Option<Rc<Inode>> {
+    /// Makes a directory entry refer to an inode, or removes the entry if `inode` is `None`.
+    /// Returns the inode to which the entry referred before.
+    pub(crate) fn set(&mut self, name: EntryName, inode: Option<Rc<Inode>>) -> Option<Rc<Inode>> {
         let old = self.entries.remove(&name);
         if let Some(old) = &old {
             self.links.remove(&(old.id, name.clone()));
@@ -49,20 +53,22 @@ impl Names {
         old
     }
 
-    fn names_of(&self, id: FileId) -> impl Iterator<Item = &Name> {
-        let from = self.links.range((id, Name::default())..);
+    fn names_of(&self, id: FileId) -> impl Iterator<Item = &EntryName> {
+        let from = self.links.range((id, EntryName::default())..);
         from.map_while(move |(other, name)| (*other == id).then_some(name))
     }
 
-    fn entries_of(&self, directory: FileId) -> impl Iterator<Item = (&Name, &Rc<Inode>)> {
+    fn entries_of(&self, directory: FileId) -> impl Iterator<Item = (&EntryName, &Rc<Inode>)> {
         let from = self.entries.range((directory, OsString::new())..);
         from.take_while(move |(name, _)| name.0 == directory)
     }
 
-    /// A path of an inode below the node's directory, if it has one.
+    /// Returns a path of an inode below the node's directory, or `None` if no path leads to the
+    /// inode. Among several hard links, the smallest file name is chosen.
     pub(crate) fn path_of(&self, mut id: FileId) -> Option<PathBuf> {
         let mut components = Vec::new();
-        // Names that were read while a program renamed directories can form a circle.
+        // Limit the depth, because entries that were read while a program renamed directories can
+        // form a cycle.
         while id != self.root && components.len() <= self.entries.len() {
             let (directory, name) = self.names_of(id).min_by_key(|(_, name)| name)?;
             components.push(name);
@@ -71,6 +77,7 @@ impl Names {
         (id == self.root).then(|| components.into_iter().rev().collect())
     }
 
+    /// Returns all paths that can be reached from the node's directory, with their inodes.
     pub(crate) fn paths(&self) -> Paths {
         let mut paths = Paths::new();
         let mut directories = vec![(PathBuf::new(), self.root)];
@@ -86,9 +93,13 @@ impl Names {
         paths
     }
 
-    /// Gives these inodes the names that they have later, or none. So that no rename is half done, the same goes for the
-    /// directories above them, for the inodes whose names they take, and for the entries of a removed directory.
-    pub(crate) fn adopt(&mut self, later: &Self, mut ids: Vec<FileId>) {
+    /// Gives the inodes `ids` exactly the names that they have in `later`, which may be none. This
+    /// exempts their creations, renames and removals from a power cut.
+    ///
+    /// So that no rename is half done, the names of further inodes are copied too: of the
+    /// directories above a copied name, of an inode whose name is taken over, and of the contents
+    /// of a removed directory.
+    pub(crate) fn copy_names_from(&mut self, later: &Self, mut ids: Vec<FileId>) {
         let mut done = BTreeSet::from([self.root]);
         while let Some(id) = ids.pop() {
             if !done.insert(id) {

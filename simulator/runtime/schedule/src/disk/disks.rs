@@ -1,4 +1,9 @@
-//! The disks of all nodes, and the requests of their programs. Times are virtual nanoseconds.
+//! Passes the programs' reports about writes and syncs to the disks of their nodes, and collects
+//! the effects of disk faults for the event log.
+//!
+//! The two faults are independent. While power cuts lose writes (`lose_writes`), each node has a
+//! `Disk` that tracks what is durable. During a disk error (`disk_error`), a `FailingDisk` decides
+//! which calls fail. Times are virtual nanoseconds.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,50 +15,60 @@ use quorate_preload_protocol::disks::{DiskAction, DiskRequest, FileUse, UNAFFECT
 use quorate_preload_protocol::programs::{FILES, NODE_PREFIX, NOT_PRELOADED, Obstacle};
 use quorate_random::Rng;
 
-use super::failing_disk::{FailingDisk, Hit};
-use super::loss::{Loss, stream};
-use super::node_disk::{Disk, INTERVAL};
+use super::failing_disk::{FailedCall, FailingDisk};
+use super::loss::{Loss, rng_for_path};
+use super::node_disk::{Disk, WRITEBACK_INTERVAL};
 use super::tree::Tree;
 
-/// What has happened to a node's disk.
+/// The effect of a power cut or a disk error on one file of a node, for the event log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// A power cut has changed a path below the node's directory.
+    /// A power cut has changed this path below the node's directory.
     Lost(PathBuf, Loss),
-    /// An error has hit a file for the first time. The call has written this many bytes of those, or has failed.
+    /// A disk error has affected the file at this path for the first time. For a short write, the
+    /// pair contains the numbers of written and requested bytes. With `None`, the call has failed
+    /// completely.
     Failed(PathBuf, Option<(u64, u64)>),
 }
 
-/// The disks of a cluster.
+/// The simulated disks of all nodes of a cluster.
 #[derive(Debug, Default)]
 pub struct Disks {
+    /// The cluster's directory, below which each node has a directory for its files.
     cluster: PathBuf,
-    /// The seed of all choices.
+    /// The seed that decides what power cuts lose, and which failing writes are short.
     pub seed: u64,
-    /// For each node, the directories below its own that are in memory on a real machine.
+    /// For each node, the subdirectories that are in memory on a real machine, such as `run`, and
+    /// so are not part of the disk.
     pub volatile: BTreeMap<u32, Vec<PathBuf>>,
-    /// What has happened and has not been taken, each with its time and node.
+    /// The effects of disk faults that the caller has yet to take and log, each with its virtual
+    /// time in nanoseconds and its node id.
     pub events: Vec<(u64, u32, Event)>,
-    /// The nodes of the syncs that have begun and have not been taken.
+    /// The node id for each sync that a program has begun, until the caller takes the list.
     pub syncs: Vec<u32>,
-    /// Whether any node had a file when it lost its power; `None` before the first power cut.
+    /// Whether any node had a regular file when it lost its power; `None` before the first power
+    /// cut.
     pub had_files: Option<bool>,
-    /// Present while power cuts lose writes.
-    all: Option<BTreeMap<u32, Disk>>,
-    /// The syncs that wait for [`Self::begin_syncs`], with their processes.
+    /// What is durable on each node's disk, by node id; `None` while power cuts lose no writes.
+    tracked: Option<BTreeMap<u32, Disk>>,
+    /// The requested syncs that wait for [`Self::begin_syncs`], each with the pid of its process.
     deferred: Vec<(u32, DiskRequest)>,
     now: u64,
-    /// For each node: the number of its power cuts, its last error once a call has met that, and when a call last failed.
-    cuts: BTreeMap<u32, u64>,
-    errors: BTreeMap<u32, FailingDisk>,
+    /// The number of power cuts of each node so far, which gives each cut a seed of its own.
+    power_cuts: BTreeMap<u32, u64>,
+    /// The state of each node's latest disk error, created when the first call meets that error.
+    failing: BTreeMap<u32, FailingDisk>,
+    /// For each node, the virtual time at which a call last failed because of a disk error.
     failed_at: BTreeMap<u32, u64>,
-    /// The nodes whose last error is a lack of space.
+    /// The nodes whose latest disk error is a lack of space (`ENOSPC`).
     full: BTreeSet<u32>,
+    /// The first problem that keeps the simulator from simulating the disks correctly.
     failure: Option<String>,
 }
 
 impl Disks {
-    /// The disks of the cluster with this directory. They lose nothing.
+    /// Creates the disks of the cluster that has this directory. Power cuts lose nothing until
+    /// [`Self::set_losing`] is called.
     #[must_use]
     pub fn new(cluster: &Path) -> Self {
         Self {
@@ -62,36 +77,39 @@ impl Disks {
         }
     }
 
-    /// Says whether power cuts lose writes from now on. If they begin to, the disks have all that was written so far.
+    /// Sets whether power cuts lose unsynced writes from now on. When losing is turned on,
+    /// everything written so far counts as durable.
     pub fn set_losing(&mut self, is_losing: bool) {
-        if is_losing != self.all.is_some() {
-            self.all = is_losing.then(BTreeMap::new);
-            self.on_each(|disk| disk.sync_all(0));
+        if is_losing != self.tracked.is_some() {
+            self.tracked = is_losing.then(BTreeMap::new);
+            self.with_each_disk(|disk| disk.sync_all(0));
             self.advance(self.now);
         }
     }
 
-    /// Lets time pass. Programs have not run at the new time yet.
+    /// Advances the disks to the virtual time `now`, in nanoseconds, which completes syncs and may
+    /// begin a periodic writeback. Call this before any program runs at the new time.
     pub fn advance(&mut self, now: u64) {
-        if self.all.is_some() && now / INTERVAL != self.now / INTERVAL {
+        if self.tracked.is_some() && now / WRITEBACK_INTERVAL != self.now / WRITEBACK_INTERVAL {
             let before = self.now;
-            self.on_each(|disk| disk.write_back(before, now));
+            self.with_each_disk(|disk| disk.write_back(before, now));
         }
         self.now = now;
-        let disks = self.all.iter_mut().flat_map(BTreeMap::values_mut);
+        let disks = self.tracked.iter_mut().flat_map(BTreeMap::values_mut);
         disks.for_each(|disk| disk.advance(now));
     }
 
-    /// Handles the message of a process, and returns the reply if it has one.
+    /// Handles a process's report about its use of a file. Returns the reply if the process is
+    /// waiting for one.
     pub fn handle(&mut self, process: u32, request: DiskRequest) -> Option<u64> {
         let DiskRequest { node, action } = request;
         match action {
             DiskAction::WillUse((device, number), usage) => {
-                return Some(self.fail(node, Some(device), &[number], usage));
+                return Some(self.reply_while_failing(node, Some(device), &[number], usage));
             }
             DiskAction::WillSyncMapping(range) => {
                 let inodes = mapped_inodes(process, range).unwrap_or_default();
-                return Some(self.fail(node, None, &inodes, FileUse::Sync));
+                return Some(self.reply_while_failing(node, None, &inodes, FileUse::Sync));
             }
             DiskAction::Syncs { .. }
             | DiskAction::SyncsMapping { .. }
@@ -101,71 +119,81 @@ impl Disks {
             }
             _ => self.apply(process, request),
         }
+        // This reply only tells the program that the old bytes have been saved.
         matches!(action, DiskAction::WillReplace { .. }).then_some(0)
     }
 
-    /// Begins the requested syncs. The caller has passed on all messages so far: a change that another thread has made before
-    /// a sync may arrive after it.
+    /// Begins the syncs that programs have requested. Call this after all pending messages have
+    /// been handled, because the report of a change that one thread has made before a sync may
+    /// arrive after another thread's report of the sync.
     pub fn begin_syncs(&mut self) {
         for (process, request) in std::mem::take(&mut self.deferred) {
             self.apply(process, request);
         }
     }
 
+    /// Passes a process's report to the disk of its node, if power cuts lose writes.
     fn apply(&mut self, process: u32, DiskRequest { node, action }: DiskRequest) {
-        self.on(node, |disk| {
+        self.with_disk(node, |disk| {
             match action {
                 DiskAction::Changed(file, change) => disk.change(file, change),
                 DiskAction::WillReplace { file, start, end } => disk.save(file, start..end)?,
                 DiskAction::Syncs { file, until } => disk.sync(file, until)?,
                 DiskAction::SyncsAll { until } => disk.sync_all(until)?,
                 DiskAction::SyncsMapping { range, until } => match mapped_inodes(process, range) {
-                    Some(inodes) => disk.sync_numbers(&inodes, until)?,
+                    Some(inodes) => disk.sync_inode_numbers(&inodes, until)?,
+                    // The mapped files are unknown, so keep everything.
                     None => disk.sync_all(until)?,
                 },
                 DiskAction::HidesSyncs(file, syncs) => disk.hide_syncs(file, syncs)?,
-                DiskAction::FindsEmpty(file) => disk.find_empty(file),
+                DiskAction::FindsEmpty(file) => disk.note_empty(file),
                 DiskAction::WillUse(..) | DiskAction::WillSyncMapping(_) => {}
             }
             Ok(())
         });
     }
 
-    /// Takes note that a node's disk begins to fail with this `errno`.
+    /// Records that a node's disk begins to fail with the `errno` `error`, and forgets which files
+    /// the previous error has affected.
     pub fn begin_error(&mut self, node: u32, error: i32) {
-        self.errors.remove(&node);
+        self.failing.remove(&node);
         self.full.remove(&node);
-        self.full.extend((error == libc::ENOSPC).then_some(node));
+        if error == libc::ENOSPC {
+            self.full.insert(node);
+        }
     }
 
-    /// When a call has last failed because of a node's disk.
+    /// Returns the virtual time in nanoseconds at which a call last failed because of an error of
+    /// this node's disk.
     #[must_use]
     pub fn failed_at(&self, node: u32) -> Option<u64> {
         self.failed_at.get(&node).copied()
     }
 
-    /// Lets a node lose writes, after its programs have been halted. Only paths below its directory that `may_suffer` change.
-    pub fn cut_power(&mut self, node: u32, may_suffer: impl FnMut(&Path) -> bool) {
-        if self.all.is_none() {
+    /// Makes a node lose unsynced writes, if power cuts lose writes. Halt the node's programs
+    /// first. `may_lose` says which paths below the node's directory may lose something.
+    pub fn cut_power(&mut self, node: u32, may_lose: impl FnMut(&Path) -> bool) {
+        if self.tracked.is_none() {
             return;
         }
         self.examine_programs();
-        let number = self.cuts.entry(node).or_default();
+        let number = self.power_cuts.entry(node).or_default();
         *number += 1;
         let seed = Rng::new(self.seed ^ u64::from(node) << 32).next_u64() ^ *number;
         let losses = self
-            .on(node, |disk| disk.cut_power(seed, may_suffer))
+            .with_disk(node, |disk| disk.cut_power(seed, may_lose))
             .flatten();
-        self.on(node, Disk::restart);
+        self.with_disk(node, Disk::restart);
         self.had_files = self.had_files.max(Some(losses.is_some()));
         let losses = losses.into_iter().flatten();
         let events = losses.map(|(path, loss)| (self.now, node, Event::Lost(path, loss)));
         self.events.extend(events);
     }
 
-    /// Fails if a program has run whose syncs cannot be seen, so that it would lose what it has synced.
+    /// Records a [failure](Self::failure()) if power cuts lose writes, and a program has run whose
+    /// syncs the preload library cannot see. Such a program would lose data that it has synced.
     pub fn examine_programs(&mut self) {
-        if self.all.is_none() {
+        if self.tracked.is_none() {
             return;
         }
         let file = fs::read(self.cluster.join(NOT_PRELOADED)).unwrap_or_default();
@@ -178,14 +206,15 @@ impl Disks {
         }
     }
 
-    /// Why the disks no longer behave as they should. The run cannot continue then.
+    /// Returns the reason why the disks cannot be simulated correctly, if there is one. The run
+    /// cannot continue then.
     #[must_use]
     pub fn failure(&self) -> Option<&str> {
         self.failure.as_deref()
     }
 
-    /// Calls `act` with the disk of each node that has a directory.
-    fn on_each(&mut self, act: impl Fn(&mut Disk) -> io::Result<()>) {
+    /// Calls `act` with the disk of each node that has a directory, if power cuts lose writes.
+    fn with_each_disk(&mut self, act: impl Fn(&mut Disk) -> io::Result<()>) {
         self.examine_programs();
         let entries = fs::read_dir(self.cluster.join(FILES)).into_iter().flatten();
         for entry in entries.flatten() {
@@ -194,70 +223,89 @@ impl Disks {
                 .to_str()
                 .and_then(|name| name.strip_prefix(NODE_PREFIX));
             if let Some(node) = id.and_then(|id| id.parse().ok()) {
-                self.on(node, &act);
+                self.with_disk(node, &act);
             }
         }
     }
 
-    /// The reply to a program that is about to use a file while its node's disk fails.
-    fn fail(&mut self, node: u32, device: Option<u64>, numbers: &[u64], usage: FileUse) -> u64 {
-        let disk = match self.errors.remove(&node) {
+    /// Decides on a write or sync that a program is about to make while its node's disk fails.
+    /// Returns [`UNAFFECTED`] if the call may proceed, 0 if the call fails, or the number of bytes
+    /// of a short write.
+    fn reply_while_failing(
+        &mut self,
+        node: u32,
+        device: Option<u64>,
+        numbers: &[u64],
+        usage: FileUse,
+    ) -> u64 {
+        let disk = match self.failing.remove(&node) {
             Some(disk) => Ok(disk),
             None => self
                 .tree(node)
                 .map(|tree| FailingDisk::new(tree, self.full.contains(&node))),
         };
-        let hit = disk.and_then(|disk| {
-            self.errors
+        let failed = disk.and_then(|disk| {
+            self.failing
                 .entry(node)
                 .or_insert(disk)
                 .decide(device, numbers, usage)
         });
-        let Some(Hit { path, is_first }) = self.checked("disk_error", node, hit).flatten() else {
+        let Some(FailedCall { path, is_first }) =
+            self.record_failure("disk_error", node, failed).flatten()
+        else {
             return UNAFFECTED;
         };
         self.failed_at.insert(node, self.now);
         if !is_first {
             return 0;
         }
+        // The first failure for a file is logged. If the call can write a part of its bytes, it
+        // does so in one of two cases.
         let size = match usage {
             FileUse::Write { start, end } => end.saturating_sub(start),
             FileUse::WholeWrite { .. } | FileUse::Sync => 0,
         };
-        let mut rng = stream(self.seed ^ self.now, &path);
-        let part = (size > 1 && rng.one_in(2)).then(|| (1 + rng.below(size - 1), size));
+        let mut rng = rng_for_path(self.seed ^ self.now, &path);
+        let short_write = (size > 1 && rng.one_in(2)).then(|| (1 + rng.below(size - 1), size));
         self.events
-            .push((self.now, node, Event::Failed(path, part)));
-        part.map_or(0, |(written, _)| written)
+            .push((self.now, node, Event::Failed(path, short_write)));
+        short_write.map_or(0, |(written, _)| written)
     }
 
+    /// Opens the directory of a node for scanning.
     fn tree(&self, node: u32) -> io::Result<Tree> {
-        let directory = self
-            .cluster
-            .join(FILES)
-            .join(format!("{NODE_PREFIX}{node}"));
-        Tree::open(
-            &directory,
-            self.volatile.get(&node).cloned().unwrap_or_default(),
-        )
+        let name = format!("{NODE_PREFIX}{node}");
+        let volatile = self.volatile.get(&node).cloned().unwrap_or_default();
+        Tree::open(&self.cluster.join(FILES).join(name), volatile)
     }
 
-    /// Calls `act` with a node's disk, if power cuts lose writes and the node has a directory.
-    fn on<R>(&mut self, node: u32, act: impl FnOnce(&mut Disk) -> io::Result<R>) -> Option<R> {
-        let mut all = self.all.take_if(|_| self.failure.is_none())?;
-        let disk = match all.entry(node) {
+    /// Calls `act` with a node's disk. Returns `None` if power cuts lose no writes, if the node has
+    /// no directory, or after any [failure](Self::failure).
+    fn with_disk<R>(
+        &mut self,
+        node: u32,
+        act: impl FnOnce(&mut Disk) -> io::Result<R>,
+    ) -> Option<R> {
+        if self.failure.is_some() {
+            return None;
+        }
+        // Take the disks out for the duration of the call, so that `self` can record a failure.
+        let mut tracked = self.tracked.take()?;
+        let disk = match tracked.entry(node) {
             Entry::Occupied(known) => Some(known.into_mut()),
             Entry::Vacant(new) => self
-                .checked("lose_writes", node, self.tree(node))
+                .record_failure("lose_writes", node, self.tree(node))
                 .map(|tree| new.insert(Disk::new(tree))),
         };
-        let result = disk.and_then(|disk| self.checked("lose_writes", node, act(disk)));
-        self.all = Some(all);
+        let result = disk.and_then(|disk| self.record_failure("lose_writes", node, act(disk)));
+        self.tracked = Some(tracked);
         result
     }
 
-    /// Keeps an error as the [failure](Self::failure). A node on which no program has run has no directory, and that is none.
-    fn checked<R>(&mut self, key: &str, node: u32, result: io::Result<R>) -> Option<R> {
+    /// Returns the value of `result`, or records its error as the [failure](Self::failure) of the
+    /// scenario key `key`. `ENOENT` is not recorded, because a node on which no program has run has
+    /// no directory.
+    fn record_failure<R>(&mut self, key: &str, node: u32, result: io::Result<R>) -> Option<R> {
         match result {
             Err(error) if error.raw_os_error() != Some(libc::ENOENT) => {
                 self.failure
@@ -269,8 +317,9 @@ impl Disks {
     }
 }
 
-/// The inode numbers of the files that a process has mapped between two addresses; `None` if it may not be examined. Some
-/// file systems show another device there than `stat` does.
+/// Returns the inode numbers of the files that a process has mapped between two addresses, or
+/// `None` if its memory map cannot be read. Device numbers are left out, because some file systems
+/// show another device in the map than `stat` does.
 fn mapped_inodes(process: u32, (start, end): (u64, u64)) -> Option<Vec<u64>> {
     let maps = fs::read(format!("/proc/{process}/maps")).ok()?;
     let inode = |line: &str| {
@@ -279,10 +328,6 @@ fn mapped_inodes(process: u32, (start, end): (u64, u64)) -> Option<Vec<u64>> {
         let [from, to] = [from, to].map(|address| u64::from_str_radix(address, 16).ok());
         (from? < end && start < to?).then_some(fields.nth(3)?.parse().ok()?)
     };
-    Some(
-        String::from_utf8_lossy(&maps)
-            .lines()
-            .filter_map(inode)
-            .collect(),
-    )
+    let maps = String::from_utf8_lossy(&maps);
+    Some(maps.lines().filter_map(inode).collect())
 }

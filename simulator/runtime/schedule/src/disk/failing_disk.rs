@@ -1,4 +1,7 @@
-//! Which calls fail while a node's disk is full or broken.
+//! Decides which writes and syncs fail while a node's disk is full or broken.
+//!
+//! On a broken disk, all such calls fail. On a full disk, a call for a regular file still succeeds
+//! if the call needs no new space.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -7,23 +10,26 @@ use std::path::PathBuf;
 use quorate_preload_protocol::disks::{FileId, FileUse};
 
 use super::extents;
-use super::inode::Kind;
+use super::inode::InodeKind;
 use super::tree::Tree;
 
-/// One error of a disk.
+/// A node's disk during one injected error (`disk_error`), with the outcome of the calls so far.
 #[derive(Debug)]
 pub(crate) struct FailingDisk {
     tree: Tree,
+    /// Whether the disk lacks space (`ENOSPC`), as opposed to failing every call.
     is_full: bool,
-    /// The files that the error has hit.
-    hit: BTreeSet<FileId>,
-    /// For each file, whether its last call has succeeded.
-    last_calls: BTreeMap<FileId, bool>,
+    /// The files for which a call has failed during this disk error.
+    failed_files: BTreeSet<FileId>,
+    /// For each file, whether the last write or sync during this disk error has succeeded.
+    last_succeeded: BTreeMap<FileId, bool>,
 }
 
-/// A call that fails.
-pub(crate) struct Hit {
+/// A program's write or sync that must fail because of an injected disk error.
+pub(crate) struct FailedCall {
+    /// The path of the file below the node's directory, or `.` for that directory itself.
     pub(crate) path: PathBuf,
+    /// Whether this is the first call for the file that fails during the present disk error.
     pub(crate) is_first: bool,
 }
 
@@ -32,18 +38,22 @@ impl FailingDisk {
         Self {
             tree,
             is_full,
-            hit: BTreeSet::new(),
-            last_calls: BTreeMap::new(),
+            failed_files: BTreeSet::new(),
+            last_succeeded: BTreeMap::new(),
         }
     }
 
-    /// Decides on a call for the first of these inodes that is on the disk. For a mapping, their device is unknown.
+    /// Decides whether a program's write or sync fails. Returns `None` if the call succeeds, or if
+    /// the file is not on this disk.
+    ///
+    /// The call applies to the first of the inode `numbers` that is on the disk. `device` is `None`
+    /// for the sync of a memory mapping, because the device of a mapped file is unknown.
     pub(crate) fn decide(
         &mut self,
         device: Option<u64>,
         numbers: &[u64],
         usage: FileUse,
-    ) -> io::Result<Option<Hit>> {
+    ) -> io::Result<Option<FailedCall>> {
         self.tree.read_changes()?;
         let devices = device.map_or_else(|| self.tree.devices.clone(), |device| [device].into());
         let mut ids = devices
@@ -55,30 +65,33 @@ impl FailingDisk {
             return Ok(None);
         };
         let succeeds = match usage {
-            _ if !self.is_full || inode.kind != Kind::File => false,
+            _ if !self.is_full || inode.kind != InodeKind::File => false,
             FileUse::Write { start, end } | FileUse::WholeWrite { start, end } => {
                 extents::has_space(&inode.open_to_read()?, start..end)?
             }
+            // Writes through a mapping are not reported, so the whole file needs space.
             FileUse::Sync if device.is_none() => {
                 extents::has_space(&inode.open_to_read()?, 0..inode.metadata()?.len())?
             }
-            // A file system may find out only now that earlier writes have no space, unless that was reserved.
-            FileUse::Sync => match self.last_calls.get(&inode.id) {
+            // A file system may find out only at the sync that earlier writes have no space. So the
+            // sync ends as the last call for the file did. Without such a call, the sync succeeds
+            // only if the file has reserved space.
+            FileUse::Sync => match self.last_succeeded.get(&inode.id) {
                 Some(has_succeeded) => *has_succeeded,
                 None => extents::reserved_end(&inode.open_to_read()?)? > 0,
             },
         };
-        self.last_calls.insert(inode.id, succeeds);
+        self.last_succeeded.insert(inode.id, succeeds);
         if succeeds {
             return Ok(None);
         }
-        Ok(Some(Hit {
+        Ok(Some(FailedCall {
             path: if inode.id == self.tree.root.id {
                 ".".into()
             } else {
                 path
             },
-            is_first: self.hit.insert(inode.id),
+            is_first: self.failed_files.insert(inode.id),
         }))
     }
 }

@@ -1,4 +1,16 @@
-//! What is known of one file: its content on the disk, the syncs that have begun, and the changes since.
+//! Tracks which content of one file is on the simulated disk, and which changes the disk lacks.
+//!
+//! A *flush* (a sync or a periodic writeback) takes virtual time, and counts only when it has
+//! ended. So a file has one snapshot of its durable content, and one more for each flush in
+//! progress. Flushes are numbered, and each change carries the number of the next flush, which will
+//! write it.
+//!
+//! ```text
+//! snapshots:  flush 3 (ended)              flush 5 (in progress)
+//! changes:                     4   4   5                           6
+//! ```
+//!
+//! When flush 5 ends, its snapshot becomes the durable content, and only the change 6 remains.
 
 use std::fs::File;
 use std::io;
@@ -8,30 +20,39 @@ use quorate_preload_protocol::disks::{Change, HiddenSyncs, SMALL_FILE};
 
 use super::snapshot::Snapshot;
 
-/// A sync or a writeback.
+/// A write of cached data to the simulated disk: a program's sync, or the periodic writeback.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Flush {
-    /// Counts the flushes of a disk. Each change has the number of the next one.
+    /// The number of this flush among the flushes of its disk. The flush writes the changes whose
+    /// serial number is at most this number.
     pub(crate) serial: u64,
-    /// The virtual time from which the disk has its data.
+    /// The virtual time in nanoseconds at which the flush ends, and its data becomes durable.
     pub(crate) end: u64,
 }
 
+/// The durable content of one file, the syncs in progress, and the changes that a power cut can
+/// still lose.
 #[derive(Debug, Default)]
-pub(crate) struct History {
-    /// The first one is on the disk. There is none while nothing is known of the content.
+pub(crate) struct FileHistory {
+    /// The file's content at the start of each flush, oldest first. The first snapshot is on the
+    /// disk. The list is empty while nothing is known about the content.
     snapshots: Vec<(Flush, Snapshot)>,
+    /// The reported changes that are not on the disk yet, oldest first, each with the serial number
+    /// of the next [`Flush`] at that time.
     changes: Vec<(u64, Change)>,
+    /// Which changes of the file may get synced without a report from the preload library; `None`
+    /// if all syncs are reported.
     pub(crate) hidden_syncs: Option<HiddenSyncs>,
 }
 
-impl History {
-    /// What the disk has.
+impl FileHistory {
+    /// Returns the content of the file that is on the disk, or `None` if that content is unknown.
     pub(crate) fn durable(&self) -> Option<&Snapshot> {
         self.snapshots.first().map(|(_, snapshot)| snapshot)
     }
 
-    /// The changes that the disk lacks, with their serial numbers.
+    /// Returns the reported changes of the file that are not on the disk yet, each with the serial
+    /// number of the next [`Flush`] at that time.
     pub(crate) fn changes(&self) -> &[(u64, Change)] {
         &self.changes
     }
@@ -41,44 +62,47 @@ impl History {
         self.changes.clear();
     }
 
-    /// Begins again with an empty file.
+    /// Discards what is known about the file's content, and records that the disk has an empty
+    /// file.
     pub(crate) fn begin_empty(&mut self) {
         self.forget_content();
         self.snapshots.push(Default::default());
     }
 
+    /// Records a change that a program has reported. The change is ignored while the file's durable
+    /// content is unknown.
     pub(crate) fn add_change(&mut self, serial: u64, change: Change) {
         if self.durable().is_some() {
             self.changes.push((serial, change));
         }
     }
 
+    /// Records the content that a flush is writing. If the content equals the previous snapshot,
+    /// the two snapshots share their memory.
     pub(crate) fn add_snapshot(&mut self, flush: Flush, snapshot: Snapshot) {
         let equal = self.snapshots.last().filter(|(_, last)| *last == snapshot);
         self.snapshots
             .push((flush, equal.map_or(snapshot, |(_, last)| last.clone())));
     }
 
-    /// Drops what the flushes that have ended make obsolete.
-    pub(crate) fn settle(&mut self, now: u64) {
-        if let Some(last) = self
-            .snapshots
-            .iter()
-            .rposition(|(flush, _)| flush.end <= now)
-        {
+    /// Makes the snapshot of the last flush that has ended by `now` the durable content. Drops the
+    /// older snapshots, and the changes which that flush has written.
+    pub(crate) fn complete_flushes(&mut self, now: u64) {
+        let mut flushes = self.snapshots.iter().map(|(flush, _)| flush);
+        if let Some(last) = flushes.rposition(|flush| flush.end <= now) {
             let written = self.snapshots[last].0.serial;
             self.snapshots.drain(..last);
-            self.changes.drain(
-                ..self
-                    .changes
-                    .partition_point(|(serial, _)| *serial <= written),
-            );
+            let is_written = |(serial, _): &(u64, Change)| *serial <= written;
+            let count = self.changes.partition_point(is_written);
+            self.changes.drain(..count);
         }
     }
 
-    /// Saves a range that is about to be overwritten, or cut off if it has no end.
+    /// Copies a range of the file into the snapshots, before a program overwrites that range. An
+    /// end of `u64::MAX` means that the program truncates the file at the start of the range.
     pub(crate) fn save(&mut self, file: &File, mut range: Range<u64>) -> io::Result<()> {
-        // Changes of a small file are not announced.
+        // Programs do not announce changes to a small file. So if this truncation makes the file
+        // small, save the rest of the file too.
         if range.end == u64::MAX && range.start <= SMALL_FILE {
             range.start = 0;
         }
@@ -87,12 +111,14 @@ impl History {
             .try_for_each(|(_, snapshot)| snapshot.save(file, range.clone()))
     }
 
-    /// Whether the file has a change that may have been synced unseen.
+    /// Returns whether the file has a change that may have been synced without a report, as with
+    /// `O_SYNC` or `aio_fsync`. A power cut must then keep the file's content.
     pub(crate) fn may_be_synced(&self, file: &File) -> io::Result<bool> {
         let (Some(hidden), Some(old)) = (self.hidden_syncs, self.durable()) else {
             return Ok(false);
         };
-        // Any change but a reported append could hide such a write, by overwriting it or cutting it off.
+        // Compute the length that the reported appends explain. Any other change could hide an
+        // unreported write, by overwriting it or cutting it off.
         let mut len = old.len;
         for (_, change) in &self.changes {
             match (hidden, *change) {
@@ -104,6 +130,7 @@ impl History {
                 _ => return Ok(true),
             }
         }
+        // Another length, or a difference in the old bytes, shows an unreported write.
         Ok(file.metadata()?.len() != len || !old.differences(old.len, file, old.len)?.is_empty())
     }
 }

@@ -1,4 +1,5 @@
-//! A file, directory or symbolic link, whatever its names are.
+//! Holds a file, directory or symbolic link open, so that the simulator can still reach it after a
+//! program has renamed or removed it.
 
 use std::cell::RefCell;
 use std::fs::{self, File, Metadata, Permissions};
@@ -9,34 +10,38 @@ use std::path::{Path, PathBuf};
 
 use quorate_preload_protocol::disks::FileId;
 
-use super::file_history::History;
+use super::file_history::FileHistory;
 
-/// It is kept open, so that its number is not reused.
+/// A regular file, directory or symbolic link on a node's disk, independent of its names.
 #[derive(Debug)]
 pub(crate) struct Inode {
     pub(crate) id: FileId,
-    pub(crate) kind: Kind,
+    pub(crate) kind: InodeKind,
+    /// An `O_PATH` descriptor, which also keeps the file system from reusing the inode number.
     handle: File,
-    pub(crate) history: RefCell<History>,
+    /// What the simulated disk has of the inode's content. Only regular files have snapshots.
+    pub(crate) history: RefCell<FileHistory>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum InodeKind {
     File,
     Directory,
+    /// A symbolic link, with its target.
     Link(PathBuf),
 }
 
 impl Inode {
-    /// `None` for sockets, FIFOs and devices, which have no content to lose.
+    /// Opens the inode at a path, without following a final symbolic link. Returns `None` for
+    /// sockets, FIFOs and devices, which have no content to lose.
     pub(crate) fn open(path: &Path) -> io::Result<Option<Self>> {
         let flags = libc::O_PATH | libc::O_NOFOLLOW;
         let handle = File::options().read(true).custom_flags(flags).open(path)?;
         let metadata = handle.metadata()?;
         let kind = match metadata.mode() & libc::S_IFMT {
-            libc::S_IFREG => Kind::File,
-            libc::S_IFDIR => Kind::Directory,
-            libc::S_IFLNK => Kind::Link(fs::read_link(path)?),
+            libc::S_IFREG => InodeKind::File,
+            libc::S_IFDIR => InodeKind::Directory,
+            libc::S_IFLNK => InodeKind::Link(fs::read_link(path)?),
             _ => return Ok(None),
         };
         Ok(Some(Self {
@@ -47,7 +52,7 @@ impl Inode {
         }))
     }
 
-    /// A path that leads to it whatever its names are.
+    /// Returns a path in `/proc` that leads to the inode, even after a rename or removal.
     pub(crate) fn path(&self) -> PathBuf {
         format!("/proc/self/fd/{}", self.handle.as_raw_fd()).into()
     }
@@ -56,7 +61,8 @@ impl Inode {
         self.handle.metadata()
     }
 
-    /// Calls `act`, and once more with the owner's permissions if a program has taken them away.
+    /// Calls `act` with a path to the inode. If access is denied, as after a program's `chmod`,
+    /// gives the owner all permissions for the duration of a second call.
     pub(crate) fn with_access<R>(&self, act: impl Fn(&Path) -> io::Result<R>) -> io::Result<R> {
         let path = self.path();
         match act(&path) {
@@ -75,7 +81,8 @@ impl Inode {
         self.with_access(|path| File::open(path))
     }
 
-    /// Tells mounts apart, also two of one file system if the kernel shows that.
+    /// Returns the id of the mount through which the inode was opened. If the kernel does not show
+    /// that id, returns the device number, which cannot tell two mounts of one file system apart.
     pub(crate) fn mount(&self) -> u64 {
         let info = fs::read_to_string(format!("/proc/self/fdinfo/{}", self.handle.as_raw_fd()));
         let info = info.unwrap_or_default();

@@ -1,4 +1,18 @@
-//! What a file loses in a power cut.
+//! Chooses what a file loses in a power cut, and describes the loss.
+//!
+//! A file with unsynced changes keeps all of them, keeps none, or is *torn*: the disk has the new
+//! data only up to some offset. The result must be possible on ext4 or XFS, or a test would blame a
+//! correct program. So a file is torn only at the end of a sector or at a length that the file has
+//! had. Growth by `ftruncate` or `fallocate` is kept whole or not at all, and data that a
+//! truncation has freed never follows new data.
+//!
+//! ```text
+//! unsynced changes                         possible results
+//! an empty file grows by three writes,     0, 100, 512, 700, 1024 or 1100 new bytes
+//!   which end at 100, 700 and 1100
+//! 1000 bytes are overwritten in place      1000 old; 512 new and 488 old; 1000 new
+//! 1000 bytes are truncated and rewritten   1000 old; empty; 512 new; 1000 new
+//! ```
 
 use std::fmt;
 use std::fs::File;
@@ -9,27 +23,29 @@ use std::path::{Path, PathBuf};
 use quorate_preload_protocol::disks::Change;
 use quorate_random::Rng;
 
-use super::file_history::History;
 use super::directory_entries::Paths;
+use super::file_history::FileHistory;
 use super::snapshot::{Difference, SECTOR};
 
-/// How a path differs after a power cut. `Display` writes what follows the path in a sentence.
+/// How a power cut has changed one path. `Display` writes the words that follow the path in a
+/// sentence, such as `is missing`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Loss {
-    /// Its creation or its new name is lost.
+    /// The path does not exist after the power cut, because the creation or rename that made it is
+    /// lost.
     Missing,
-    /// Its removal is lost, or that it was renamed.
-    Back,
-    /// It names the file that another one had replaced.
+    /// The path exists again after the power cut, because its removal or rename is lost.
+    Reappeared,
+    /// The path refers to its earlier file again, because the replacement of that file is lost.
     Replaced,
-    /// The file ends early.
+    /// The file has lost its end in the power cut.
     Short {
-        /// The bytes that it has.
+        /// The length of the file after the power cut, in bytes.
         kept: u64,
-        /// The bytes that it had.
+        /// The length of the file before the power cut, in bytes.
         of: u64,
     },
-    /// The file has its earlier content from this offset on.
+    /// After the power cut, the file has its earlier content from this offset on.
     Old(u64),
 }
 
@@ -37,7 +53,7 @@ impl fmt::Display for Loss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             Self::Missing => write!(f, "is missing"),
-            Self::Back => write!(f, "exists again"),
+            Self::Reappeared => write!(f, "exists again"),
             Self::Replaced => write!(f, "is the old file again"),
             Self::Short { kept: 0, of } => write!(f, "is empty, and had {of} bytes"),
             Self::Short { kept, of } => write!(f, "has lost the last {} of {of} bytes", of - kept),
@@ -47,111 +63,131 @@ impl fmt::Display for Loss {
     }
 }
 
-/// The random numbers for a file, which do not depend on other files.
-pub(crate) fn stream(seed: u64, path: &Path) -> Rng {
+/// Returns a random generator that depends only on the seed and a file's path, so that the choices
+/// for one file do not depend on other files.
+pub(crate) fn rng_for_path(seed: u64, path: &Path) -> Rng {
     let bytes = path.as_os_str().as_encoded_bytes().iter();
     Rng::new(bytes.fold(seed, |seed, byte| {
         Rng::new(seed).next_u64() ^ u64::from(*byte)
     }))
 }
 
-/// What is left of a file: its present content with another length, and with some old sectors.
+/// What a power cut leaves of a file: the present content, cut or extended to `len`, in which
+/// `old_sectors` are put back.
 #[derive(Debug)]
-pub(crate) struct Remains {
+pub(crate) struct SurvivingContent {
     pub(crate) len: u64,
     pub(crate) old_sectors: Vec<Difference>,
 }
 
-/// The lengths that a torn file can have.
+/// The limits on the length of a torn file, which is a file whose unsynced changes have reached the
+/// disk only in part.
 #[derive(Debug, Default)]
-struct Lengths {
-    /// The old bytes that no truncation has freed. Other old data never follows new data.
-    in_place: u64,
-    least: u64,
-    /// The lengths that the file has had since it was last shortened.
-    had: Vec<u64>,
-    /// Where it has grown in one transaction of the journal.
-    leaps: Vec<Range<u64>>,
-    /// Whether the journal has such a transaction already, so that the old length cannot return.
-    is_committed: bool,
+struct TornLengths {
+    /// How many bytes of the durable content no truncation has freed. Only these old bytes can
+    /// follow new data in a torn file.
+    unfreed: u64,
+    /// The least length that the file can have if the disk has a part of its changes.
+    shortest: u64,
+    /// The lengths that the file has had since it was last shortened, apart from its present
+    /// length. The file can be torn at each of them.
+    intermediate: Vec<u64>,
+    /// The ranges of lengths that the file has skipped by growing in one step, as with `ftruncate`.
+    /// A torn file cannot have such a length.
+    skipped: Vec<Range<u64>>,
+    /// Whether a change of the file's length is already in the journal on the disk, so that the
+    /// length of the last snapshot cannot return.
+    is_resize_committed: bool,
 }
 
-impl Lengths {
-    /// `None` if a change is not understood.
+impl TornLengths {
+    /// Derives the possible lengths of a torn file from its durable length `old`, its present
+    /// length `new`, and the changes in between. Resizes up to the serial number `committed` are on
+    /// the disk. Returns `None` if a change is of an unknown kind.
     fn of(old: u64, new: u64, changes: &[(u64, Change)], committed: u64) -> Option<Self> {
         let mut lengths = Self {
-            in_place: old.min(new),
-            least: old.min(new),
+            unfreed: old.min(new),
+            shortest: old.min(new),
             ..Self::default()
         };
         for &(serial, change) in changes {
             match change {
                 Change::Overwrote { .. } => {}
-                Change::Extended { end, .. } => lengths.had.push(end),
+                Change::Extended { end, .. } => lengths.intermediate.push(end),
                 Change::Resized { from, to } if to > from && serial > committed => {
-                    lengths.had.push(to);
-                    lengths.leaps.push(from + 1..to);
+                    lengths.intermediate.push(to);
+                    lengths.skipped.push(from + 1..to);
                 }
+                // After a truncation, or growth that is on the disk, no earlier length counts.
                 Change::Resized { to, .. } => {
                     lengths = Self {
-                        in_place: lengths.in_place.min(to),
-                        least: to.min(new),
-                        is_committed: lengths.is_committed || serial <= committed,
+                        unfreed: lengths.unfreed.min(to),
+                        shortest: to.min(new),
+                        is_resize_committed: lengths.is_resize_committed || serial <= committed,
                         ..Self::default()
                     }
                 }
                 Change::Other => return None,
             }
         }
+        if lengths.shortest != old {
+            lengths.intermediate.push(lengths.shortest);
+        }
         lengths
-            .had
-            .extend((lengths.least != old).then_some(lengths.least));
-        lengths.had.retain(|len| (lengths.least..new).contains(len));
+            .intermediate
+            .retain(|len| (lengths.shortest..new).contains(len));
         Some(lengths)
     }
 
-    /// The length if the disk has the new data up to this offset.
+    /// Returns the length of the file if the disk has its new data only up to the offset `end`.
     fn with_data_until(&self, end: u64) -> u64 {
-        let leap = self.leaps.iter().find(|leap| leap.contains(&end));
-        leap.map_or(end, |leap| leap.end).max(self.least)
+        let gap = self.skipped.iter().find(|gap| gap.contains(&end));
+        gap.map_or(end, |gap| gap.end).max(self.shortest)
     }
 }
 
-/// Chooses what is left of a file; `None` if it loses nothing. The journal has the changes up to the serial number `committed`.
-pub(crate) fn of_content(
-    history: &History,
+/// Chooses at random what a power cut leaves of a file's content. Returns `None` if the file loses
+/// nothing. The file's resizes up to the serial number `committed` are already on the disk.
+pub(crate) fn choose_content(
+    history: &FileHistory,
     file: &File,
     committed: u64,
     rng: &mut Rng,
-) -> io::Result<Option<(Remains, Loss)>> {
+) -> io::Result<Option<(SurvivingContent, Loss)>> {
     let new_len = file.metadata()?.len();
     let Some(old) = history.durable() else {
         return Ok(None);
     };
-    let lengths = Lengths::of(old.len, new_len, history.changes(), committed);
-    let Some(lengths) = lengths.filter(|lengths| old.is_saved_from(lengths.in_place)) else {
+    // Keep the file if a change is not understood, or if truncated old data was not saved.
+    let lengths = TornLengths::of(old.len, new_len, history.changes(), committed);
+    let Some(lengths) = lengths.filter(|lengths| old.is_saved_from(lengths.unfreed)) else {
         return Ok(None);
     };
-    let changed = old.differences(lengths.in_place, file, new_len)?;
+    let changed = old.differences(lengths.unfreed, file, new_len)?;
     let sector_ends = changed
         .into_iter()
         .map(|sector| sector.end().next_multiple_of(SECTOR));
     let sector_ends = Vec::from_iter(sector_ends.filter(|end| *end < new_len));
+    // Choose the kind of tear first, so that the many sectors of a large file do not outweigh its
+    // few intermediate lengths.
     let tears = Vec::from_iter(
-        [&lengths.had, &sector_ends]
+        [&lengths.intermediate, &sector_ends]
             .into_iter()
-            .filter(|it| !it.is_empty()),
+            .filter(|offsets| !offsets.is_empty()),
     );
+    // Keep all changes in one of four cases, and tear the file in two. Otherwise lose all changes:
+    // `None` restores the snapshot, but after a committed resize only the data can be lost, which
+    // is a tear at offset 0.
     let tear = match rng.below(4_u32) {
         0 => return Ok(None),
         1 | 2 if !tears.is_empty() => {
             let ends = tears[rng.below(tears.len())];
             Some(rng.pick(ends))
         }
-        _ => lengths.is_committed.then_some(0),
+        _ => lengths.is_resize_committed.then_some(0),
     };
     let (old_len, len) = match tear {
-        Some(end) => (lengths.in_place, lengths.with_data_until(end).min(new_len)),
+        Some(end) => (lengths.unfreed, lengths.with_data_until(end).min(new_len)),
         None => (old.len, old.len),
     };
     let mut old_sectors = old.differences(old_len, file, len)?;
@@ -165,17 +201,18 @@ pub(crate) fn of_content(
         Some(first) if tear.is_some() => Loss::Old(first.offset),
         _ => Loss::Old(0),
     };
-    Ok(Some((Remains { len, old_sectors }, loss)))
+    Ok(Some((SurvivingContent { len, old_sectors }, loss)))
 }
 
-/// The paths that name another inode after the cut than before, or none.
-pub(crate) fn of_names(before: &Paths, after: &Paths) -> Vec<(PathBuf, Loss)> {
+/// Returns the paths that a power cut has removed, brought back or given to another inode. A path
+/// that has another inode is listed twice.
+pub(crate) fn changed_paths(before: &Paths, after: &Paths) -> Vec<(PathBuf, Loss)> {
     let loss = |path: &PathBuf| {
         let loss = match (before.get(path), after.get(path)) {
             (Some(one), Some(other)) if one.id == other.id => return None,
             (Some(_), Some(_)) => Loss::Replaced,
             (Some(_), None) => Loss::Missing,
-            (None, _) => Loss::Back,
+            (None, _) => Loss::Reappeared,
         };
         Some((path.clone(), loss))
     };
@@ -195,11 +232,12 @@ mod tests {
     use crate::disk::file_history::Flush;
     use crate::disk::snapshot::Snapshot;
 
-    /// The numbers of new bytes and of old ones that are left, for many seeds.
+    /// Cuts the power with 200 seeds, after a file of `old` bytes has been rewritten with `new`
+    /// bytes. Returns the distinct results, each as the numbers of new and old bytes.
     fn results(old: usize, new: usize, changes: &[Change]) -> Vec<(usize, usize)> {
         let file = File::from(memfd_create("file", MemfdFlags::CLOEXEC).unwrap());
         file.write_all_at(&vec![b'o'; old], 0).unwrap();
-        let mut history = History::default();
+        let mut history = FileHistory::default();
         history.add_snapshot(Flush::default(), Snapshot::of(&file).unwrap());
         history.save(&file, 0..u64::MAX).unwrap();
         changes
@@ -207,18 +245,19 @@ mod tests {
             .for_each(|change| history.add_change(1, *change));
         file.write_all_at(&vec![b'n'; new], 0).unwrap();
         let results = (0..200).map(|seed| {
-            let Some((remains, _)) = of_content(&history, &file, 0, &mut Rng::new(seed)).unwrap()
+            let Some((surviving, _)) =
+                choose_content(&history, &file, 0, &mut Rng::new(seed)).unwrap()
             else {
                 return (new, 0);
             };
-            let old: usize = remains
+            let old: usize = surviving
                 .old_sectors
                 .iter()
                 .map(|sector| sector.old.len())
                 .sum();
-            let new = remains.len as usize - old;
+            let new = surviving.len as usize - old;
             assert!(
-                remains
+                surviving
                     .old_sectors
                     .iter()
                     .all(|sector| sector.offset >= new as u64),

@@ -1,14 +1,25 @@
-//! The disks of a test cluster's nodes: what a power cut leaves of their files, and which calls fail.
+//! Simulates the disks of a test cluster's nodes: what a power cut leaves of their files, and which
+//! calls fail while a disk is full or broken.
 //!
-//! **Context.** Programs write by stdio, `mmap` and other ways that the preload library does not see, and a file system of our
-//! own would need FUSE, and so privileges.
+//! To lose unsynced writes, the simulator must know what has reached the disk. It cannot see every
+//! write, because programs also write by stdio, `mmap` and other ways that bypass the preload
+//! library. A file system of our own would see all writes, but would need FUSE, and so privileges.
 //!
-//! **Decision.** A node's directory is an ordinary one, and stands for the page cache. What is on the disk is kept in this
-//! process: a snapshot of a file is taken when a program syncs it, and of all files every few virtual seconds. Changes of names
-//! are kept in one journal. A power cut compares these with the directory, and rewrites it.
+//! Each node therefore has an ordinary directory, which plays the part of the page cache. What is
+//! on the disk is kept in the simulator's memory. The simulator takes a *snapshot* of a file when a
+//! program syncs the file, and of all files every few virtual seconds, like the kernel's periodic
+//! writeback. Creations, renames and removals are kept in one *journal* for each node. A power cut
+//! compares the snapshots and the journal with the directory, and rewrites the directory.
 //!
-//! **Consequence.** Only the syncs have to be seen. Where the reports of programs leave open whether something was synced, it
-//! is kept.
+//! ```text
+//! the program     the directory    the disk     a power cut now leaves
+//! writes "a"      a                             no file, an empty file, or "a"
+//! syncs           a                a            "a"
+//! appends "b"     ab               a            "a" or "ab"
+//! ```
+//!
+//! So only the syncs have to be seen. Where the programs' reports leave open whether data was
+//! synced, the data is kept.
 
 mod directory_entries;
 mod disks;

@@ -1,4 +1,24 @@
-//! What one node's disk has, and what is on its way there. Times are virtual nanoseconds.
+//! Tracks what is durable on one node's disk, and carries out the node's power cuts.
+//!
+//! Data reaches the disk by *flushes*: the syncs of programs, and the periodic writeback. A flush
+//! takes virtual time, and counts only when it has ended. The content of a file is durable once
+//! that file has been flushed. Names are different. As in ext4 and XFS, all creations, renames and
+//! removals go into one journal, which is written in order, and a flush of any file writes all
+//! earlier entries. A power cut undoes the end of the journal, and then chooses what each file
+//! loses.
+//!
+//! ```text
+//! the program                journal entry    serial number
+//! creates a.tmp              a.tmp is new     1
+//! syncs a.tmp (flush 1)
+//! renames a.tmp to a         a.tmp is gone    2
+//!                            a is replaced    2
+//! ```
+//!
+//! A power cut after the end of flush 1 may undo the entries with the number 2. Then `a` is the old
+//! file again, and `a.tmp` is back. A sync of any file after the rename would have prevented that.
+//!
+//! Times are virtual nanoseconds.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -9,115 +29,142 @@ use std::rc::Rc;
 use quorate_preload_protocol::disks::{Change, FileId, HiddenSyncs, SMALL_FILE};
 use quorate_random::Rng;
 
-use super::file_history::{Flush, History};
-use super::inode::{Inode, Kind};
+use super::directory_entries::DirectoryEntries;
+use super::file_history::{FileHistory, Flush};
+use super::inode::{Inode, InodeKind};
 use super::loss::{self, Loss};
-use super::directory_entries::{Name, Names};
 use super::restore::restore;
 use super::snapshot::Snapshot;
-use super::tree::{News, Tree};
+use super::tree::{EntryChange, Tree, TreeChanges};
 
-/// The bytes that snapshots may copy beyond [`SMALL_FILE`] each. A copy is exact, but must not cost more and more as a file grows.
+/// The number of bytes that a disk's snapshots may copy, in addition to [`SMALL_FILE`] bytes for
+/// each snapshot. A full copy is exact, but without a limit each sync of a growing file would cost
+/// more. Beyond the limit, snapshots copy only what a program is about to overwrite.
 const COPYING_BUDGET: u64 = 32 << 20;
 
-/// Linux has written back what is older than this: `vm.dirty_expire_centisecs`.
+/// The age at which Linux has written unsynced data to the disk (`vm.dirty_expire_centisecs`), in
+/// nanoseconds.
 const EXPIRY: u64 = 30_000_000_000;
 
-/// The interval at which all files get a snapshot, if time does not skip it. So what is younger than 25 s can be lost.
-pub(crate) const INTERVAL: u64 = 5_000_000_000;
+/// The virtual time between two periodic snapshots of all files, unless time skips further. A
+/// snapshot becomes durable 25 s after it was taken, so any unsynced write that is younger than 25
+/// s can be lost.
+pub(crate) const WRITEBACK_INTERVAL: u64 = 5_000_000_000;
 
-/// The interval once a disk has had more than [`MANY_FILES`], because each snapshot reads its file.
-const LONG_INTERVAL: u64 = 4 * INTERVAL;
+/// The virtual time between two periodic snapshots once a disk has had more than [`MANY_FILES`]
+/// names. The interval is longer because each snapshot reads its file.
+const LONG_WRITEBACK_INTERVAL: u64 = 4 * WRITEBACK_INTERVAL;
 const MANY_FILES: usize = 256;
 
+/// The disk of one node while power cuts lose writes: which names and contents are durable, and
+/// which are still being written.
 #[derive(Debug)]
 pub(crate) struct Disk {
     tree: Tree,
-    /// The changes of names that the disk lacks: each with its serial number, and with the inode that the name had before. As in
-    /// ext4 and XFS, they are written in order, and any flush writes all that precede it.
-    journal: Vec<(u64, Name, Option<Rc<Inode>>)>,
-    /// The flushes that have not ended, and the serial numbers of the last one that has and of the next one.
+    /// The creations, renames and removals that are not on the disk yet, oldest first. Each has the
+    /// serial number of the next flush, which writes it and all earlier entries.
+    journal: Vec<(u64, EntryChange)>,
+    /// The syncs and periodic writebacks that have begun and are not complete yet, oldest first.
     flushes: Vec<Flush>,
+    /// The serial number of the last flush that has ended. The journal is on the disk up to this
+    /// number.
     committed: u64,
-    serial: u64,
-    /// What programs have reported of files that were not in the directory when it was last read.
-    unnamed: BTreeMap<FileId, History>,
-    /// The part of [`COPYING_BUDGET`] that is used.
+    /// The serial number that the next flush will get, and with which new changes are marked.
+    next_serial: u64,
+    /// What programs have reported about files that the last scan has not found in the node's
+    /// directory. Such a file may be new, or not on this disk at all.
+    unnamed: BTreeMap<FileId, FileHistory>,
+    /// The number of bytes of [`COPYING_BUDGET`] that snapshots have used.
     copied: u64,
-    /// Between two writebacks.
+    /// The virtual time between two periodic writebacks of all files.
     interval: u64,
     now: u64,
 }
 
 impl Disk {
-    /// A disk that has none of the names.
+    /// Creates a disk on which nothing is durable: the first scan adds every name to the journal.
     pub(crate) fn new(tree: Tree) -> Self {
         Self {
             tree,
             journal: Vec::new(),
             flushes: Vec::new(),
             committed: 0,
-            serial: 1,
+            next_serial: 1,
             unnamed: BTreeMap::new(),
             copied: 0,
-            interval: INTERVAL,
+            interval: WRITEBACK_INTERVAL,
             now: 0,
         }
     }
 
+    /// Records a write or a resize that a program has reported for a file.
     pub(crate) fn change(&mut self, id: FileId, change: Change) {
         if let Some(file) = self.tree.inode(id) {
-            file.history.borrow_mut().add_change(self.serial, change);
+            file.history
+                .borrow_mut()
+                .add_change(self.next_serial, change);
         } else if let Change::Resized { to: 0, .. } = change {
-            self.find_empty(id);
+            self.note_empty(id);
         } else if let Some(history) = self.unnamed.get_mut(&id) {
-            history.add_change(self.serial, change);
+            history.add_change(self.next_serial, change);
         }
     }
 
-    /// A known file may have been written and synced by another thread meanwhile.
-    pub(crate) fn find_empty(&mut self, id: FileId) {
+    /// Records that a program has seen a file empty, so that all its later content can be lost. The
+    /// report is ignored for a file that a scan has already found, because another thread may have
+    /// written and synced that file meanwhile.
+    pub(crate) fn note_empty(&mut self, id: FileId) {
         if self.tree.inode(id).is_none() {
             self.unnamed.entry(id).or_default().begin_empty();
         }
     }
 
+    /// Records that a file may get synced without a report, as with `O_SYNC` or `aio_fsync`.
     pub(crate) fn hide_syncs(&mut self, id: FileId, hidden: HiddenSyncs) -> io::Result<()> {
-        let hide =
-            |history: &mut History| history.hidden_syncs = history.hidden_syncs.max(Some(hidden));
+        let hide = |history: &mut FileHistory| {
+            history.hidden_syncs = history.hidden_syncs.max(Some(hidden))
+        };
         match self.tree.inode(id) {
             Some(file) => hide(&mut file.history.borrow_mut()),
             None => hide(self.unnamed.entry(id).or_default()),
         }
         match hidden {
-            // It may be a directory, or have nothing new but its name.
+            // Sync at once, because the inode may be a directory, or have nothing new but its name.
+            // A later comparison of contents would find no change then.
             HiddenSyncs::OfAll => self.sync(id, self.now),
             HiddenSyncs::OfUnreportedWrites => Ok(()),
         }
     }
 
-    /// See [`History::save`].
+    /// Copies a range of a file into the file's snapshots before a program overwrites or truncates
+    /// the range. See [`FileHistory::save`].
     pub(crate) fn save(&self, id: FileId, range: Range<u64>) -> io::Result<()> {
         let Some(file) = self.tree.inode(id) else {
             return Ok(());
         };
         let mut history = file.history.borrow_mut();
-        history.settle(self.now);
+        history.complete_flushes(self.now);
         history.save(&file.open_to_read()?, range)
     }
 
-    /// Begins to write an inode as it is now. The disk has nothing of that before the `end`.
+    /// Begins to write an inode's present content and the journal to the disk. Neither is durable
+    /// before the virtual time `end`.
     pub(crate) fn sync(&mut self, id: FileId, end: u64) -> io::Result<()> {
-        self.read(Tree::read_changes)?;
-        self.unnamed.entry(id).and_modify(History::forget_content);
+        self.scan(Tree::read_changes)?;
+        // A file without a name gets no snapshot. Forget its old content, so that the file counts
+        // as durable if it gets a name later.
+        self.unnamed
+            .entry(id)
+            .and_modify(FileHistory::forget_content);
         self.tree
             .inode(id)
             .map_or(Ok(()), |inode| self.flush(vec![inode], end))
     }
 
-    /// The same for the inodes with these numbers.
-    pub(crate) fn sync_numbers(&mut self, numbers: &[u64], end: u64) -> io::Result<()> {
-        self.read(Tree::read_changes)?;
+    /// [Syncs](Self::sync) the files with these inode numbers on each device of the disk. This
+    /// serves `msync`, for which the devices of the mapped files are unknown.
+    pub(crate) fn sync_inode_numbers(&mut self, numbers: &[u64], end: u64) -> io::Result<()> {
+        self.scan(Tree::read_changes)?;
         let devices = &self.tree.devices | &BTreeSet::from([self.tree.root.id.0]);
         for device in devices {
             numbers
@@ -127,55 +174,67 @@ impl Disk {
         Ok(())
     }
 
-    /// The same for all inodes.
+    /// Begins to write all files and the journal to the disk. They are durable from the virtual
+    /// time `end` on.
     pub(crate) fn sync_all(&mut self, end: u64) -> io::Result<()> {
-        self.read(Tree::read_all)?;
+        self.scan(Tree::read_all)?;
         self.unnamed
             .retain(|_, history| history.hidden_syncs.is_some());
-        self.unnamed.values_mut().for_each(History::forget_content);
+        self.unnamed
+            .values_mut()
+            .for_each(FileHistory::forget_content);
         self.flush(self.tree.inodes().collect(), end)
     }
 
-    /// Begins the periodic writeback if it is due between these two times.
+    /// Begins the periodic writeback of all files, if one is due while virtual time advances from
+    /// `before` to `now`.
     pub(crate) fn write_back(&mut self, before: u64, now: u64) -> io::Result<()> {
         if self.tree.names.all().len() > MANY_FILES {
-            self.interval = LONG_INTERVAL;
+            self.interval = LONG_WRITEBACK_INTERVAL;
         }
         if before / self.interval == now / self.interval {
             return Ok(());
         }
+        // The oldest write in this snapshot is one interval old, and must be durable at the age of
+        // `EXPIRY`.
         self.sync_all(before + EXPIRY - self.interval)
     }
 
-    fn read(&mut self, read: fn(&mut Tree) -> io::Result<News>) -> io::Result<()> {
-        let News { names, mut files } = read(&mut self.tree)?;
-        self.journal.extend(
-            names
-                .into_iter()
-                .map(|(name, old)| (self.serial, name, old)),
-        );
+    /// Scans the node's directory with the function `read`. Adds the changed entries to the
+    /// journal, and starts the histories of the new files.
+    fn scan(&mut self, read: fn(&mut Tree) -> io::Result<TreeChanges>) -> io::Result<()> {
+        let changes = read(&mut self.tree)?;
+        for entry in changes.entries {
+            self.journal.push((self.next_serial, entry));
+        }
+        let mut files = changes.new_files;
         for file in &files {
             file.history
                 .replace(self.unnamed.remove(&file.id).unwrap_or_default());
         }
-        // A file that was not seen empty may have come from elsewhere, with content of any age.
+        // A file that was not seen empty may have come from elsewhere, with content of any age. So
+        // its present content counts as durable.
         files.retain(|file| file.history.borrow().durable().is_none());
         self.take_snapshots(files, Flush::default())
     }
 
+    /// Begins a flush of these inodes, which ends at the virtual time `end`.
     fn flush(&mut self, inodes: Vec<Rc<Inode>>, end: u64) -> io::Result<()> {
         let flush = Flush {
-            serial: self.serial,
+            serial: self.next_serial,
             end,
         };
-        self.serial += 1;
+        self.next_serial += 1;
         self.flushes.push(flush);
         self.take_snapshots(inodes, flush)
     }
 
+    /// Records the present content of the regular files among `inodes`, as the content that `flush`
+    /// writes. A file is copied at once if [`COPYING_BUDGET`] allows that.
     fn take_snapshots(&mut self, mut inodes: Vec<Rc<Inode>>, flush: Flush) -> io::Result<()> {
-        inodes.retain(|inode| inode.kind == Kind::File);
-        // Which files the budget is spent on must not depend on the numbers of their inodes.
+        inodes.retain(|inode| inode.kind == InodeKind::File);
+        // Sort by path, because the files on which the budget is spent must not depend on inode
+        // numbers, which differ between runs.
         inodes.sort_by_cached_key(|inode| self.tree.names.path_of(inode.id));
         for inode in inodes {
             let file = inode.open_to_read()?;
@@ -186,37 +245,36 @@ impl Disk {
                 snapshot.save(&file, 0..snapshot.len)?;
             }
             let mut history = inode.history.borrow_mut();
-            history.settle(self.now);
+            history.complete_flushes(self.now);
             history.add_snapshot(flush, snapshot);
         }
         Ok(())
     }
 
-    /// Completes the flushes that have ended.
+    /// Sets the virtual time, and drops the journal entries that the flushes have written by then.
     pub(crate) fn advance(&mut self, now: u64) {
         self.now = now;
         if let Some(last) = self.flushes.iter().rposition(|flush| flush.end <= now) {
             self.committed = self.flushes[last].serial;
             self.flushes.drain(..=last);
-            self.journal.retain(|(serial, ..)| *serial > self.committed);
+            self.journal.retain(|(serial, _)| *serial > self.committed);
         }
     }
 
-    /// The names at the beginning of a flush.
-    fn names_at(&self, flush: u64) -> Names {
+    /// Returns the directory entries as they were when the flush with this serial number began, by
+    /// undoing the later entries of the journal.
+    fn names_at(&self, flush: u64) -> DirectoryEntries {
         let mut names = self.tree.names.clone();
-        for (_, name, old) in self
-            .journal
-            .iter()
-            .rev()
-            .take_while(|(serial, ..)| *serial > flush)
+        let newest_first = self.journal.iter().rev();
+        for (_, EntryChange { name, old }) in newest_first.take_while(|(serial, _)| *serial > flush)
         {
             names.set(name.clone(), old.clone());
         }
         names
     }
 
-    /// The files with changes that may have been synced unseen.
+    /// Returns the files with changes that may have been synced without a report, and so must
+    /// survive a power cut.
     fn possibly_synced(&self) -> io::Result<BTreeSet<FileId>> {
         let mut ids = BTreeSet::new();
         for file in self.tree.inodes() {
@@ -228,74 +286,83 @@ impl Disk {
         Ok(ids)
     }
 
-    /// Rewrites the directory as a power cut may leave it. Only files with a path that `may_suffer` lose anything. Returns
-    /// `None` if there is no file.
+    /// Chooses the serial number up to which the journal survives a power cut. In two of five
+    /// cases, the whole journal survives. In one case, it survives up to a flush in progress, if
+    /// there is any. Otherwise only the committed part survives.
+    fn choose_journal_end(&self, seed: u64) -> u64 {
+        let mut rng = Rng::new(seed);
+        match rng.below(5_u32) {
+            0 | 1 => self.next_serial,
+            2 if !self.flushes.is_empty() => rng.pick(&self.flushes).serial.max(self.committed),
+            _ => self.committed,
+        }
+    }
+
+    /// Rewrites the node's directory as a power cut may leave it, and returns the changed paths. A
+    /// file loses something only if `may_lose` accepts one of its paths. Returns `None` if the node
+    /// has no regular file.
     pub(crate) fn cut_power(
         &mut self,
         seed: u64,
-        mut may_suffer: impl FnMut(&Path) -> bool,
+        mut may_lose: impl FnMut(&Path) -> bool,
     ) -> io::Result<Option<Vec<(PathBuf, Loss)>>> {
-        self.read(Tree::read_all)?;
-        self.tree
-            .inodes()
-            .for_each(|inode| inode.history.borrow_mut().settle(self.now));
+        self.scan(Tree::read_all)?;
+        for inode in self.tree.inodes() {
+            inode.history.borrow_mut().complete_flushes(self.now);
+        }
         let possibly_synced = self.possibly_synced()?;
         if !possibly_synced.is_empty() {
-            self.committed = self.serial;
+            // An unreported sync would have written the whole journal too.
+            self.committed = self.next_serial;
         }
-        let mut rng = Rng::new(seed);
-        let moment = match rng.below(5_u32) {
-            0 | 1 => self.serial,
-            2 if !self.flushes.is_empty() => rng.pick(&self.flushes).serial.max(self.committed),
-            _ => self.committed,
-        };
-        let mut names = self.names_at(moment);
+
+        // Undo the end of the journal. Inodes for which `may_lose` accepts neither a present nor an
+        // earlier path keep their present names.
+        let mut names = self.names_at(self.choose_journal_end(seed));
         let before = self.tree.names.paths();
         let earlier = [names.paths(), self.names_at(self.committed).paths()];
         let all = || before.iter().chain(earlier.iter().flatten());
-        let mut exposed = BTreeSet::from_iter(
-            all()
-                .filter(|(path, _)| may_suffer(path))
-                .map(|(_, inode)| inode.id),
-        );
-        let spared = all()
+        let accepted = all().filter(|(path, _)| may_lose(path));
+        let mut losable = BTreeSet::from_iter(accepted.map(|(_, inode)| inode.id));
+        let protected = all()
             .map(|(_, inode)| inode.id)
-            .filter(|id| !exposed.contains(id));
-        names.adopt(&self.tree.names, spared.collect());
+            .filter(|id| !losable.contains(id));
+        names.copy_names_from(&self.tree.names, protected.collect());
         let mut after = names.paths();
+        // Nothing may be restored at or below a mount point.
         after.retain(|path, _| !self.tree.mounts.iter().any(|mount| path.starts_with(mount)));
 
+        // Choose the content of each file that still has a name.
         let mut contents = BTreeMap::new();
         let mut losses = BTreeMap::new();
         for (path, file) in &after {
-            // A file with several names is decided once.
-            if file.kind != Kind::File
+            // Removing the id ensures that a file with several hard links is decided only once.
+            if file.kind != InodeKind::File
                 || possibly_synced.contains(&file.id)
-                || !exposed.remove(&file.id)
+                || !losable.remove(&file.id)
             {
                 continue;
             }
-            let rng = &mut loss::stream(seed, path);
-            if let Some((remains, loss)) = loss::of_content(
-                &file.history.borrow(),
-                &file.open_to_read()?,
-                self.committed,
-                rng,
-            )? {
-                contents.insert(file.id, remains);
+            let rng = &mut loss::rng_for_path(seed, path);
+            let history = file.history.borrow();
+            let chosen =
+                loss::choose_content(&history, &file.open_to_read()?, self.committed, rng)?;
+            if let Some((surviving, loss)) = chosen {
+                contents.insert(file.id, surviving);
                 losses.insert(path.clone(), loss);
             }
         }
-        losses.extend(loss::of_names(&before, &after));
+        losses.extend(loss::changed_paths(&before, &after));
         restore(&self.tree.root, &before, &after, &contents)?;
-        let has_files = all().any(|(_, inode)| inode.kind == Kind::File);
+        let has_files = all().any(|(_, inode)| inode.kind == InodeKind::File);
         Ok(has_files.then(|| losses.into_iter().collect()))
     }
 
-    /// Forgets all but the present files, which the disk then has.
+    /// Makes the present content of the node's directory durable, and forgets everything older.
+    /// Call this after a power cut.
     pub(crate) fn restart(&mut self) -> io::Result<()> {
         self.unnamed.clear();
-        self.read(Tree::read_all)?;
+        self.scan(Tree::read_all)?;
         self.journal.clear();
         self.copied = 0;
         self.flush(self.tree.inodes().collect(), self.now)?;

@@ -1,7 +1,8 @@
-//! Rewrites a node's directory after a power cut.
+//! Rewrites a node's directory after a power cut, so that it contains only what has survived.
 //!
-//! Each name is changed in a directory that is held open, so that no link can lead elsewhere. No file is changed in place,
-//! because it may have another name outside.
+//! Nothing outside the node's directory may be damaged. So each name is changed through a directory
+//! that is held open, and no symbolic link can lead elsewhere. A file is replaced by a copy and
+//! never changed in place, because the file may have a hard link outside.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -13,24 +14,27 @@ use std::rc::Rc;
 use quorate_preload_protocol::disks::FileId;
 use rustix::fs::{FallocateFlags, XattrFlags, fallocate, getxattr, listxattr, setxattr};
 
-use super::extents;
-use super::inode::{Inode, Kind};
-use super::loss::Remains;
 use super::directory_entries::Paths;
-use super::tree::at;
+use super::extents;
+use super::inode::{Inode, InodeKind};
+use super::loss::SurvivingContent;
+use super::tree::error_with_path;
 
-/// Changes the paths from those `before` to those `after`, and gives some files other `contents`.
+/// Rewrites the directory `root`, which has the paths `before`, so that it has the paths `after`.
+/// The files in `contents` get the content that has survived the power cut.
 pub(crate) fn restore(
     root: &Rc<Inode>,
     before: &Paths,
     after: &Paths,
-    contents: &BTreeMap<FileId, Remains>,
+    contents: &BTreeMap<FileId, SurvivingContent>,
 ) -> io::Result<()> {
     let mut present = before.clone();
     present.insert(PathBuf::new(), Rc::clone(root));
+    // First remove each path that disappears or changes, the contents of a directory before the
+    // directory.
     for (path, inode) in before.iter().rev() {
         let stays = after.get(path).is_some_and(|other| {
-            let are_directories = inode.kind == Kind::Directory && other.kind == inode.kind;
+            let are_directories = inode.kind == InodeKind::Directory && other.kind == inode.kind;
             are_directories || (other.id == inode.id && !contents.contains_key(&inode.id))
         });
         if !stays {
@@ -38,17 +42,20 @@ pub(crate) fn restore(
             present.remove(path);
         }
     }
+    // Then create the missing paths. An inode that already has a path gets a hard link.
     let staying = after.iter().filter(|(path, _)| present.contains_key(*path));
-    let mut first_names = BTreeMap::from_iter(staying.map(|(path, inode)| (inode.id, path)));
+    let mut path_by_inode = BTreeMap::from_iter(staying.map(|(path, inode)| (inode.id, path)));
     for (path, inode) in after {
         if present.contains_key(path) {
             continue;
         }
-        let twin = first_names.insert(inode.id, path);
+        let other_name = path_by_inode.insert(inode.id, path);
         let new = in_directory(&present, path, |name| {
             remove_special(name)?;
-            match twin {
-                Some(twin) => in_directory(&present, twin, |twin| fs::hard_link(twin, name))?,
+            match other_name {
+                Some(other_name) => in_directory(&present, other_name, |other_name| {
+                    fs::hard_link(other_name, name)
+                })?,
                 None => create(name, inode, contents.get(&inode.id))?,
             }
             Inode::open(name)
@@ -58,7 +65,8 @@ pub(crate) fn restore(
     Ok(())
 }
 
-/// Calls `act` with a path whose only component that is looked up is the last one.
+/// Calls `act` with an equivalent of `path` that leads through the open descriptor of its parent
+/// directory in `present`, so that the kernel looks up only the last component by name.
 fn in_directory<R>(
     present: &Paths,
     path: &Path,
@@ -69,24 +77,26 @@ fn in_directory<R>(
         .zip(path.file_name())
         .ok_or(io::ErrorKind::NotFound)?;
     let result = directory.with_access(|directory| act(&directory.join(name)));
-    result.map_err(at(path))
+    result.map_err(error_with_path(path))
 }
 
+/// Removes a file, a symbolic link or a directory. Sockets and FIFOs that are left in the directory
+/// are removed too.
 fn remove(name: &Path, inode: &Inode) -> io::Result<()> {
-    if inode.kind != Kind::Directory {
+    if inode.kind != InodeKind::Directory {
         return fs::remove_file(name);
     }
     inode.with_access(|directory| {
         fs::read_dir(directory)?.try_for_each(|entry| remove_special(&entry?.path()))
     })?;
     match fs::remove_dir(name) {
-        // It has a mount point, which stays.
+        // The directory contains a mount point, which must stay.
         Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => Ok(()),
         result => result,
     }
 }
 
-/// Removes a socket or a FIFO, if the name is that of one.
+/// Removes the socket or FIFO at this path. Does nothing if the path is missing or of another type.
 fn remove_special(name: &Path) -> io::Result<()> {
     match name.symlink_metadata().map(|metadata| metadata.file_type()) {
         Ok(kind) if kind.is_socket() || kind.is_fifo() => fs::remove_file(name),
@@ -94,46 +104,54 @@ fn remove_special(name: &Path) -> io::Result<()> {
     }
 }
 
-/// Creates a copy of an inode, which may have no name any more.
-fn create(name: &Path, inode: &Inode, remains: Option<&Remains>) -> io::Result<()> {
+/// Creates a copy of an inode at the path `name`. The inode itself may have been removed already.
+/// With `surviving`, a regular file gets that content in place of its present content.
+fn create(name: &Path, inode: &Inode, surviving: Option<&SurvivingContent>) -> io::Result<()> {
     let metadata = inode.metadata()?;
     match &inode.kind {
-        Kind::Link(target) => return symlink(target, name),
-        Kind::Directory => fs::create_dir(name)?,
-        Kind::File => {
+        InodeKind::Link(target) => return symlink(target, name),
+        InodeKind::Directory => fs::create_dir(name)?,
+        InodeKind::File => {
             let file = File::create_new(name)?;
-            copy_content(&inode.open_to_read()?, &file, remains)?;
+            copy_content(&inode.open_to_read()?, &file, surviving)?;
             file.set_modified(metadata.modified()?)?;
         }
     }
     let new = Inode::open(name)?.filter(|new| new.kind == inode.kind);
     let new = new.ok_or(io::ErrorKind::NotFound)?;
-    // Only root can have files of other users.
+    // Ignore a failure: only root may change the owner, and only root has files of other users.
     let _ = chown(new.path(), Some(metadata.uid()), Some(metadata.gid()));
     inode.with_access(|old| copy_attributes(old, &new.path()))?;
     fs::set_permissions(new.path(), metadata.permissions())
 }
 
+/// Copies a file's data into an empty file, changed to the `surviving` content if that is given.
 /// Holes stay holes, and reserved space stays reserved.
-fn copy_content(mut old: &File, mut new: &File, remains: Option<&Remains>) -> io::Result<()> {
+fn copy_content(
+    mut old: &File,
+    mut new: &File,
+    surviving: Option<&SurvivingContent>,
+) -> io::Result<()> {
     let metadata = old.metadata()?;
-    let len = remains.map_or(metadata.len(), |remains| remains.len);
+    let len = surviving.map_or(metadata.len(), |surviving| surviving.len);
     new.set_len(len)?;
-    let reserved = extents::reserved_end(old)?.min(metadata.blocks() * 512);
-    // Without the space, the file is still whole.
+    let reserved = extents::reserved_end(old)?.min(metadata.blocks() * extents::STAT_BLOCK);
+    // Ignore a failure: the content is complete even without the reserved space.
     let _ = fallocate(new, FallocateFlags::KEEP_SIZE, 0, reserved);
     for extent in extents::data(old, 0..len)? {
         old.seek(SeekFrom::Start(extent.start))?;
         new.seek(SeekFrom::Start(extent.start))?;
         io::copy(&mut old.take(extent.end - extent.start), &mut new)?;
     }
-    let mut sectors = remains.iter().flat_map(|remains| &remains.old_sectors);
+    let mut sectors = surviving
+        .iter()
+        .flat_map(|surviving| &surviving.old_sectors);
     sectors.try_for_each(|sector| new.write_all_at(&sector.old, sector.offset))
 }
 
-/// Copies the extended attributes, among them the access control lists.
+/// Copies a file's extended attributes, among them the access control lists.
 fn copy_attributes(old: &Path, new: &Path) -> io::Result<()> {
-    /// The kernel's limit for a list of names, and for a value.
+    /// The kernel's limit in bytes for the list of a file's attribute names, and for one value.
     const LONGEST: usize = 65_536;
 
     let mut names = vec![0_u8; LONGEST];
@@ -145,7 +163,7 @@ fn copy_attributes(old: &Path, new: &Path) -> io::Result<()> {
         let mut value = vec![0_u8; LONGEST];
         let len = getxattr(old, name, &mut value[..])?;
         let result = setxattr(new, name, &value[..len], XattrFlags::empty());
-        // A security module labels a new file by itself.
+        // Ignore a failure to copy a label, because a security module labels a new file by itself.
         if !name.starts_with(b"security.") {
             result?;
         }

@@ -1,7 +1,16 @@
-//! The content of a file at one moment.
+//! Keeps the content that a file had at one moment, by copy-on-write.
 //!
-//! A snapshot need not be a copy. A page that it has not saved is read from the file, and is saved when a program announces that
-//! it will overwrite it. If a program does so unannounced, as by `mmap`, the snapshot changes too, and that write cannot be lost.
+//! Copying a large file at each sync would be too slow. So a snapshot need not be a copy: a page
+//! that the snapshot has not saved is read from the file itself. The page is saved when a program
+//! announces that it will overwrite the page. If a program overwrites an unsaved page without an
+//! announcement, as through `mmap`, the snapshot changes too, and a power cut cannot lose that
+//! write.
+//!
+//! ```text
+//! page                  0       1       2       3       4
+//! in the snapshot       -       saved   -       saved   -       complete_from = 3
+//! content comes from    file    copy    file    copy    zeros (a hole)
+//! ```
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -12,24 +21,32 @@ use std::rc::Rc;
 
 use super::extents;
 
+/// The unit in which a snapshot saves a file's content, in bytes.
 const PAGE: u64 = 4096;
 
-/// The unit that a disk writes completely or not at all.
+/// The number of bytes that a disk writes completely or not at all.
 pub(crate) const SECTOR: u64 = 512;
 
+/// The content that a file had at one moment. Pages that have not been saved are read from the
+/// file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Snapshot {
+    /// The length that the file had when the snapshot was taken.
     pub(crate) len: u64,
-    /// By their numbers. Equal snapshots share them.
+    /// The saved pages of the file, by page number. Equal snapshots share this map.
     pages: Rc<BTreeMap<u64, Vec<u8>>>,
-    /// From this page on, all are saved except the holes.
+    /// The page number from which the snapshot does not depend on the file: each page from here on
+    /// is either saved or a hole.
     complete_from: u64,
 }
 
-/// The bytes of a sector from the first one that has changed to the last one, as the snapshot has them.
+/// The part of one disk sector in which a file differs from its snapshot, from the first changed
+/// byte to the last changed byte.
 #[derive(Debug)]
 pub(crate) struct Difference {
+    /// The offset in the file of the first byte that differs from the snapshot.
     pub(crate) offset: u64,
+    /// The bytes that the snapshot has at `offset`.
     pub(crate) old: Vec<u8>,
 }
 
@@ -40,7 +57,7 @@ impl Difference {
 }
 
 impl Snapshot {
-    /// A snapshot that has saved nothing yet.
+    /// Takes a snapshot of a file, without copying any page yet.
     pub(crate) fn of(file: &File) -> io::Result<Self> {
         let len = file.metadata()?.len();
         Ok(Self {
@@ -50,12 +67,14 @@ impl Snapshot {
         })
     }
 
-    /// Saves a range before it changes.
+    /// Copies the pages that overlap a range of bytes from the file into the snapshot, before a
+    /// program changes them. Pages that are already saved stay as they are.
     pub(crate) fn save(&mut self, file: &File, range: Range<u64>) -> io::Result<()> {
         let range = range.start / PAGE..range.end.div_ceil(PAGE).min(self.complete_from);
         if range.is_empty() {
             return Ok(());
         }
+        // If the range reaches the completely saved tail, the tail grows, and holes need no copy.
         let numbers = if range.end == self.complete_from {
             self.complete_from = range.start;
             pages_with_data(file, range)?
@@ -70,12 +89,14 @@ impl Snapshot {
         Ok(())
     }
 
-    /// Whether it does not depend on the file from this offset on.
+    /// Returns whether the snapshot has saved all its data from this offset on, so that the data
+    /// survives a truncation of the file there.
     pub(crate) fn is_saved_from(&self, offset: u64) -> bool {
         offset >= self.len.min(self.complete_from * PAGE)
     }
 
-    /// Compares its first `own_len` bytes, and then zeros, with the file up to `len`.
+    /// Returns the sectors in which the snapshot differs from the file within the first `len`
+    /// bytes. Only the first `own_len` bytes of the snapshot count, and zeros follow them.
     pub(crate) fn differences(
         &self,
         own_len: u64,
@@ -83,6 +104,7 @@ impl Snapshot {
         len: u64,
     ) -> io::Result<Vec<Difference>> {
         let end = len.div_ceil(PAGE);
+        // Only saved pages can differ, and pages with data where the snapshot may have zeros.
         let mut numbers = pages_with_data(file, self.complete_from.min(own_len / PAGE)..end)?;
         numbers.extend(self.pages.range(..end).map(|(number, _)| number));
         let mut differences = Vec::new();
@@ -111,6 +133,7 @@ impl Snapshot {
     }
 }
 
+/// Returns the numbers of those pages in the range that are not entirely holes of the file.
 fn pages_with_data(file: &File, pages: Range<u64>) -> io::Result<BTreeSet<u64>> {
     let extents = extents::data(file, pages.start * PAGE..pages.end * PAGE)?;
     Ok(extents
@@ -119,14 +142,16 @@ fn pages_with_data(file: &File, pages: Range<u64>) -> io::Result<BTreeSet<u64>> 
         .collect())
 }
 
+/// Returns how many bytes of the page with this number lie within a file of the given length.
 fn size_of_page(number: u64, file_len: u64) -> usize {
     file_len.saturating_sub(number * PAGE).min(PAGE) as usize
 }
 
-/// A page of the file as if that had this length.
+/// Reads one page of a file as if the file had the length `len`. Bytes beyond the real end are
+/// zeros.
 fn read_page(file: &File, number: u64, len: u64) -> io::Result<Vec<u8>> {
     let mut page = vec![0; size_of_page(number, len)];
-    // A regular file returns all bytes up to its end.
+    // One read is enough, because a regular file returns all bytes up to its end.
     file.read_at(&mut page, number * PAGE)?;
     Ok(page)
 }

@@ -1,4 +1,8 @@
-//! Reads a node's directory, without leaving it by a link or a mount.
+//! Scans a node's directory, and finds the entries that have changed since the last scan.
+//!
+//! Programs do not report creations, renames and removals, so the simulator finds them by comparing
+//! scans. A small tree is read completely each time. In a large tree, inotify says which entries to
+//! read again. A scan never leaves the node's directory by a symbolic link or a mount point.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -8,47 +12,64 @@ use std::rc::{Rc, Weak};
 
 use quorate_preload_protocol::disks::FileId;
 
-use super::inode::{Inode, Kind, id_of};
-use super::directory_entries::{Name, Names};
+use super::directory_entries::{DirectoryEntries, EntryName};
+use super::inode::{Inode, InodeKind, id_of};
 use super::watcher::Watcher;
 
-/// The number of names from which a tree is watched. A user has few instances of inotify, and closing one takes milliseconds.
+/// The number of directory entries above which a tree is watched with inotify. Smaller trees are
+/// not watched, because a user may have only few inotify instances, and closing one takes
+/// milliseconds.
 const MANY_NAMES: usize = 64;
 
-/// A node's directory.
+/// A node's directory and everything below it, as the last scan has found them.
 #[derive(Debug)]
 pub(crate) struct Tree {
     pub(crate) root: Rc<Inode>,
-    pub(crate) names: Names,
+    pub(crate) names: DirectoryEntries,
+    /// The id of the mount that contains the node's directory. Other mounts are not scanned.
     mount: u64,
-    /// The directories below it that are in memory on a real machine.
+    /// The subdirectories that are in memory on a real machine, such as `run`. They are not on the
+    /// disk, and are not scanned.
     volatile: Vec<PathBuf>,
-    /// The mount points that were found.
+    /// The paths below the node's directory at which the scans have found mount points.
     pub(crate) mounts: Vec<PathBuf>,
-    /// The inodes with a name, now or in the journal.
+    /// The inodes that have a name in the directory, or that the disk's journal still refers to.
     known: BTreeMap<FileId, Weak<Inode>>,
-    /// The devices of these. An overlay file system has several.
+    /// The device numbers of the inodes that the scans have found. An overlay file system has
+    /// several.
     pub(crate) devices: BTreeSet<u64>,
-    /// The directories whose entries have been read.
+    /// The directories whose entries have been read, each with its path below the node's directory.
     listed: BTreeMap<FileId, (PathBuf, Rc<Inode>)>,
+    /// The inotify instance that reports changed entries; `None` if the tree is small or inotify
+    /// has failed.
     watcher: Option<Watcher>,
     has_tried_watching: bool,
 }
 
-/// What has changed since the directory was last read.
+/// What a scan has found changed in a node's directory since the previous scan.
 #[derive(Debug, Default)]
-pub(crate) struct News {
-    /// Each with the inode that it named before.
-    pub(crate) names: Vec<(Name, Option<Rc<Inode>>)>,
-    pub(crate) files: Vec<Rc<Inode>>,
+pub(crate) struct TreeChanges {
+    pub(crate) entries: Vec<EntryChange>,
+    /// The regular files that no earlier scan has found.
+    pub(crate) new_files: Vec<Rc<Inode>>,
+}
+
+/// A directory entry that was created, removed or replaced, with what is needed to undo that.
+#[derive(Debug)]
+pub(crate) struct EntryChange {
+    pub(crate) name: EntryName,
+    /// The inode to which the entry referred before the change; `None` if the entry is new.
+    pub(crate) old: Option<Rc<Inode>>,
 }
 
 impl Tree {
+    /// Opens a node's directory, without reading any entry yet. Scans will skip the `volatile`
+    /// subdirectories.
     pub(crate) fn open(directory: &Path, volatile: Vec<PathBuf>) -> io::Result<Self> {
-        let root = Inode::open(directory)?.filter(|root| root.kind == Kind::Directory);
+        let root = Inode::open(directory)?.filter(|root| root.kind == InodeKind::Directory);
         let root = Rc::new(root.ok_or(io::ErrorKind::NotADirectory)?);
         Ok(Self {
-            names: Names::new(root.id),
+            names: DirectoryEntries::new(root.id),
             mount: root.mount(),
             volatile,
             mounts: Vec::new(),
@@ -69,18 +90,19 @@ impl Tree {
         self.known.values().filter_map(Weak::upgrade)
     }
 
-    /// Reads the names that have changed, or all if those are not known.
-    pub(crate) fn read_changes(&mut self) -> io::Result<News> {
+    /// Scans the directory entries that inotify has reported as changed, or the whole tree if
+    /// inotify cannot tell.
+    pub(crate) fn read_changes(&mut self) -> io::Result<TreeChanges> {
         match self.watcher.as_mut().and_then(Watcher::take_changes) {
             Some(changed) => self.read(changed.into_iter().collect(), BTreeSet::new()),
             None => self.read_all(),
         }
     }
 
-    pub(crate) fn read_all(&mut self) -> io::Result<News> {
-        if self.names.all().len() > MANY_NAMES
-            && !std::mem::replace(&mut self.has_tried_watching, true)
-        {
+    /// Scans the whole tree, and returns what has changed since the previous scan.
+    pub(crate) fn read_all(&mut self) -> io::Result<TreeChanges> {
+        if self.names.all().len() > MANY_NAMES && !self.has_tried_watching {
+            self.has_tried_watching = true;
             self.watcher = Watcher::new().ok();
         }
         self.listed.clear();
@@ -90,68 +112,79 @@ impl Tree {
         self.read(first, self.names.all().cloned().collect())
     }
 
-    /// Looks up these names and those in new directories. The `doubtful` names are removed unless they are among them.
-    fn read(&mut self, mut names: Vec<Name>, mut doubtful: BTreeSet<Name>) -> io::Result<News> {
-        let mut news = News::default();
+    /// Looks up the directory entries `names`, and all entries of the directories that this
+    /// discovers. Afterwards removes each `unconfirmed` entry that was not looked up.
+    fn read(
+        &mut self,
+        mut names: Vec<EntryName>,
+        mut unconfirmed: BTreeSet<EntryName>,
+    ) -> io::Result<TreeChanges> {
+        let mut changes = TreeChanges::default();
         while let Some(name) = names.pop() {
             let Some((above, directory)) = self.listed.get(&name.0).cloned() else {
                 continue;
             };
             let path = above.join(&name.1);
-            let inode = match self.look_up(&directory, &name, &path, &mut news) {
+            let inode = match self.look_up(&directory, &name, &path, &mut changes) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-                found => found.map_err(at(&path))?,
+                found => found.map_err(error_with_path(&path))?,
             };
-            let is_unlisted =
-                |it: &Rc<Inode>| it.kind == Kind::Directory && !self.listed.contains_key(&it.id);
+            let is_unlisted = |inode: &Rc<Inode>| {
+                inode.kind == InodeKind::Directory && !self.listed.contains_key(&inode.id)
+            };
             if let Some(directory) = inode.clone().filter(is_unlisted) {
                 names.extend(self.list(path, directory)?);
             }
-            doubtful.remove(&name);
-            self.set(name, inode, &mut news);
+            unconfirmed.remove(&name);
+            self.set(name, inode, &mut changes);
         }
-        doubtful
+        unconfirmed
             .into_iter()
-            .for_each(|name| self.set(name, None, &mut news));
-        Ok(news)
+            .for_each(|name| self.set(name, None, &mut changes));
+        Ok(changes)
     }
 
-    fn set(&mut self, name: Name, inode: Option<Rc<Inode>>, news: &mut News) {
+    /// Stores the inode that a scan has found for a directory entry, and adds the entry to
+    /// `changes` if it referred to another inode before.
+    fn set(&mut self, name: EntryName, inode: Option<Rc<Inode>>, changes: &mut TreeChanges) {
         let id = inode.as_ref().map(|inode| inode.id);
         let old = self.names.set(name.clone(), inode);
         if old.as_ref().map(|old| old.id) != id {
-            news.names.push((name, old));
+            changes.entries.push(EntryChange { name, old });
         }
     }
 
-    fn list(&mut self, path: PathBuf, directory: Rc<Inode>) -> io::Result<Vec<Name>> {
+    /// Returns the entries of a directory, and begins to watch the directory if inotify is in use.
+    fn list(&mut self, path: PathBuf, directory: Rc<Inode>) -> io::Result<Vec<EntryName>> {
+        // Give up inotify if one directory cannot be watched, because changes would be missed.
         self.watcher
             .take_if(|watcher| watcher.watch(&directory).is_err());
         let name = |entry: io::Result<fs::DirEntry>| Ok((directory.id, entry?.file_name()));
         let names = directory
             .with_access(|path| fs::read_dir(path)?.map(name).collect())
-            .map_err(at(&path));
+            .map_err(error_with_path(&path));
         self.listed.insert(directory.id, (path, directory));
         names
     }
 
+    /// Returns the inode to which a directory entry refers, and adds a newly found regular file to
+    /// `changes`. Returns `None` for what is not on the simulated disk: a volatile directory, a
+    /// mount point, a socket, a FIFO or a device.
     fn look_up(
         &mut self,
         directory: &Inode,
-        (_, name): &Name,
+        (_, name): &EntryName,
         path: &Path,
-        news: &mut News,
+        changes: &mut TreeChanges,
     ) -> io::Result<Option<Rc<Inode>>> {
         if self.volatile.iter().any(|volatile| volatile == path) {
             return Ok(None);
         }
         let metadata =
             directory.with_access(|directory| directory.join(name).symlink_metadata())?;
-        // A known directory may be mounted here.
-        if let Some(known) = self
-            .inode(id_of(&metadata))
-            .filter(|known| known.kind != Kind::Directory)
-        {
+        // A known directory is opened again, because it may be bind-mounted at this path.
+        let known = self.inode(id_of(&metadata));
+        if let Some(known) = known.filter(|known| known.kind != InodeKind::Directory) {
             return Ok(Some(known));
         }
         let Some(new) = directory.with_access(|directory| Inode::open(&directory.join(name)))?
@@ -166,14 +199,15 @@ impl Tree {
             let new = Rc::new(new);
             self.known.insert(new.id, Rc::downgrade(&new));
             self.devices.insert(new.id.0);
-            news.files
-                .extend((new.kind == Kind::File).then(|| Rc::clone(&new)));
+            if new.kind == InodeKind::File {
+                changes.new_files.push(Rc::clone(&new));
+            }
             new
         })))
     }
 }
 
-/// Names the file in an error.
-pub(crate) fn at(path: &Path) -> impl Fn(io::Error) -> io::Error {
+/// Returns a function that puts a path in front of the message of an I/O error.
+pub(crate) fn error_with_path(path: &Path) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }

@@ -1,4 +1,5 @@
-//! Learns from inotify which names have changed, so that a sync in a large tree need not read all of them.
+//! Learns from inotify which directory entries have changed, so that a sync in a large tree need
+//! not read all directories again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
@@ -11,12 +12,14 @@ use quorate_preload_protocol::disks::FileId;
 use rustix::fs::inotify::{self, CreateFlags, ReadFlags, Reader, WatchFlags};
 use rustix::io::Errno;
 
+use super::directory_entries::EntryName;
 use super::inode::Inode;
-use super::directory_entries::Name;
 
+/// An inotify instance that reports creations, removals and renames in a node's directories.
 #[derive(Debug)]
 pub(crate) struct Watcher {
     events: OwnedFd,
+    /// The watched directories, by their inotify watch descriptors.
     directories: BTreeMap<i32, FileId>,
 }
 
@@ -36,8 +39,9 @@ impl Watcher {
         Ok(())
     }
 
-    /// The names that have changed since the last call; `None` if the kernel has dropped some.
-    pub(crate) fn take_changes(&mut self) -> Option<BTreeSet<Name>> {
+    /// Returns the directory entries that have changed since the last call. Returns `None` if the
+    /// list would be incomplete, as after an overflow of the kernel's event queue.
+    pub(crate) fn take_changes(&mut self) -> Option<BTreeSet<EntryName>> {
         let mut buffer = [MaybeUninit::uninit(); 4096];
         let mut reader = Reader::new(&self.events, &mut buffer);
         let mut names = BTreeSet::new();
@@ -49,12 +53,11 @@ impl Watcher {
             if event.events().contains(ReadFlags::QUEUE_OVERFLOW) {
                 return None;
             } else if event.events().contains(ReadFlags::IGNORED) {
+                // The kernel has removed the watch, for example because the directory is gone.
                 self.directories.remove(&event.wd());
             } else if let Some(name) = event.file_name() {
-                names.insert((
-                    *self.directories.get(&event.wd())?,
-                    OsStr::from_bytes(name.to_bytes()).to_owned(),
-                ));
+                let directory = *self.directories.get(&event.wd())?;
+                names.insert((directory, OsStr::from_bytes(name.to_bytes()).to_owned()));
             }
         }
     }
