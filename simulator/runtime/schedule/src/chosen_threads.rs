@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use crate::process;
-use crate::thread_state::{State, Thread};
+use crate::thread_state::{Thread, ThreadState};
 
 /// Detects whether selected threads of a process are blocked, and keeps their `/proc` files open
 /// between calls.
@@ -29,11 +29,11 @@ impl ChosenThreads {
         // thread has run since.
         self.0
             .values_mut()
-            .all(|thread| thread.examine(false) != State::Running)
+            .all(|thread| thread.examine(false) != ThreadState::Running)
             && self
                 .0
                 .values_mut()
-                .all(|thread| thread.examine(false) == State::Blocked)
+                .all(|thread| thread.examine(false) == ThreadState::Blocked)
     }
 }
 

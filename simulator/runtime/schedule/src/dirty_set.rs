@@ -1,33 +1,31 @@
-//! Lists the processes that may have been woken, so that the scheduler need not examine all threads
-//! again.
+//! Marks processes as *dirty* if they may have run since all threads were last blocked. Reading
+//! `/proc` for every thread after every turn would be slow, so a seeded run examines mainly the
+//! dirty processes.
 
 use std::collections::BTreeSet;
 
-/// What may have changed since all threads were last blocked. A seeded run uses this record to
-/// avoid re-examining every thread.
+/// The processes that may have run since all threads were last blocked, and so must be examined
+/// again. A seeded run uses this set to avoid examining every thread.
 #[derive(Debug, Default)]
-pub(crate) struct Suspects {
+pub(crate) struct DirtySet {
     /// The processes that may have run, or may have been woken by another process's exit.
     pub(crate) processes: BTreeSet<u32>,
     /// Whether any process at all may have run, as after a signal.
-    pub(crate) are_all: bool,
+    pub(crate) includes_all: bool,
     /// Whether a thread or a process may have begun or ended.
-    pub(crate) has_changed: bool,
+    pub(crate) threads_changed: bool,
 }
 
-impl Suspects {
+impl DirtySet {
     pub(crate) fn is_empty(&self) -> bool {
-        self.processes.is_empty() && !self.are_all && !self.has_changed
+        self.processes.is_empty() && !self.includes_all && !self.threads_changed
     }
 
+    /// Adds everything that `other` marks as dirty to this set, and leaves `other` empty.
     pub(crate) fn append(&mut self, other: &mut Self) {
-        let Self {
-            processes,
-            are_all,
-            has_changed,
-        } = std::mem::take(other);
-        self.processes.extend(processes);
-        self.are_all |= are_all;
-        self.has_changed |= has_changed;
+        let other = std::mem::take(other);
+        self.processes.extend(other.processes);
+        self.includes_all |= other.includes_all;
+        self.threads_changed |= other.threads_changed;
     }
 }

@@ -18,17 +18,19 @@ use quorate_ipc::server::read_proc_file;
 use quorate_preload_protocol::programs::{LIBRARY, Obstacle};
 use rustix::fs::{Dir, FileType, readlinkat};
 
-use crate::process::{FileId, executable, has_signal};
+use crate::process::{ExecutableId, executable, has_signal};
 use crate::sys::after_each;
 use crate::threads::{Deadlines, WallClockProgram};
 use crate::timers::Timers;
 
+/// The longest virtual time between two scans for kernel timers in a process that has run in
+/// between.
 const LONGEST_GAP: Duration = Duration::from_secs(5);
 
 /// Tracks which processes have real kernel timers, and when to scan each process again.
 #[derive(Debug, Default)]
 pub(crate) struct KernelTimers {
-    processes: BTreeMap<u32, Process>,
+    processes: BTreeMap<u32, ScannedProcess>,
     /// The processes to scan next for kernel timers, because they had a timer or have run often
     /// enough.
     due: BTreeSet<u32>,
@@ -37,16 +39,18 @@ pub(crate) struct KernelTimers {
     unscanned: BTreeSet<(Duration, u32)>,
 }
 
+/// What the scans for real kernel timers have found out about one process.
 #[derive(Debug, Default)]
-struct Process {
+struct ScannedProcess {
     /// The process's executable; `None` if there is nothing to scan, as for a zombie, another
     /// user's process or a helper of the simulator.
-    program: Option<FileId>,
+    program: Option<ExecutableId>,
     is_preloaded: bool,
     can_set_alarm: bool,
     /// How often the process has been seen to run since it began its current executable.
     runs: u32,
     scanned_at: Duration,
+    /// A description for the user of the kernel timer that the last scan has found, if any.
     timer: Option<&'static str>,
 }
 
@@ -100,14 +104,9 @@ impl KernelTimers {
             (process.timer, process.scanned_at) = (process.scan(id, timers), now);
             self.due.extend(process.timer.map(|_| id));
             match process.timer {
-                Some(timer) => {
-                    deadlines = Deadlines::WallClock(
-                        WallClockProgram::Waits {
-                            process: id,
-                            call: Some(timer),
-                        },
-                        None,
-                    )
+                call @ Some(_) => {
+                    let program = WallClockProgram::Waits { process: id, call };
+                    deadlines = Deadlines::WallClock(program, None);
                 }
                 // The timer has disappeared, so it may just have expired and woken the process.
                 None if had_timer => deadlines = Deadlines::Awaited,
@@ -118,7 +117,7 @@ impl KernelTimers {
     }
 }
 
-impl Process {
+impl ScannedProcess {
     /// Determines which executable the process runs, whether the preload library is loaded, and
     /// whether the process can set a real alarm.
     fn identify(&mut self, id: u32, is_connected: bool) {
@@ -136,6 +135,7 @@ impl Process {
         self.program = program;
     }
 
+    /// Returns a description of a real kernel timer that the process has or may have.
     fn scan(&self, id: u32, timers: &Timers) -> Option<&'static str> {
         self.program?;
         if let Some(timer) = descriptor_with_timer(id) {
@@ -210,6 +210,8 @@ fn can_set_alarm(file: &[u8]) -> bool {
 fn has_alarm_code(file: &[u8]) -> bool {
     const SYSCALL: &[u8] = b"\x0f\x05";
     const CALL: &[u8] = b"\xe8";
+    const SYS_ALARM: u8 = 37;
+    const SYS_SETITIMER: u8 = 38;
     // The encodings of `xor edi, edi` and `mov edi, 0`, which pass 0 (`ITIMER_REAL`) as the first
     // argument.
     const FIRST_ARGUMENT_0: [&[u8]; 2] = [b"\x31\xff", b"\xbf\0\0\0\0"];
@@ -220,6 +222,8 @@ fn has_alarm_code(file: &[u8]) -> bool {
         let rest = after_each(file, &load).find(|rest| has(&rest[..rest.len().min(16)], SYSCALL));
         rest.map(|rest| file.len() - rest.len())
     };
+    // Finds a `call` to just before the offset `function`, shortly after the first argument is set
+    // to 0.
     let calls_with_0 = |function: usize| {
         after_each(file, CALL).any(|rest| {
             let at = file.len() - rest.len();
@@ -231,5 +235,5 @@ fn has_alarm_code(file: &[u8]) -> bool {
                 && FIRST_ARGUMENT_0.iter().any(|pattern| has(before, pattern))
         })
     };
-    system_call(37).is_some() || system_call(38).is_some_and(calls_with_0)
+    system_call(SYS_ALARM).is_some() || system_call(SYS_SETITIMER).is_some_and(calls_with_0)
 }

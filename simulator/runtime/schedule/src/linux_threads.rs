@@ -25,7 +25,7 @@ use crate::turns::Seeded;
 use crate::virtual_clock::VirtualClock;
 use crate::waits::{Announced, Waits};
 
-/// The CPU time after which a thread is suspected of spin-waiting for another thread of its
+/// The CPU time after which a thread is assumed to be spin-waiting for another thread of its
 /// process, which is then allowed to run concurrently. The first time, the thread may only be
 /// computing, so it gets nearly the full second after which virtual time stops waiting anyway.
 const FIRST_PATIENCE: Duration = Duration::from_millis(900);
@@ -39,6 +39,7 @@ const SHORTEST_PAUSE: Duration = Duration::from_micros(10);
 #[derive(Debug)]
 pub struct LinuxThreads {
     pace: Pace,
+    /// Whether the run is seeded, so that threads run one at a time.
     is_in_turns: bool,
     directory: PathBuf,
     detector: BlockDetector,
@@ -140,7 +141,7 @@ impl LinuxThreads {
             let is_patient = self.active_at.elapsed() < PATIENT_POLL;
             self.lone_check = check.next(waits, is_patient, processes);
         }
-        self.detector.suspects.append(&mut waits.suspects);
+        self.detector.dirty.append(&mut waits.dirty);
         if let Some(check) = self.lone_check {
             return Some(check.examined());
         }
@@ -148,6 +149,7 @@ impl LinuxThreads {
             return None;
         }
         let holder = waits.holder();
+        // The announcements prove nothing until the scheduled thread has announced its next wait.
         let is_silent = holder.is_some_and(|holder| waits.announced(holder) == Announced::Nothing);
         match (!is_silent)
             .then(|| self.detector.is_still_blocked(waits))
@@ -196,6 +198,7 @@ impl LinuxThreads {
         }
     }
 
+    /// Returns whether the next wait ends too soon to count as a pause in a computation.
     fn has_brief_sleep(&self) -> bool {
         self.clock.as_ref().is_some_and(|clock| {
             let soon = clock.page.now().saturating_add(nanoseconds(SHORTEST_PAUSE));
@@ -203,6 +206,8 @@ impl LinuxThreads {
         })
     }
 
+    /// Records that a thread has just been woken. If another thread is still running in a seeded
+    /// run, lets the two run concurrently.
     fn released(&mut self, thread: ThreadId) {
         self.detector.woken(thread);
         self.lone_check = self.lone_check.and_then(|check| check.released(thread));
@@ -360,13 +365,12 @@ impl Threads for LinuxThreads {
                 self.lone_check = None;
                 self.detector.restart_spinning();
                 self.detector.waits_changed();
-                self.detector.suspects.are_all = true;
+                self.detector.dirty.includes_all = true;
             }
             (_, None) => {}
             (Influence::Starts(origin), Some(clock)) => {
                 self.has_started = true;
-                let are_blocked =
-                    self.detector.suspects.is_empty() && clock.waits.suspects.is_empty();
+                let are_blocked = self.detector.dirty.is_empty() && clock.waits.dirty.is_empty();
                 let is_alone = self.is_in_turns && are_blocked;
                 self.lone_check = (origin.is_check && is_alone).then_some(LoneCheck::Launched);
                 self.active_at = Instant::now();
@@ -377,7 +381,7 @@ impl Threads for LinuxThreads {
             (Influence::ChecksEnded, Some(clock)) => {
                 // The check command may have sent a signal without announcing it, so re-examine all
                 // threads.
-                self.detector.suspects.are_all |= self.lone_check.is_some();
+                self.detector.dirty.includes_all |= self.lone_check.is_some();
                 self.lone_check = None;
                 clock.waits.end_checks();
             }
@@ -385,9 +389,9 @@ impl Threads for LinuxThreads {
     }
 
     fn expects_announcement(&self) -> bool {
-        let is_plain = |waits: &Waits| !waits.suspects.has_changed && waits.holder_announces();
+        let is_plain = |waits: &Waits| !waits.dirty.threads_changed && waits.holder_announces();
         self.lone_check.is_some()
-            || (!self.detector.suspects.has_changed && self.waits().is_some_and(is_plain))
+            || (!self.detector.dirty.threads_changed && self.waits().is_some_and(is_plain))
     }
 
     fn watches_descriptors(&self) -> bool {

@@ -32,11 +32,11 @@ impl LoneCheck {
         is_patient: bool,
         processes: &dyn Fn() -> Processes,
     ) -> Option<Self> {
-        let speakers = &waits.suspects.processes;
-        if waits.suspects.are_all || speakers.len() > 1 {
+        let dirty = &waits.dirty.processes;
+        if waits.dirty.includes_all || dirty.len() > 1 {
             return None;
         }
-        match (self, speakers.first().copied()) {
+        match (self, dirty.first().copied()) {
             (Self::Launched, None) => is_patient.then_some(self),
             (Self::Launched, Some(process)) => {
                 // Accept only a direct child of a process that the run started. An intermediate
@@ -44,9 +44,9 @@ impl LoneCheck {
                 let is_first = processes().started.contains(&parent_of(process)?);
                 (is_first && waits.awaits_first_turn(process)).then_some(Self::Ready(process))
             }
-            (Self::Ready(_), speaker) => (is_patient && speaker.is_none()).then_some(self),
-            (Self::Released(process), speaker) => {
-                let is_alone = speaker.is_none_or(|speaker| speaker == process);
+            (Self::Ready(_), active) => (is_patient && active.is_none()).then_some(self),
+            (Self::Released(process), active) => {
+                let is_alone = active.is_none_or(|active| active == process);
                 let is_silent = waits
                     .threads_of(process)
                     .all(|id| waits.announced(id) == Announced::Nothing);

@@ -24,6 +24,7 @@ pub struct WallClockNotice {
 /// Collects warnings about programs that run in real time or escape the seeded order of threads.
 #[derive(Debug, Default)]
 pub struct Notices {
+    /// The processes that have already been reported for running in real time.
     processes: BTreeSet<u32>,
     has_out_of_turn: bool,
     /// Every distinct warning so far about a program that waits in real time or never blocks.
@@ -60,6 +61,8 @@ impl Notices {
         }
     }
 
+    /// Warns that a process forces virtual time to follow the wall clock, unless an equal warning
+    /// has been given.
     pub(crate) fn add(&mut self, program: WallClockProgram) {
         let (WallClockProgram::Waits { process, .. } | WallClockProgram::Computes { process }) =
             program;
@@ -107,7 +110,7 @@ fn mappings(process: u32) -> io::Result<String> {
 }
 
 /// Returns whether the preload library intercepts the waits of a process.
-pub(crate) fn is_reached(process: u32) -> bool {
+pub(crate) fn is_intercepted(process: u32) -> bool {
     let maps = mappings(process).unwrap_or_default();
     maps.contains(&format!("/{PAGE}\n")) && !is_go(process)
 }
@@ -127,6 +130,7 @@ fn has_other_user(process: u32) -> bool {
     user.is_some_and(|user| user != rustix::process::geteuid().as_raw())
 }
 
+/// Returns the likely reason why the preload library does not intercept a process's wait.
 fn reason(process: u32) -> &'static str {
     match mappings(process) {
         Ok(maps)

@@ -32,11 +32,13 @@ const TOGETHER: [usize; 3] = [0, 25, 75];
 pub(crate) struct Outputs {
     seed: u64,
     rng: Rng,
+    /// The probability in percent that a process receives all its pending events in one batch.
     together: usize,
     /// The held-back messages of each connection. A queue is removed as soon as it is empty.
     queues: BTreeMap<ConnId, Queue>,
 }
 
+/// The messages that a daemon is holding back on one client's connection.
 #[derive(Debug)]
 struct Queue {
     process: u32,

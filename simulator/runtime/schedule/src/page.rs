@@ -31,6 +31,7 @@ const HIGHEST_LOAD: u64 = 50;
 pub(crate) struct Page {
     mapped: MappedPage,
     now: u64,
+    /// The nanoseconds by which the programs' clock is ahead of the cluster's clock.
     lead: u64,
     turn: u64,
 }
@@ -45,10 +46,8 @@ impl Page {
         seed: Option<u64>,
     ) -> io::Result<Self> {
         let since_1970 = |date: SystemTime| date.duration_since(UNIX_EPOCH).unwrap_or_default();
-        let (uptime, today) = (
-            clock_gettime(ClockId::Monotonic),
-            since_1970(SystemTime::now()),
-        );
+        let uptime = clock_gettime(ClockId::Monotonic);
+        let today = since_1970(SystemTime::now());
         let (uptime, today) = match seed {
             // Start at a whole second, so that seconds roll over at the same virtual time in every
             // run.
@@ -69,10 +68,8 @@ impl Page {
         // the mapping raises SIGBUS.
         io::Write::write_all(&mut &file, &[0; 4096])?;
         file.set_len(size_of::<ClockPage>() as u64)?;
-        let (mapped, turn) = (
-            MappedPage::new(&file)?,
-            NO_TURNS + u64::from(seed.is_some()),
-        );
+        let mapped = MappedPage::new(&file)?;
+        let turn = NO_TURNS + u64::from(seed.is_some());
         mapped.monotonic.store(nanoseconds(uptime), Release);
         mapped
             .realtime

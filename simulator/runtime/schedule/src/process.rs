@@ -108,8 +108,8 @@ struct Debugged {
     debugger: u32,
 }
 
-/// Returns the pids (process, debugger) for each process in `family` that is traced by a debugger
-/// which the simulator started outside `family`.
+/// Returns each process in `family` that is traced by a debugger which the simulator has started
+/// outside `family`, together with that debugger.
 fn debugged(family: &[u32]) -> impl Iterator<Item = Debugged> {
     let traced = family.iter().filter_map(|&traced| {
         Some(Debugged {
@@ -201,21 +201,21 @@ pub fn name(process: u32) -> String {
 
 /// Identifies a file by its device and inode numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct FileId {
+pub(crate) struct ExecutableId {
     device: u64,
     inode: u64,
 }
 
 /// Identifies the executable of a process. Returns `None` for helpers that run the simulator's own
 /// executable, for zombies, and for another user's processes.
-pub(crate) fn executable(process: u32) -> Option<FileId> {
-    fn file_id(path: &str) -> Option<FileId> {
-        fs::metadata(path).ok().map(|meta| FileId {
+pub(crate) fn executable(process: u32) -> Option<ExecutableId> {
+    fn file_id(path: &str) -> Option<ExecutableId> {
+        fs::metadata(path).ok().map(|meta| ExecutableId {
             device: meta.dev(),
             inode: meta.ino(),
         })
     }
-    static OWN: LazyLock<Option<FileId>> = LazyLock::new(|| file_id("/proc/self/exe"));
+    static OWN: LazyLock<Option<ExecutableId>> = LazyLock::new(|| file_id("/proc/self/exe"));
     file_id(&format!("/proc/{process}/exe")).filter(|file| Some(*file) != *OWN)
 }
 
@@ -351,8 +351,9 @@ pub fn run_dir_of(process: u32) -> Option<PathBuf> {
     variable(process, "QUORATE_RUN_DIR").map(PathBuf::from)
 }
 
-/// As [`run_dir_of`], for a process that may be in execve(2), where `/proc` shows no environment.
-/// The wait is limited, because the environment of a busy process may really be empty.
+/// Returns `QUORATE_RUN_DIR` like [`run_dir_of`], but waits for a process that is in execve(2),
+/// where `/proc` shows no environment. The wait is limited, because the environment of a busy
+/// process may really be empty.
 pub fn run_dir_after_exec(process: u32) -> Option<PathBuf> {
     const ATTEMPTS: u32 = 500;
     for _ in 0..ATTEMPTS {

@@ -46,7 +46,7 @@ const INPUT_POLL: Duration = Duration::from_millis(10);
 
 /// The longest virtual time for which a scenario step or a check command is postponed while threads
 /// are waiting to run. Without a limit, a thread that keeps yielding would starve it.
-const LONGEST_LULL_WAIT: Duration = Duration::from_secs(1);
+const LONGEST_POSTPONEMENT: Duration = Duration::from_secs(1);
 
 /// The combined state of all programs, which determines whether virtual time may advance.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -82,7 +82,9 @@ pub struct Scheduler {
     outputs: Option<Outputs>,
     /// Whether a program currently makes virtual time follow the wall clock.
     is_following: bool,
+    /// The moment from which virtual time has followed the wall clock; `None` while it does not.
     anchor: Option<Anchor>,
+    /// The result of the last examination of whether the programs' threads are blocked.
     examined: Examined,
     /// The real time until the next poll of whether running programs have blocked.
     poll: Duration,
@@ -90,6 +92,8 @@ pub struct Scheduler {
     pub notices: Notices,
 }
 
+/// Stands in for programs whose threads the scheduler cannot observe, such as the clients of real
+/// corosync daemons.
 #[derive(Debug)]
 struct Unobserved;
 
@@ -207,7 +211,7 @@ impl Scheduler {
     #[must_use]
     pub fn after_turns(&self, due: Duration) -> Duration {
         if self.threads.has_ready() {
-            due + LONGEST_LULL_WAIT
+            due + LONGEST_POSTPONEMENT
         } else {
             due
         }
@@ -360,6 +364,8 @@ impl Scheduler {
             self.notices.add_out_of_turn(&program);
         }
         let is_blocked = matches!(self.examined, Examined::Blocked | Examined::Spinning);
+        // A message that has arrived during the examination may wake a thread, so the result counts
+        // only if there was none.
         if is_blocked && !self.accept_waits()? {
             self.threads.note_blocked();
             return Ok(ProgramsState::Blocked);
@@ -419,6 +425,7 @@ impl Scheduler {
         self.is_skipping(agenda) && (self.pace == Pace::Idle || agenda.has_programs)
     }
 
+    /// Makes virtual time follow the wall clock because of this program, and warns the user.
     fn follow(&mut self, program: WallClockProgram) -> ProgramsState {
         self.notices.add(program);
         self.is_following = true;
@@ -435,6 +442,8 @@ impl Scheduler {
             "time waits for a running program"
         );
         let now = agenda.now;
+        // A step that waits for the programs to settle is due now if they have settled, and
+        // otherwise at its latest time.
         let is_step_ready = matches!(agenda.step, StepDue::Settled(_)) && agenda.is_settled;
         let step = match agenda.step {
             StepDue::At(at) => Some(at),
@@ -467,6 +476,7 @@ impl Scheduler {
             step,
         );
         let until = first.map_or(Duration::MAX, |(at, _)| at);
+        // Time is about to skip. If a real kernel timer forbids that, let the loop ask again.
         if state == ProgramsState::Blocked && until > now {
             let Deadlines::Known = self.threads.kernel_timers(now, until) else {
                 return Next::Wait {
@@ -475,6 +485,8 @@ impl Scheduler {
                 };
             };
         }
+        // Run whatever is due first if time may advance that far. Otherwise wait, for a real time
+        // that depends on what can change meanwhile.
         match (first.filter(|(at, _)| *at <= horizon), self.pace, state) {
             (Some((_, Next::Step)), Pace::Real(_), _) => Next::WholeStep,
             (Some((_, next)), ..) => next,

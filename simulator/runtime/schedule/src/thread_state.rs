@@ -12,8 +12,8 @@ use std::os::unix::fs::FileExt as _;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use crate::notices::is_reached;
-use crate::process::{self, FileId, executable, ids};
+use crate::notices::is_intercepted;
+use crate::process::{self, ExecutableId, executable, ids};
 use crate::timed_calls::{awaits_reader, call_name, is_sanitizer_thread, is_vfork, timed_call};
 
 /// How long a thread must sleep to count as blocked if the kernel hides its `wchan` and system
@@ -45,7 +45,7 @@ const START_CODE: usize = 26;
 
 /// Whether a thread is blocked, and whether it has run since it was last examined.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum State {
+pub(crate) enum ThreadState {
     /// The thread is running, or waits for a CPU, a disk, a debugger or the reader of Quorate's
     /// output.
     Running,
@@ -57,7 +57,7 @@ pub(crate) enum State {
 
 /// Classifies the system call of a blocked thread by whether the call has a timeout.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Call {
+pub(crate) enum BlockingCall {
     /// The thread is not in a system call with a timeout.
     Untimed,
     /// The thread is in the named system call, with a timeout in real time.
@@ -78,7 +78,7 @@ pub(crate) struct Thread {
     wchan: Option<File>,
     /// The thread's file `schedstat`, or else `status`, whose text changes whenever the thread has
     /// run.
-    history: File,
+    statistics: File,
     stat: File,
     children: File,
     /// The thread's file `syscall`; `None` if the simulator may not trace the thread.
@@ -92,12 +92,12 @@ pub(crate) struct Thread {
     /// The thread's state letter in `stat`; `None` if the thread is gone. A zombie that its
     /// debugger has yet to reap counts as stopped by the debugger (`t`).
     state: Option<char>,
-    call: Call,
+    call: BlockingCall,
     /// Whether the thread is in a system call that waits only for a signal or a child's exit.
     awaits_signal: bool,
     /// The executable that the thread was last seen running, and whether the preload library
     /// intercepts that program's waits.
-    reached: Option<(FileId, bool)>,
+    intercepted: Option<(ExecutableId, bool)>,
 }
 
 impl Thread {
@@ -107,7 +107,7 @@ impl Thread {
             process,
             id,
             wchan: open("wchan").ok(),
-            history: open("schedstat").or_else(|_| open("status"))?,
+            statistics: open("schedstat").or_else(|_| open("status"))?,
             stat: open("stat")?,
             children: open("children")?,
             syscall: open("syscall").ok(),
@@ -115,12 +115,13 @@ impl Thread {
             since: Instant::now(),
             sleeps: false,
             state: Some('R'),
-            reached: None,
-            call: Call::Untimed,
+            intercepted: None,
+            call: BlockingCall::Untimed,
             awaits_signal: false,
         })
     }
 
+    /// Returns the name of the kernel function in which the thread sleeps, if the kernel shows one.
     fn wchan(&self) -> Option<String> {
         let wchan = self
             .wchan
@@ -147,23 +148,26 @@ impl Thread {
 
     /// Determines whether the thread is blocked, and whether it has run since the last call.
     /// `has_fuse` says whether a program of the run is the daemon of a FUSE file system.
-    pub(crate) fn examine(&mut self, has_fuse: bool) -> State {
+    pub(crate) fn examine(&mut self, has_fuse: bool) -> ThreadState {
         if self.is_gone() {
-            return State::Blocked;
+            return ThreadState::Blocked;
         }
         // Read `wchan` before the scheduler statistics, to notice a thread that runs between the
         // two reads. A failed read means that the thread has exited.
         let wchan = self.wchan();
-        let history = read_from(&self.history).unwrap_or_default();
-        let has_run = history != self.last;
+        let statistics = read_from(&self.statistics).unwrap_or_default();
+        let has_run = statistics != self.last;
         if has_run {
-            self.last = history;
+            self.last = statistics;
             self.woken();
         }
-        match (self.sleeps && wchan.is_some()) || self.is_blocked(wchan.as_deref(), has_fuse) {
-            false => State::Running,
-            true if has_run => State::HasRun,
-            true => State::Blocked,
+        let still_sleeps = self.sleeps && wchan.is_some();
+        if !still_sleeps && !self.is_blocked(wchan.as_deref(), has_fuse) {
+            ThreadState::Running
+        } else if has_run {
+            ThreadState::HasRun
+        } else {
+            ThreadState::Blocked
         }
     }
 
@@ -182,7 +186,7 @@ impl Thread {
             self.state = Some('t');
         }
         let is_untraceable = fields.nth(START_CODE - 4) == Some("1");
-        (self.sleeps, self.awaits_signal, self.call) = (false, false, Call::Untimed);
+        (self.sleeps, self.awaits_signal, self.call) = (false, false, BlockingCall::Untimed);
         let is_in = |functions: &[&str]| {
             wchan.is_some_and(|wchan| functions.iter().any(|part| wchan.contains(part)))
         };
@@ -195,9 +199,10 @@ impl Thread {
             None | Some('Z' | 'X' | 'T') => true,
             Some('t') => process::has_frozen_tracer(self.process),
             Some('S') if is_untraceable => {
-                self.call = Call::Untraceable;
+                self.call = BlockingCall::Untraceable;
                 waited >= GRACE
             }
+            // This kernel shows a `wchan` for sleeping threads, so the thread is on a run queue.
             Some('S') if wchan.is_none() && HAS_WCHAN.load(Relaxed) && waited < LONG_GRACE => false,
             Some('S') => {
                 self.call = match self.syscall() {
@@ -207,25 +212,28 @@ impl Thread {
                         return false;
                     }
                     Some(call) if is_sanitizer_thread(self.process, self.id, &call) => {
-                        Call::Untimed
+                        BlockingCall::Untimed
                     }
                     Some(call) => {
                         const CALLS: [&str; 5] =
                             ["waitpid", "waitid", "pause", "sigsuspend", "sigtimedwait"];
                         self.awaits_signal =
                             call_name(&call).is_some_and(|name| CALLS.contains(&name));
-                        timed_call(self.process, &call).map_or(Call::Untimed, Call::Timed)
+                        timed_call(self.process, &call)
+                            .map_or(BlockingCall::Untimed, BlockingCall::Timed)
                     }
                     None if wchan.is_none() && waited < GRACE => return false,
                     // The system call is also unreadable if the thread has just begun to exit.
                     None if self.present_state() != Some('S') => return false,
-                    None => Call::Hidden {
-                        may_be_timed: (wchan.is_none() || is_in(&TIMED)) && !self.is_reached(),
+                    None => BlockingCall::Hidden {
+                        may_be_timed: (wchan.is_none() || is_in(&TIMED)) && !self.is_intercepted(),
                     },
                 };
                 self.sleeps = wchan.is_some();
                 true
             }
+            // An uninterruptible wait counts as blocked only if another program of the run must end
+            // it: the child of a `vfork`, or a FUSE daemon.
             Some('D') if is_in(&VFORK) => true,
             Some('D') if has_fuse && (is_in(&FUSE) || (waited >= LONG_GRACE && !is_in(&DISK))) => {
                 true
@@ -251,15 +259,17 @@ impl Thread {
             .any(|child| sizes(child) == sizes(self.process))
     }
 
-    fn is_reached(&mut self) -> bool {
+    /// Returns whether the preload library intercepts the thread's waits. A process whose
+    /// executable cannot be identified counts as intercepted.
+    fn is_intercepted(&mut self) -> bool {
         let Some(program) = executable(self.process) else {
             return true;
         };
         // Do not cache a negative result: a program maps the virtual clock only some time after it
         // starts.
-        self.reached = self.reached.filter(|known| *known == (program, true));
-        self.reached
-            .get_or_insert_with(|| (program, is_reached(self.process)))
+        self.intercepted = self.intercepted.filter(|known| *known == (program, true));
+        self.intercepted
+            .get_or_insert_with(|| (program, is_intercepted(self.process)))
             .1
     }
 
@@ -289,7 +299,7 @@ impl Thread {
     }
 
     /// Returns the kind of system call in which the thread was blocked when it was last examined.
-    pub(crate) fn call(&self) -> Call {
+    pub(crate) fn call(&self) -> BlockingCall {
         self.call
     }
 

@@ -117,12 +117,11 @@ pub(crate) fn timed_call(process: u32, syscall: &str) -> Option<&'static str> {
 /// nothing for the program. Such a thread blocks all signals, and sleeps for 100 ms at a time in
 /// the system call `nanosleep`, which the C library does not use.
 pub(crate) fn is_sanitizer_thread(process: u32, thread: u32, syscall: &str) -> bool {
-    let rest = || {
+    // Reads the seconds and nanoseconds of the `timespec` that the thread has passed.
+    let sleep_time = || {
         let address = syscall.split_whitespace().nth(1)?.strip_prefix("0x")?;
-        let (memory, mut time) = (
-            fs::File::open(format!("/proc/{process}/mem")).ok()?,
-            [0; 16],
-        );
+        let memory = fs::File::open(format!("/proc/{process}/mem")).ok()?;
+        let mut time = [0; 16];
         memory
             .read_exact_at(&mut time, u64::from_str_radix(address, 16).ok()?)
             .ok()?;
@@ -135,8 +134,8 @@ pub(crate) fn is_sanitizer_thread(process: u32, thread: u32, syscall: &str) -> b
         && thread != process
         && [libc::SIGPROF, libc::SIGURG, libc::SIGWINCH]
             .iter()
-            .all(|it| has_signal(process, thread, "SigBlk", *it as u32))
-        && rest() == Some((0, 100_000_000))
+            .all(|signal| has_signal(process, thread, "SigBlk", *signal as u32))
+        && sleep_time() == Some((0, 100_000_000))
 }
 
 /// The numbers and names of system calls without a timeout in which threads often block.
@@ -213,6 +212,7 @@ fn has_timeout(process: u32, descriptor: i32, timeout: sockopt::Timeout) -> bool
         && copy().is_some_and(|terminal| has_read_timeout(terminal.as_fd()))
 }
 
+/// Duplicates another process's descriptor into the simulator, with `pidfd_getfd`.
 fn copy_of(process: u32, descriptor: i32) -> Option<OwnedFd> {
     let process = pidfd_open(Pid::from_raw(process as i32)?, PidfdFlags::empty()).ok()?;
     pidfd_getfd(process, descriptor, PidfdGetfdFlags::empty()).ok()

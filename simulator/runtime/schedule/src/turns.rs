@@ -84,9 +84,11 @@ pub(crate) struct Stream {
     /// A random number that orders threads due at the same time, and seeds the choices made when
     /// this thread next runs.
     pub(crate) key: u64,
+    /// The simulated CPU time in microseconds to charge when the thread next runs.
     cost: u32,
     /// The length of the pause to inject if the thread reaches the call chosen for a pause.
     stall: u64,
+    /// How often the thread has yielded in a row, without another wait in between.
     yields: u32,
     /// The extra delay before the thread first runs, if its process was chosen to start late.
     slow_start: u64,
@@ -100,25 +102,24 @@ impl Stream {
     }
 }
 
+/// What the seeded schedule keeps for each process: its thread count and its injected pauses.
 #[derive(Debug)]
-struct Process {
+struct SeededProcess {
+    /// The number of threads that the process has started so far, including its main thread.
     threads: u32,
+    /// The mean number of pausable calls, such as taking a lock, between two injected pauses.
     stall_distance: u32,
     /// The spans of virtual time in which the scheduler has recently paused a thread of the
     /// process.
     stalls: VecDeque<Range<u64>>,
 }
 
-impl Process {
+impl SeededProcess {
     /// Returns whether an injected pause of this length fits into the process's budget per second.
     fn can_stall(&mut self, now: u64, length: u64) -> bool {
         self.stalls.retain(|stall| stall.end + SECOND > now);
-        self.stalls
-            .iter()
-            .map(|stall| stall.end - stall.start)
-            .sum::<u64>()
-            + length
-            <= STALLS_IN_SECOND
+        let recent = self.stalls.iter().map(|stall| stall.end - stall.start);
+        recent.sum::<u64>() + length <= STALLS_IN_SECOND
     }
 }
 
@@ -145,7 +146,7 @@ pub(crate) struct Turns {
     pub(crate) slow_start: Range<u64>,
     /// The pid for each long stall (injected pause of a thread) that has not been reported yet.
     pub(crate) long_stalls: Vec<u32>,
-    processes: BTreeMap<u32, Process>,
+    processes: BTreeMap<u32, SeededProcess>,
     /// The virtual time at which a check command last ran. Threads woken at that time continue
     /// without a delay.
     checked_at: Option<u64>,
@@ -210,13 +211,14 @@ impl Turns {
     pub(crate) fn stream(&mut self, process: u32, now: u64) -> Stream {
         self.origin.key = Rng::new(self.origin.key).next_u64();
         let mut rng = Rng::new(self.origin.key ^ Rng::new(self.seeded.seed).next_u64());
-        let (start, stall_distance) = (rng.below(LONGEST_START), rng.pick(&STALL_DISTANCES));
+        let start = rng.below(LONGEST_START);
+        let stall_distance = rng.pick(&STALL_DISTANCES);
         let slow_start = if self.processes.contains_key(&process) {
             0
         } else {
             self.draw_slow_start(now)
         };
-        let process = self.processes.entry(process).or_insert(Process {
+        let process = self.processes.entry(process).or_insert(SeededProcess {
             threads: 0,
             stall_distance,
             stalls: VecDeque::new(),
@@ -246,13 +248,16 @@ impl Turns {
         {
             return;
         }
-        (stream.key, stream.cost) = (stream.rng.next_u64(), stream.cost + TURN_COST);
+        stream.key = stream.rng.next_u64();
+        stream.cost += TURN_COST;
         stream.delay = (1 + stream.rng.below(LONGEST_DELAY)) * MICROSECOND;
         stream.yields = match wait.kind {
             WaitKind::Yield => stream.yields.saturating_add(1),
             WaitKind::Stall => stream.yields,
             _ => 0,
         };
+        // Double the delay with every fourth yield in a row, so that a yielding loop lets time
+        // pass.
         stream.delay = (stream.delay << (stream.yields / 4).min(10)).min(LONGEST_YIELD);
         stream.delay += std::mem::take(&mut stream.slow_start);
         if wait.kind == WaitKind::Stall && stream.stall > 0 {
@@ -260,6 +265,8 @@ impl Turns {
         }
     }
 
+    /// Delays a thread by the pause that was drawn for it, unless that would exceed the limit on
+    /// the pauses of process `id` per second.
     fn begin_stall(&mut self, id: u32, stream: &mut Stream, now: u64) {
         let Some(process) = self.processes.get_mut(&id) else {
             return;
@@ -279,6 +286,7 @@ impl Turns {
         let (key, is_check) = (rng.next_u64(), stream.is_check);
         self.set_origin(Origin { key, is_check }, now);
         self.is_origin_a_program = !self.is_exempt(stream, now);
+        // Draw a power of two first, so that short and long pauses are equally common.
         let shortest = SHORTEST_STALL << rng.below((LONGEST_STALL / SHORTEST_STALL).ilog2() + 1);
         stream.stall =
             (shortest + rng.below(shortest / MICROSECOND) * MICROSECOND).min(LONGEST_STALL);
@@ -286,6 +294,7 @@ impl Turns {
         let process = self.processes.get_mut(&process).filter(|_| may_stall);
         let distance =
             process.and_then(|it| it.can_stall(now, stream.stall).then_some(it.stall_distance));
+        // Each pausable call is chosen with a probability of 1 in `distance`.
         let points = distance.and_then(|distance| (1..).find(|_| rng.one_in(distance.into())));
         TurnPlan {
             cpu_time: std::mem::take(&mut stream.cost),

@@ -11,7 +11,6 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::SystemTime;
 
-use crate::disk::Disks;
 use quorate_preload_protocol::disks::DiskRequest;
 use quorate_preload_protocol::timers::{self, TimerRequest};
 use quorate_preload_protocol::waits::{WaitKind, WaitRequest};
@@ -28,6 +27,7 @@ use rustix::net::{
 use crate::Pace;
 use crate::broker::{self, Message};
 use crate::descriptors::{pending, watch};
+use crate::disk::Disks;
 use crate::ids::{ThreadId, WaitId};
 use crate::page::Page;
 use crate::timers::Timers;
@@ -87,8 +87,11 @@ pub(crate) struct VirtualClock {
     listener: OwnedFd,
     /// Polls the listener, the timers and all connections.
     poller: OwnedFd,
+    /// The connections whose messages have not yet shown what they are for.
     new: BTreeMap<WaitId, NewConnection>,
+    /// The connections over which programs pass further connections, as after `chroot`.
     brokers: BTreeMap<WaitId, OwnedFd>,
+    /// The id that was given to the most recent connection.
     last: WaitId,
     /// In a seeded run, chooses which of several timers with equal deadlines expires first.
     rng: Option<Rng>,
@@ -172,6 +175,8 @@ impl VirtualClock {
         }
     }
 
+    /// Begins to poll a program's new connection, and handles its first message if that has
+    /// arrived.
     fn adopt(&mut self, connection: OwnedFd) -> io::Result<()> {
         let process = socket_peercred(&connection)?.pid.as_raw_nonzero().get();
         // gVisor reports the caller itself as the peer. In that case, ask for the sender's
@@ -285,8 +290,8 @@ impl VirtualClock {
         self.waits.next().into_iter().chain(timer).min()
     }
 
-    /// Ends the first wait or timer whose time has come. Only one, since two programs that are
-    /// woken together would run in any order.
+    /// Ends the first wait or timer whose time has come, and returns the woken thread. Only one is
+    /// ended, because two programs that are woken together would run in any order.
     pub(crate) fn wake_next(&mut self) -> Option<ThreadId> {
         let first = self
             .next_deadline()

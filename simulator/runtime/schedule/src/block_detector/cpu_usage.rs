@@ -16,18 +16,20 @@ const TICK: Duration = Duration::from_millis(10);
 
 /// The CPU time that each process has used since all programs were last blocked.
 #[derive(Debug, Default)]
-pub(super) struct Relays {
+pub(super) struct CpuUsage {
     read_at: Option<Instant>,
-    processes: BTreeMap<u32, Usage>,
+    processes: BTreeMap<u32, ProcessUsage>,
 }
 
+/// The CPU time of one process: the total that `/proc` last showed, and the part that counts as one
+/// computation without a pause.
 #[derive(Debug)]
-struct Usage {
+struct ProcessUsage {
     last_reading: Duration,
     counted: Duration,
 }
 
-impl Relays {
+impl CpuUsage {
     /// Returns one of the given processes that, with its threads and reaped children, has used more
     /// CPU time than [`COMPUTING_LIMIT`] without a pause.
     pub(super) fn computing(
@@ -38,7 +40,7 @@ impl Relays {
         if elapsed >= INTERVAL {
             self.read_at = Some(Instant::now());
             for (process, reading) in processes.clone().filter_map(|id| Some((id, cpu_time(id)?))) {
-                let usage = self.processes.entry(process).or_insert(Usage {
+                let usage = self.processes.entry(process).or_insert(ProcessUsage {
                     last_reading: reading,
                     counted: Duration::ZERO,
                 });
@@ -62,6 +64,7 @@ impl Relays {
 fn cpu_time(process: u32) -> Option<Duration> {
     let stat = fs::read(format!("/proc/{process}/stat")).ok()?;
     let stat = String::from_utf8_lossy(&stat);
+    // Add up `utime`, `stime`, `cutime` and `cstime`, the fields 14 to 17 in proc_pid_stat(5).
     let times = stat.rsplit(") ").next()?.split(' ').skip(11).take(4);
     times.map(|ticks| Some(TICK * ticks.parse().ok()?)).sum()
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use quorate_preload_protocol::waits::LONGEST_SLICE_NS;
 
 use super::BlockDetector;
-use crate::thread_state::Call;
+use crate::thread_state::BlockingCall;
 use crate::threads::{Deadlines, WallClockProgram};
 use crate::waits::{Announced, Waits};
 
@@ -32,7 +32,8 @@ impl BlockDetector {
         // Measure the grace period only up to the last examination, so that a later delay of the
         // simulator does not count against the thread.
         let is_late = self.examined_at.saturating_duration_since(since) >= UNREGISTERED_GRACE;
-        let (mut is_awaited, mut result) = (false, Deadlines::Known);
+        let mut is_awaited = false;
+        let mut result = Deadlines::Known;
         for &id in &self.unsure {
             let found = self.processes.get_mut(&id.process);
             if let Some(watched) = found.and_then(|found| found.threads.get_mut(&id.thread)) {
@@ -48,8 +49,8 @@ impl BlockDetector {
                         continue;
                     }
                     (
-                        Call::Untimed
-                        | Call::Hidden {
+                        BlockingCall::Untimed
+                        | BlockingCall::Hidden {
                             may_be_timed: false,
                         },
                         _,
@@ -57,15 +58,17 @@ impl BlockDetector {
                     | (_, Announced::Parked | Announced::Watched) => continue,
                     // Assume that an untraceable thread has no timeout if its process announces
                     // waits, or if it has a child, for which it most likely waits.
-                    (Call::Untraceable, _)
+                    (BlockingCall::Untraceable, _)
                         if waits.threads_of(process).next().is_some()
                             || !thread.children().is_empty() =>
                     {
                         continue;
                     }
-                    (Call::Untraceable | Call::Hidden { .. }, _) => None,
-                    (Call::Timed(call), _) => Some(call),
+                    (BlockingCall::Untraceable | BlockingCall::Hidden { .. }, _) => None,
+                    (BlockingCall::Timed(call), _) => Some(call),
                 };
+                // The thread may have a timeout that it has not announced. It gets a grace period
+                // for the announcement, unless it was already waiting in real time.
                 watched.waits_by_wall_clock = was_unregistered || is_late;
                 let program = WallClockProgram::Waits { process, call };
                 match (was_unregistered, is_late, result) {

@@ -4,9 +4,18 @@
 //! in between. So all threads in a row must be found blocked without having run since their
 //! previous examination. Then there was a moment at which all of them were blocked.
 //!
+//! ```text
+//! examined   result                    blocked in a row
+//! A          blocked, has not run      1                  then B wakes A, and both block
+//! B          blocked, but has run      0
+//! A          blocked, but has run      0
+//! B          blocked, has not run      1
+//! A          blocked, has not run      2                  all threads are blocked
+//! ```
+//!
 //! In a seeded run, a thread that has announced its wait does not continue by itself. Only a signal
-//! can wake most such threads, so they are examined only if their process is a [suspect](Suspects),
-//! one that may have run.
+//! can wake most such threads, so they are examined only if their process is [dirty](DirtySet),
+//! which means that it may have run.
 
 mod cpu_usage;
 mod deadlines;
@@ -19,13 +28,13 @@ use std::time::{Duration, Instant};
 
 use quorate_ipc::server::Shortage;
 
+use crate::dirty_set::DirtySet;
 use crate::ids::ThreadId;
 use crate::process;
-use crate::dirty_set::Suspects;
-use crate::thread_state::{Call, State, Thread};
+use crate::thread_state::{BlockingCall, Thread, ThreadState};
 use crate::threads::Examined;
 use crate::waits::{Announced, Waits};
-use cpu_usage::Relays;
+use cpu_usage::CpuUsage;
 
 /// The CPU time after which virtual time stops waiting for a running thread to block.
 const COMPUTING_LIMIT: Duration = Duration::from_secs(1);
@@ -39,7 +48,7 @@ const SPINNING_AGAIN: Duration = Duration::from_millis(5);
 
 /// The real time after an examination of all threads during which only the thread found running is
 /// polled.
-const GLANCES: Duration = Duration::from_millis(8);
+const QUICK_POLL_PERIOD: Duration = Duration::from_millis(8);
 
 /// The moment at which a thread was first found running, by its own CPU time and by the wall clock.
 #[derive(Clone, Copy, Debug)]
@@ -52,17 +61,17 @@ struct RunningSince {
 #[derive(Debug)]
 pub(crate) struct BlockDetector {
     /// The processes found by the last scan of `/proc`, by pid.
-    processes: BTreeMap<u32, Process>,
+    processes: BTreeMap<u32, WatchedProcess>,
     /// The open file `ns_last_pid`, which contains the last pid that the kernel has assigned.
     last_pid: Option<File>,
     /// The text of `ns_last_pid` when the list of processes was last known to be complete.
     complete_at: Option<String>,
     /// The roots of the process trees that were last scanned.
     roots: Vec<u32>,
-    /// The processes that only wait for their descendants. They are examined when a process has
-    /// begun or ended.
+    /// The processes that only wait for their descendants, such as `quorate launch`. They are
+    /// examined when a process has begun or ended.
     pub(crate) supervisors: BTreeSet<u32>,
-    pub(crate) suspects: Suspects,
+    pub(crate) dirty: DirtySet,
     /// The threads that may have an unannounced deadline, or may wake without telling the
     /// simulation.
     unsure: Vec<ThreadId>,
@@ -76,7 +85,7 @@ pub(crate) struct BlockDetector {
     /// The threads found running since all threads were last blocked, each with its CPU time and
     /// the real time when it was first found running.
     computing: BTreeMap<ThreadId, RunningSince>,
-    relays: Relays,
+    cpu_usage: CpuUsage,
     /// Whether the last examination counted a thread in a busy retry loop as blocked.
     has_spinning: bool,
     /// The real time since which all threads have been blocked while some thread's deadline is
@@ -95,7 +104,9 @@ pub(crate) struct BlockDetector {
 
 /// What the simulation knows about the threads in addition to what `/proc` shows.
 #[derive(Clone, Copy)]
-struct Known<'a> {
+struct Hints<'a> {
+    /// The processes whose calls corosync refuses until time has passed. Such a process counts as
+    /// blocked if it retries in a busy loop.
     refused: &'a [u32],
     /// The waits that threads have announced; `None` in an unseeded run.
     turns: Option<&'a Waits>,
@@ -109,13 +120,13 @@ impl BlockDetector {
             complete_at: None,
             roots: Vec::new(),
             supervisors: BTreeSet::new(),
-            suspects: Suspects::default(),
+            dirty: DirtySet::default(),
             unsure: Vec::new(),
             ran: BTreeMap::new(),
             running: None,
             examined_at: Instant::now(),
             computing: BTreeMap::new(),
-            relays: Relays::default(),
+            cpu_usage: CpuUsage::default(),
             has_spinning: false,
             unknown_since: None,
             has_fuse: false,
@@ -134,30 +145,34 @@ impl BlockDetector {
         refused: &[u32],
         turns: Option<&Waits>,
     ) -> Examined {
-        let known = Known { refused, turns };
+        let hints = Hints { refused, turns };
         self.examined_at = Instant::now();
         self.has_spinning = false;
-        let is_blocked = self.known_are_blocked(known);
-        if is_blocked && std::mem::take(&mut self.suspects.are_all) {
+        // Examine the cached threads first. The process trees are scanned again only if those
+        // threads are blocked and the cache may be out of date.
+        let is_blocked = self.known_are_blocked(hints);
+        if is_blocked && std::mem::take(&mut self.dirty.includes_all) {
             // Only the supervisor processes remain in doubt: all others have just been examined.
-            self.suspects.processes.extend(&self.supervisors);
+            self.dirty.processes.extend(&self.supervisors);
         }
         let is_blocked =
-            is_blocked && (self.is_complete(processes) || self.all_are_blocked(processes, known));
-        self.suspects.has_changed = !is_blocked || self.has_spinning;
+            is_blocked && (self.is_complete(processes) || self.all_are_blocked(processes, hints));
+        self.dirty.threads_changed = !is_blocked || self.has_spinning;
         if !is_blocked {
-            if self.running_thread().is_some_and(|(_, it)| {
-                it.state() == Some('D') && it.blocked_since().elapsed() > crate::POLL
+            // A thread that stays in state D may be waiting for a FUSE daemon of the run.
+            if self.running_thread().is_some_and(|(_, thread)| {
+                thread.state() == Some('D') && thread.blocked_since().elapsed() > crate::POLL
             }) {
                 self.has_fuse =
                     self.has_fuse || self.processes.keys().any(|id| process::serves_fuse(*id));
             }
             return self
-                .computing_process(known)
+                .computing_process(hints)
                 .map_or(Examined::Running, Examined::Computing);
         }
         self.running = None;
-        self.unsure = self.known();
+        // Remember the threads whose deadlines must be verified before time skips.
+        self.unsure = self.all_threads();
         if let Some(waits) = turns {
             let is_unsure = |id: &ThreadId| {
                 waits.announced(*id) == Announced::Nothing && !self.is_quiet(*id, waits)
@@ -167,19 +182,19 @@ impl BlockDetector {
         if self.has_spinning {
             return Examined::Spinning;
         }
-        self.suspects = Suspects::default();
+        self.dirty = DirtySet::default();
         self.computing.clear();
         Examined::Blocked
     }
 
     /// Returns a process that has computed for so long that virtual time stops waiting for it.
-    fn computing_process(&mut self, known: Known<'_>) -> Option<u32> {
+    fn computing_process(&mut self, hints: Hints<'_>) -> Option<u32> {
         let process = match self.running() {
             Some((process, used)) if used > COMPUTING_LIMIT => process,
             // In a seeded run, a chain of short threads cannot stop the clock, because starting
             // each thread takes virtual time.
-            _ if known.turns.is_some() => return None,
-            _ => self.relays.computing(self.processes.keys().copied())?,
+            _ if hints.turns.is_some() => return None,
+            _ => self.cpu_usage.computing(self.processes.keys().copied())?,
         };
         self.tracer().is_none().then_some(process)
     }
@@ -190,14 +205,14 @@ impl BlockDetector {
         self.thread(id).is_some_and(|thread| {
             let is_known = self.supervisors.contains(&process)
                 || (thread.awaits_signal() && waits.contains(id));
-            (is_known || thread.has_exited()) && thread.call() == Call::Untimed
+            (is_known || thread.has_exited()) && thread.call() == BlockingCall::Untimed
         })
     }
 
     /// Returns whether the thread last found running is still runnable. Returns false once all
     /// threads are due to be examined again.
     pub(crate) fn is_still_running(&self) -> bool {
-        self.examined_at.elapsed() < GLANCES
+        self.examined_at.elapsed() < QUICK_POLL_PERIOD
             && self
                 .running_thread()
                 .is_some_and(|(_, it)| it.present_state() == Some('R'))
@@ -206,33 +221,36 @@ impl BlockDetector {
     /// Determines cheaply whether all threads are blocked after the scheduled thread has announced
     /// a wait. Returns `None` if only [`Self::examine_all`] can tell.
     pub(crate) fn is_still_blocked(&mut self, waits: &Waits) -> Option<bool> {
-        if self.suspects.are_all || self.suspects.has_changed {
+        if self.dirty.includes_all || self.dirty.threads_changed {
             return None;
         }
         self.examined_at = Instant::now();
+        // The kernel can wake a thread that polls its descriptors itself.
         for id in waits.polling() {
             if !self.thread(id)?.is_asleep() {
                 return Some(false);
             }
         }
+        // A thread that is blocked without an announcement may have continued unnoticed.
         for id @ ThreadId { process, thread } in self
             .unsure
             .iter()
             .filter(|id| waits.announced(**id) == Announced::Nothing)
         {
             let watched = self.processes.get_mut(process)?.threads.get_mut(thread)?;
-            if watched.thread.examine(self.has_fuse) != State::Blocked {
-                self.suspects.processes.insert(*process);
-                self.suspects.are_all |= !waits.contains(*id);
+            if watched.thread.examine(self.has_fuse) != ThreadState::Blocked {
+                self.dirty.processes.insert(*process);
+                self.dirty.includes_all |= !waits.contains(*id);
                 self.complete_at = None;
                 self.ran.insert(*process, true);
                 return None;
             }
         }
-        if !self.is_as_complete() {
+        if !self.is_cache_current() {
             self.skip_foreign_ids()?;
         }
-        (self.running, self.suspects) = Default::default();
+        self.running = None;
+        self.dirty = DirtySet::default();
         self.computing.clear();
         Some(true)
     }
@@ -252,7 +270,7 @@ impl BlockDetector {
     /// Records that a thread has just been woken, so that it is examined first.
     pub(crate) fn woken(&mut self, thread: ThreadId) {
         self.running = Some(thread);
-        self.suspects.processes.insert(thread.process);
+        self.dirty.processes.insert(thread.process);
         self.ran.entry(thread.process).or_default();
         if let Some(watched) = self.watched(thread) {
             watched.thread.woken();
@@ -263,12 +281,8 @@ impl BlockDetector {
     /// since all threads were blocked.
     pub(crate) fn running(&self) -> Option<(u32, Duration)> {
         let (id, thread) = self.running_thread()?;
-        Some((
-            id.process,
-            thread
-                .cpu_time()
-                .saturating_sub(self.computing.get(&id)?.cpu_time),
-        ))
+        let before = self.computing.get(&id)?.cpu_time;
+        Some((id.process, thread.cpu_time().saturating_sub(before)))
     }
 
     /// Returns the pid of the debugger, if any, that has stopped the thread on which virtual time
@@ -283,40 +297,49 @@ impl BlockDetector {
     /// Records that all programs have paused, which resets the CPU time counted for their
     /// short-lived threads and children.
     pub(crate) fn note_pause(&mut self) {
-        self.relays = Relays::default();
+        self.cpu_usage = CpuUsage::default();
     }
 
     /// Resets the counted CPU time, so that threads in a busy retry loop get time to notice a
     /// change before they count as blocked again.
     pub(crate) fn restart_spinning(&mut self) {
-        self.relays = Relays::default();
+        self.cpu_usage = CpuUsage::default();
         self.computing.clear();
     }
 
-    fn examine(&mut self, id @ ThreadId { process, thread }: ThreadId, known: Known<'_>) -> State {
-        let is_suspect = self.suspects.are_all || self.suspects.processes.contains(&process);
-        let is_blocked = known.turns.is_some_and(|waits| match waits.announced(id) {
-            Announced::Parked if !is_suspect => true,
+    /// Determines whether one thread is blocked, without reading `/proc` if the hints suffice. If
+    /// the thread has run, marks as dirty the processes that it may have woken.
+    fn examine(
+        &mut self,
+        id @ ThreadId { process, thread }: ThreadId,
+        hints: Hints<'_>,
+    ) -> ThreadState {
+        let is_dirty = self.dirty.includes_all || self.dirty.processes.contains(&process);
+        let is_blocked = hints.turns.is_some_and(|waits| match waits.announced(id) {
+            Announced::Parked if !is_dirty => true,
             Announced::Parked | Announced::Watched => {
                 self.thread(id).is_some_and(Thread::is_asleep)
             }
-            Announced::Nothing | Announced::Overdue => !is_suspect && self.is_quiet(id, waits),
+            Announced::Nothing | Announced::Overdue => !is_dirty && self.is_quiet(id, waits),
         });
-        let found = self.processes.get_mut(&process).filter(|_| !is_blocked);
+        if is_blocked {
+            return ThreadState::Blocked;
+        }
+        let found = self.processes.get_mut(&process);
         let Some(watched) = found.and_then(|process| process.threads.get_mut(&thread)) else {
-            return State::Blocked;
+            return ThreadState::Blocked;
         };
         let had_exited = watched.thread.has_exited();
         let state = watched.thread.examine(self.has_fuse);
-        self.hides_calls |=
-            matches!(watched.thread.call(), Call::Hidden { .. }) && !watched.thread.is_gone();
-        if state != State::Blocked {
-            self.suspects.processes.insert(process);
+        self.hides_calls |= matches!(watched.thread.call(), BlockingCall::Hidden { .. })
+            && !watched.thread.is_gone();
+        if state != ThreadState::Blocked {
+            self.dirty.processes.insert(process);
             self.ran.insert(process, true);
         }
         // Treat a newly exited thread as having run, even if its scheduler statistics do not show
         // that yet.
-        if watched.thread.has_exited() && (state == State::HasRun || !had_exited) {
+        if watched.thread.has_exited() && (state == ThreadState::HasRun || !had_exited) {
             // The exit may have woken the parent and reparented the children, so rescan them.
             self.complete_at = None;
             let children = self
@@ -328,16 +351,14 @@ impl BlockDetector {
             let family = ancestors
                 .take(self.processes.len() + 1)
                 .chain(children.iter().copied());
-            self.suspects.processes.extend(family);
-            return State::HasRun;
+            self.dirty.processes.extend(family);
+            return ThreadState::HasRun;
         }
         // A thread without the preload library may have sent signals without announcing them.
-        if state == State::HasRun && known.turns.is_some_and(|waits| !waits.contains(id)) {
+        if state == ThreadState::HasRun && hints.turns.is_some_and(|waits| !waits.contains(id)) {
             let children = self.processes.get(&process).map(|it| &it.children);
-            self.suspects
-                .processes
-                .extend(children.into_iter().flatten());
-            self.suspects.are_all |= !self.supervisors.contains(&process);
+            self.dirty.processes.extend(children.into_iter().flatten());
+            self.dirty.includes_all |= !self.supervisors.contains(&process);
         }
         let Some(watched) = self
             .processes
@@ -346,47 +367,45 @@ impl BlockDetector {
         else {
             return state;
         };
-        if state != State::Running {
+        if state != ThreadState::Running {
             return state;
         }
+        // The thread is running. Count its CPU time, to recognize a loop of refused calls.
         let time = watched.thread.cpu_time();
-        let used = time.saturating_sub(
-            self.computing
-                .entry(id)
-                .or_insert(RunningSince {
-                    cpu_time: time,
-                    real: self.examined_at,
-                })
-                .cpu_time,
-        );
-        if known.refused.contains(&process) && used >= watched.spinning_limit {
+        let since = self.computing.entry(id).or_insert(RunningSince {
+            cpu_time: time,
+            real: self.examined_at,
+        });
+        let used = time.saturating_sub(since.cpu_time);
+        if hints.refused.contains(&process) && used >= watched.spinning_limit {
             watched.spinning_limit = SPINNING_AGAIN;
             self.has_spinning = true;
-            return State::Blocked;
+            return ThreadState::Blocked;
         }
         self.running = Some(id);
-        State::Running
+        ThreadState::Running
     }
 
-    fn known(&self) -> Vec<ThreadId> {
+    fn all_threads(&self) -> Vec<ThreadId> {
         let processes = self.processes.iter();
-        let known = processes.flat_map(|(&id, process)| process.ids(id));
-        known.collect()
+        processes
+            .flat_map(|(&id, process)| process.ids(id))
+            .collect()
     }
 
     /// Examines the known threads round-robin, at most twice each. Returns true once all of them in
     /// a row are blocked and have not run since their previous examination.
-    fn known_are_blocked(&mut self, known: Known<'_>) -> bool {
-        let mut all = self.known();
+    fn known_are_blocked(&mut self, hints: Hints<'_>) -> bool {
+        let mut all = self.all_threads();
         all.retain(|id| !self.supervisors.contains(&id.process));
         let first = all.iter().position(|id| Some(*id) == self.running);
         let circle = all.iter().cycle().skip(first.unwrap_or(0));
         let mut in_a_row = 0;
         for &id in circle.take(2 * all.len()) {
-            match self.examine(id, known) {
-                State::Running => return false,
-                State::HasRun => in_a_row = 0,
-                State::Blocked => in_a_row += 1,
+            match self.examine(id, hints) {
+                ThreadState::Running => return false,
+                ThreadState::HasRun => in_a_row = 0,
+                ThreadState::Blocked => in_a_row += 1,
             }
             if in_a_row == all.len() {
                 break;
@@ -403,7 +422,7 @@ impl BlockDetector {
 
 /// A watched process, with its threads, parent and children.
 #[derive(Debug)]
-struct Process {
+struct WatchedProcess {
     /// The open directory `/proc/PID/task`, whose link count gives the number of threads.
     task: File,
     threads: BTreeMap<u32, WatchedThread>,
@@ -415,7 +434,9 @@ struct Process {
 #[derive(Debug)]
 struct WatchedThread {
     thread: Thread,
+    /// The CPU time after which the thread counts as blocked if corosync refuses its calls.
     spinning_limit: Duration,
+    /// Whether the thread was last found in a wait with an unannounced timeout in real time.
     waits_by_wall_clock: bool,
 }
 

@@ -11,10 +11,10 @@ use std::os::unix::fs::MetadataExt as _;
 
 use quorate_ipc::server::Shortage;
 
-use super::{BlockDetector, Known, Process, SPINNING_LIMIT, WatchedThread};
+use super::{BlockDetector, Hints, SPINNING_LIMIT, WatchedProcess, WatchedThread};
 use crate::ids::ThreadId;
 use crate::process::threads;
-use crate::thread_state::{State, Thread, read_from};
+use crate::thread_state::{Thread, ThreadState, read_from};
 
 /// The number of threads from which it is too slow to examine all of them whenever any process
 /// starts on the host.
@@ -30,12 +30,12 @@ impl BlockDetector {
                 .roots
                 .iter()
                 .all(|root| processes.binary_search(root).is_ok())
-            && self.is_as_complete()
+            && self.is_cache_current()
     }
 
     /// Returns whether the kernel has created no thread or process since the thread lists were
     /// cached.
-    pub(super) fn is_as_complete(&self) -> bool {
+    pub(super) fn is_cache_current(&self) -> bool {
         self.complete_at.is_some() && self.complete_at == self.last_pid.as_ref().and_then(read_from)
     }
 
@@ -73,18 +73,18 @@ impl BlockDetector {
 
     /// Rescans the process trees, at most twice. Returns true once a scan finds the same threads as
     /// the previous scan, and no thread has run in between.
-    pub(super) fn all_are_blocked(&mut self, processes: &[u32], known: Known<'_>) -> bool {
+    pub(super) fn all_are_blocked(&mut self, processes: &[u32], hints: Hints<'_>) -> bool {
         self.complete_at = None;
         for _ in 0..2 {
             let last_pid = self.last_pid.as_ref().and_then(read_from);
-            match self.examine_family(processes, known) {
+            match self.walk_trees(processes, hints) {
                 None => return false,
                 Some(false) => {}
                 Some(true) => {
                     // Examine the threads again: a thread may have run and reaped a child just
                     // before its list of children was read.
-                    let mut all = self.known().into_iter();
-                    let is_blocked = all.all(|id| self.examine(id, known) == State::Blocked);
+                    let mut all = self.all_threads().into_iter();
+                    let is_blocked = all.all(|id| self.examine(id, hints) == ThreadState::Blocked);
                     self.complete_at = last_pid.filter(|_| is_blocked);
                     return is_blocked;
                 }
@@ -102,16 +102,17 @@ impl BlockDetector {
 
     /// Walks the process trees once. Returns whether the set of threads is unchanged and none has
     /// run since the last walk, or `None` if a thread is running or the walk fails.
-    fn examine_family(&mut self, processes: &[u32], known: Known<'_>) -> Option<bool> {
+    fn walk_trees(&mut self, processes: &[u32], hints: Hints<'_>) -> Option<bool> {
         let mut unchanged = true;
-        let (mut found, mut descendants) = (BTreeSet::new(), BTreeSet::<u32>::new());
+        let mut found = BTreeSet::new();
+        let mut descendants = BTreeSet::<u32>::new();
         let mut next = Vec::from_iter(processes.iter().map(|&id| (id, None)));
         while let Some((id, parent)) = next.pop() {
             let process = match self.processes.entry(id) {
                 Entry::Occupied(known) => known.into_mut(),
-                Entry::Vacant(new) => match Process::open(id) {
+                Entry::Vacant(new) => match WatchedProcess::open(id) {
                     Ok(process) => {
-                        self.suspects.processes.insert(id);
+                        self.dirty.processes.insert(id);
                         new.insert(process)
                     }
                     Err(error) if has_exited(&error) => continue,
@@ -124,19 +125,20 @@ impl BlockDetector {
             }
             let threads: Vec<_> = self.processes.get(&id)?.ids(id).collect();
             for thread in threads {
-                match self.examine(thread, known) {
-                    State::Running => return None,
-                    State::HasRun => unchanged = false,
-                    State::Blocked => {}
+                match self.examine(thread, hints) {
+                    ThreadState::Running => return None,
+                    ThreadState::HasRun => unchanged = false,
+                    ThreadState::Blocked => {}
                 }
             }
-            if known.turns.is_none() || self.suspects.processes.contains(&id) {
-                unchanged &= self.read_lists(id, known)?;
+            if hints.turns.is_none() || self.dirty.processes.contains(&id) {
+                unchanged &= self.read_lists(id, hints)?;
             }
             let children = &self.processes.get(&id)?.children;
             descendants.extend(children);
             next.extend(children.iter().map(|&child| (child, Some(id))));
         }
+        // Stop watching the processes that the walk has not reached.
         let before = self.processes.len();
         let dropped = self.processes.keys().filter(|id| !found.contains(id));
         self.ran.extend(dropped.map(|id| (*id, false)));
@@ -149,21 +151,19 @@ impl BlockDetector {
     /// Reads the threads and children of a process whose known threads are blocked, and so have
     /// finished creating others. Returns true if no thread is new, or `None` if a new thread is
     /// running or reading fails.
-    fn read_lists(&mut self, id: u32, known: Known<'_>) -> Option<bool> {
+    fn read_lists(&mut self, id: u32, hints: Hints<'_>) -> Option<bool> {
         let new = match self.processes.get_mut(&id)?.update_threads(id) {
             Ok(new) => new,
             Err(error) => return self.give_up(&error),
         };
-        if new.iter().any(|&thread| {
-            self.examine(
-                ThreadId {
-                    process: id,
-                    thread,
-                },
-                known,
-            ) == State::Running
-        }) {
-            return None;
+        for &thread in &new {
+            let thread = ThreadId {
+                process: id,
+                thread,
+            };
+            if self.examine(thread, hints) == ThreadState::Running {
+                return None;
+            }
         }
         let process = self.processes.get_mut(&id)?;
         process.children = process
@@ -175,7 +175,7 @@ impl BlockDetector {
     }
 }
 
-impl Process {
+impl WatchedProcess {
     fn open(id: u32) -> io::Result<Self> {
         Ok(Self {
             task: File::open(format!("/proc/{id}/task"))?,
@@ -198,6 +198,7 @@ impl Process {
         // Drop exited threads first, or the thread count would hide a new thread that has replaced
         // an exited one.
         self.threads.retain(|_, watched| !watched.thread.is_gone());
+        // The directory `task` has two links, plus one for each thread.
         if self.task.metadata()?.nlink() == 2 + self.threads.len() as u64 {
             return Ok(Vec::new());
         }

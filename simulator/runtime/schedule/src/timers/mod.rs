@@ -20,7 +20,7 @@ use rustix::net::{RecvFlags, SendFlags, recv, send};
 
 use crate::descriptors::{pending, watch};
 use crate::process;
-use table::{Name, Table, name};
+use table::{Table, TimerKey, key};
 use timer::{Date, Timer};
 
 /// The virtual timers of all programs, and the descriptors that show when to remove a timer.
@@ -37,6 +37,7 @@ pub(crate) struct Timers {
     table: Table,
 }
 
+/// A descriptor that becomes readable when timers of a process may have to be removed.
 #[derive(Clone, Debug)]
 struct Watched {
     fd: Arc<OwnedFd>,
@@ -48,7 +49,7 @@ struct Watched {
 #[derive(Clone, Copy, Debug)]
 enum Role {
     /// The program has closed this timerfd.
-    Descriptor(Name),
+    Descriptor(TimerKey),
     /// The program's `exec` has succeeded, which deletes its POSIX timers, or has failed.
     Exec,
     /// The process that owns the timers has exited.
@@ -90,35 +91,32 @@ impl Timers {
     ) -> io::Result<()> {
         // Remove stale timers first, because pids and timer ids are reused.
         self.remove_ended()?;
-        let (connection, TimerRequest(id, action)) = (Arc::new(connection), request);
-        let name = name(process, id);
+        let connection = Arc::new(connection);
+        let TimerRequest(id, action) = request;
+        let key = key(process, id);
         match action {
             TimerAction::Create { notification, .. } => {
                 self.create(&connection, process, id, notification)
             }
-            _ if id == TimerId::Alarm && !self.table.contains(name) => {
-                let signal = libc::SIGALRM as u32;
-                self.create(
-                    &connection,
-                    process,
-                    id,
-                    Notification {
-                        signal,
-                        ..Notification::default()
-                    },
-                )
+            // Every process has an alarm, so the alarm is created when it is first used.
+            _ if id == TimerId::Alarm && !self.table.contains(key) => {
+                let notification = Notification {
+                    signal: libc::SIGALRM as u32,
+                    ..Notification::default()
+                };
+                self.create(&connection, process, id, notification)
             }
             _ => None,
         };
-        let Some(reply) = self.table.update(name, |timer| perform(timer, action, now)) else {
+        let Some(reply) = self.table.update(key, |timer| perform(timer, action, now)) else {
             return Ok(());
         };
         match (id, action) {
             (TimerId::Descriptor(_), TimerAction::Create { .. }) => {
-                self.watch(&connection, process, Role::Descriptor(name))?
+                self.watch(&connection, process, Role::Descriptor(key))?
             }
             (_, TimerAction::Exec) => self.watch(&connection, process, Role::Exec)?,
-            (_, TimerAction::Delete) => drop(self.table.remove(name)),
+            (_, TimerAction::Delete) => drop(self.table.remove(key)),
             // Another timer may have been waiting to send the signal that was just received.
             (_, TimerAction::Received) => drop(self.table.refresh(now)),
             _ => {}
@@ -137,8 +135,8 @@ impl Timers {
     /// Adjusts the timers that are set to a date on this node, after the node's date has jumped by
     /// `by` nanoseconds.
     pub(crate) fn step_date(&mut self, node: u32, by: i64, now: u64) {
-        for name in self.table.dated(node) {
-            self.table.update(name, |timer| timer.step_date(by, now));
+        for key in self.table.dated(node) {
+            self.table.update(key, |timer| timer.step_date(by, now));
         }
     }
 
@@ -151,8 +149,8 @@ impl Timers {
     /// ties.
     pub(crate) fn expire_next(&mut self, now: u64, rng: Option<&mut Rng>) -> Option<u32> {
         let chosen = rng.map_or(0, |rng| rng.below(self.table.earliest().count()));
-        let name = self.table.earliest().nth(chosen)?;
-        self.table.update(name, |timer| {
+        let key = self.table.earliest().nth(chosen)?;
+        self.table.update(key, |timer| {
             timer.expire(now);
             timer.process
         })
@@ -177,6 +175,8 @@ impl Timers {
         Ok(())
     }
 
+    /// Removes the timers that have ended according to the watched descriptor with this serial
+    /// number, which has become readable.
     fn handle(&mut self, serial: u64) {
         let Some(Watched { fd, process, role }) = self.watched.get(&serial).cloned() else {
             return;
@@ -184,7 +184,7 @@ impl Timers {
         let is_message = matches!(recv(&fd, &mut [0], RecvFlags::DONTWAIT), Ok((1.., _)));
         match role {
             Role::Descriptor(_) if is_message => return,
-            Role::Descriptor(name) => drop(self.table.remove(name)),
+            Role::Descriptor(key) => drop(self.table.remove(key)),
             Role::Exec if is_message => {}
             Role::Exec => self.table.remove_of(process, TimerId::Posix(0)),
             Role::Process => {
@@ -215,7 +215,7 @@ impl Timers {
         };
         self.last += 1;
         let timer = Timer::new(id, process, self.last, target, notification);
-        self.table.insert(name(process, id), timer);
+        self.table.insert(key(process, id), timer);
         Some(())
     }
 
@@ -229,6 +229,8 @@ impl Timers {
     }
 }
 
+/// Applies a program's request to a timer. Returns the timer's state before the request, or the
+/// overrun count if the program reports that it has received an expiration.
 fn perform(timer: &mut Timer, action: TimerAction, now: u64) -> TimerReply {
     timer.refresh(now);
     let before = timer.reply(now);

@@ -9,117 +9,118 @@ use crate::process::start_order;
 
 /// The key of a timer: the owner's pid and the timer's id. The pid is 0 for a timerfd, which
 /// processes can share.
-pub(super) type Name = (u32, TimerId);
+pub(super) type TimerKey = (u32, TimerId);
 
-pub(super) fn name(process: u32, id: TimerId) -> Name {
+pub(super) fn key(process: u32, id: TimerId) -> TimerKey {
     match id {
         TimerId::Descriptor(_) => (0, id),
         _ => (process, id),
     }
 }
 
-/// The sort key of a timer: its deadline, its process's start order, its serial number and its
-/// name. The tie-breakers do not depend on the order in which processes ran.
+/// Orders timers by their deadlines. The other fields break ties, independently of the order in
+/// which processes ran.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Position {
+struct TimerSortKey {
     deadline: u64,
     start_order: u32,
     serial: u64,
-    name: Name,
+    key: TimerKey,
 }
 
-fn position(name: Name, timer: &Timer) -> Option<Position> {
-    Some(Position {
+fn sort_key(key: TimerKey, timer: &Timer) -> Option<TimerSortKey> {
+    Some(TimerSortKey {
         deadline: timer.next_deadline()?,
         start_order: start_order(timer.process),
         serial: timer.serial,
-        name,
+        key,
     })
 }
 
+/// The virtual timers of all programs, indexed by owner and by deadline.
 #[derive(Debug, Default)]
 pub(super) struct Table {
-    timers: BTreeMap<Name, Timer>,
-    order: BTreeSet<Position>,
+    timers: BTreeMap<TimerKey, Timer>,
+    order: BTreeSet<TimerSortKey>,
     /// The expired timers that resume once their program has consumed the expiration.
-    awaiting: BTreeSet<Name>,
+    awaiting: BTreeSet<TimerKey>,
 }
 
 impl Table {
-    pub(super) fn contains(&self, name: Name) -> bool {
-        self.timers.contains_key(&name)
+    pub(super) fn contains(&self, key: TimerKey) -> bool {
+        self.timers.contains_key(&key)
     }
 
-    pub(super) fn insert(&mut self, name: Name, timer: Timer) {
-        self.remove(name);
-        self.order.extend(position(name, &timer));
-        self.awaiting.extend(timer.awaits_program().then_some(name));
-        self.timers.insert(name, timer);
+    pub(super) fn insert(&mut self, key: TimerKey, timer: Timer) {
+        self.remove(key);
+        self.order.extend(sort_key(key, &timer));
+        self.awaiting.extend(timer.awaits_program().then_some(key));
+        self.timers.insert(key, timer);
     }
 
-    pub(super) fn remove(&mut self, name: Name) -> Option<Timer> {
-        let timer = self.timers.remove(&name)?;
-        if let Some(position) = position(name, &timer) {
-            self.order.remove(&position);
+    pub(super) fn remove(&mut self, key: TimerKey) -> Option<Timer> {
+        let timer = self.timers.remove(&key)?;
+        if let Some(sort_key) = sort_key(key, &timer) {
+            self.order.remove(&sort_key);
         }
-        self.awaiting.remove(&name);
+        self.awaiting.remove(&key);
         Some(timer)
     }
 
     /// Applies `change` to a timer and re-indexes it. Returns `None` if the timer does not exist.
     pub(super) fn update<R>(
         &mut self,
-        name: Name,
+        key: TimerKey,
         change: impl FnOnce(&mut Timer) -> R,
     ) -> Option<R> {
-        let mut timer = self.remove(name)?;
+        let mut timer = self.remove(key)?;
         let result = change(&mut timer);
-        self.insert(name, timer);
+        self.insert(key, timer);
         Some(result)
     }
 
     /// Returns a process's timers with ids from `first` on, excluding timerfds. The alarm sorts
     /// before all POSIX timers.
-    pub(super) fn of(&self, process: u32, first: TimerId) -> impl Iterator<Item = Name> {
-        let names = (process, first)..=(process, TimerId::Posix(u32::MAX));
-        self.timers.range(names).map(|(name, _)| *name)
+    pub(super) fn of(&self, process: u32, first: TimerId) -> impl Iterator<Item = TimerKey> {
+        let keys = (process, first)..=(process, TimerId::Posix(u32::MAX));
+        self.timers.range(keys).map(|(key, _)| *key)
     }
 
     /// Removes a process's timers with ids from `first` on, excluding timerfds.
     pub(super) fn remove_of(&mut self, process: u32, first: TimerId) {
-        for name in Vec::from_iter(self.of(process, first)) {
-            self.remove(name);
+        for key in Vec::from_iter(self.of(process, first)) {
+            self.remove(key);
         }
     }
 
     /// Returns the timers that are set to an absolute date on this node's clock.
-    pub(super) fn dated(&self, node: u32) -> Vec<Name> {
+    pub(super) fn dated(&self, node: u32) -> Vec<TimerKey> {
         let all = self.timers.iter();
         let dated = all.filter(|(_, timer)| timer.date.is_some_and(|date| date.node == node));
-        dated.map(|(name, _)| *name).collect()
+        dated.map(|(key, _)| *key).collect()
     }
 
     pub(super) fn next_deadline(&self) -> Option<u64> {
-        self.order.first().map(|position| position.deadline)
+        self.order.first().map(|sort_key| sort_key.deadline)
     }
 
     /// Returns all timers that share the earliest deadline.
-    pub(super) fn earliest(&self) -> impl Iterator<Item = Name> {
+    pub(super) fn earliest(&self) -> impl Iterator<Item = TimerKey> {
         let equal = self
             .order
             .iter()
-            .take_while(|position| Some(position.deadline) == self.next_deadline());
-        equal.map(|position| position.name)
+            .take_while(|sort_key| Some(sort_key.deadline) == self.next_deadline());
+        equal.map(|sort_key| sort_key.key)
     }
 
     /// Returns the pid of each active timer's owner.
     pub(super) fn processes(&self) -> impl Iterator<Item = u32> {
-        let names = self
+        let keys = self
             .order
             .iter()
-            .map(|position| &position.name)
+            .map(|sort_key| &sort_key.key)
             .chain(&self.awaiting);
-        names.map(|name| self.timers[name].process)
+        keys.map(|key| self.timers[key].process)
     }
 
     /// Resumes the timers whose expirations the programs have consumed. Returns whether any timer
@@ -128,7 +129,7 @@ impl Table {
         let mut awaiting = Vec::from_iter(
             self.awaiting
                 .iter()
-                .map(|name| (self.timers[name].held(), *name)),
+                .map(|key| (self.timers[key].unsent(), *key)),
         );
         awaiting.sort();
         // Try to send only the earliest unsent expiration for each receiver and signal. The program
@@ -140,8 +141,8 @@ impl Table {
                 .is_some_and(|(a, b)| a.receiver == b.receiver)
         });
         let mut changed = false;
-        for (_, name) in awaiting {
-            changed |= self.update(name, |timer| timer.refresh(now)) == Some(true);
+        for (_, key) in awaiting {
+            changed |= self.update(key, |timer| timer.refresh(now)) == Some(true);
         }
         changed
     }

@@ -38,11 +38,12 @@ pub(super) struct Receiver {
 
 /// A timer expiration whose signal is not sent yet, because that signal is already pending.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Held {
+pub(super) struct UnsentSignal {
     pub(super) receiver: Receiver,
     deadline: u64,
 }
 
+/// An alarm, POSIX timer or timerfd of a program. Times are virtual nanoseconds.
 #[derive(Debug)]
 pub(super) struct Timer {
     id: TimerId,
@@ -50,6 +51,7 @@ pub(super) struct Timer {
     pub(super) process: u32,
     /// A number that orders timers by their creation.
     pub(super) serial: u64,
+    /// Whether the timer's absolute times are dates, that is, times of `CLOCK_REALTIME`.
     pub(super) is_date: bool,
     pub(super) date: Option<Date>,
     is_cancelled: bool,
@@ -115,9 +117,10 @@ impl Timer {
         self.has_expired || self.is_queued
     }
 
-    pub(super) fn held(&self) -> Option<Held> {
+    /// Returns the timer's expiration if its notification could not be sent yet.
+    pub(super) fn unsent(&self) -> Option<UnsentSignal> {
         let Notification { signal, thread, .. } = self.notification;
-        (self.has_expired && !self.is_queued).then_some(Held {
+        (self.has_expired && !self.is_queued).then_some(UnsentSignal {
             receiver: Receiver {
                 process: self.process,
                 thread,
@@ -127,6 +130,8 @@ impl Timer {
         })
     }
 
+    /// Returns the timer's state as the program sees it, such as the time until the next
+    /// expiration.
     pub(super) fn reply(&self, now: u64) -> TimerReply {
         let remaining = match now.checked_sub(self.deadline) {
             _ if self.deadline == NEVER => 0,
@@ -213,6 +218,8 @@ impl Timer {
         reply
     }
 
+    /// Records that the program has received the timer's notification. An expired periodic timer
+    /// resumes, and counts the missed periods as overruns.
     fn received(&mut self, now: u64) {
         self.is_queued = false;
         if std::mem::take(&mut self.has_expired) {
@@ -225,6 +232,7 @@ impl Timer {
         }
     }
 
+    /// Returns whether the timer's signal is still pending, or its timerfd is still unread.
     fn is_pending(&self) -> bool {
         let Notification { signal, thread, .. } = self.notification;
         match thread {

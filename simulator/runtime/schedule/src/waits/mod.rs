@@ -19,11 +19,11 @@ use quorate_preload_protocol::{NEVER, NO_TURNS};
 use rustix::net::{SendFlags, send};
 
 use crate::descriptors::Descriptors;
+use crate::dirty_set::DirtySet;
 use crate::findings::{Activity, ActivityKind};
 use crate::ids::{ThreadId, WaitId};
 use crate::page::Page;
 use crate::process::{self, start_order};
-use crate::dirty_set::Suspects;
 use crate::turns::{Origin, Seeded, Stream, TurnPlan, Turns};
 
 /// The number of busy waits after which the user is warned about a program. A busy wait is a
@@ -32,7 +32,7 @@ const BUSY_WAITS: u32 = 1000;
 
 /// The sort key that decides which wait ends first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Position {
+struct WaitSortKey {
     /// The virtual time at which the wait ends, in nanoseconds.
     due: u64,
     /// Orders waits that end at the same time, independently of the order in which their messages
@@ -71,6 +71,7 @@ pub(crate) enum Announced {
     Overdue,
 }
 
+/// How far a thread has got with the last wait that it announced.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Phase {
     Running,
@@ -88,7 +89,8 @@ struct Waiter {
     /// The last wait that the thread announced.
     wait: WaitRequest,
     phase: Phase,
-    position: Option<Position>,
+    /// The thread's place in the queue of timed wake-ups; `None` if no time is set for waking it.
+    sort_key: Option<WaitSortKey>,
     /// The thread's random number stream in a seeded run, assigned when the thread is first
     /// scheduled.
     stream: Option<Stream>,
@@ -106,7 +108,9 @@ struct Waiter {
 pub(crate) struct Waits {
     waiters: BTreeMap<WaitId, Waiter>,
     by_thread: BTreeMap<ThreadId, WaitId>,
-    order: BTreeSet<Position>,
+    /// The queue of the threads that are to be woken at a virtual time, earliest first.
+    order: BTreeSet<WaitSortKey>,
+    /// The source of the seeded delays and pauses of threads; `None` in an unseeded run.
     turns: Option<Turns>,
     /// The threads that have just blocked or been woken and have yet to be scheduled, oldest thread
     /// first.
@@ -125,7 +129,7 @@ pub(crate) struct Waits {
     polling: BTreeMap<WaitId, ThreadId>,
     pub(crate) descriptors: Descriptors,
     /// The processes that may have run since the threads were last examined.
-    pub(crate) suspects: Suspects,
+    pub(crate) dirty: DirtySet,
     /// How often each process was made to sleep because it polled in a busy loop.
     busy_waits: BTreeMap<u32, u32>,
     /// The processes in which two threads have sent on one libcpg handle at once. The value is the
@@ -152,7 +156,7 @@ impl Waits {
             holder: None,
             polling: BTreeMap::new(),
             descriptors: Descriptors::new()?,
-            suspects: Suspects::default(),
+            dirty: DirtySet::default(),
             busy_waits: BTreeMap::new(),
             concurrent: BTreeMap::new(),
             out_of_turn: None,
@@ -172,7 +176,8 @@ impl Waits {
     /// threads then recompute their deadlines and wait again.
     pub(crate) fn step_date(&mut self, node: u32) {
         let all = self.waiters.iter();
-        let dated = all.filter(|(_, it)| it.phase == Phase::Waiting && it.wait.date_of == node);
+        let dated =
+            all.filter(|(_, waiter)| waiter.phase == Phase::Waiting && waiter.wait.date_of == node);
         for id in Vec::from_iter(dated.map(|(id, _)| *id)) {
             self.end(id);
         }
@@ -203,7 +208,7 @@ impl Waits {
                 ..*first
             },
             phase: Phase::Running,
-            position: None,
+            sort_key: None,
             stream: None,
             reply: WaitReply::default(),
             ready_for: 0,
@@ -211,7 +216,7 @@ impl Waits {
         };
         self.by_thread.insert(waiter.id, id);
         self.waiters.insert(id, waiter);
-        self.suspects.has_changed = true;
+        self.dirty.threads_changed = true;
         self.handle(id, first, page);
     }
 
@@ -227,8 +232,8 @@ impl Waits {
         };
         self.by_thread.remove(&thread);
         self.descriptors.remove(id);
-        self.suspects.processes.insert(process);
-        self.suspects.has_changed = true;
+        self.dirty.processes.insert(process);
+        self.dirty.threads_changed = true;
         self.something_happened();
         let is_last = self.threads_of(process).next().is_none();
         if let Some(turns) = self.turns.as_mut().filter(|_| is_last) {
@@ -242,15 +247,14 @@ impl Waits {
             return;
         };
         let (process, phase) = (waiter.id.process, waiter.phase);
-        self.suspects.processes.insert(process);
-        let (is_new, is_present) = (
-            request.number > waiter.wait.number,
-            request.number == waiter.wait.number,
-        );
+        self.dirty.processes.insert(process);
+        // Each thread numbers its waits, which exposes a late message about an earlier wait.
+        let is_new = request.number > waiter.wait.number;
+        let is_current = request.number == waiter.wait.number;
         match request.kind {
             WaitKind::Wake if phase == Phase::Waiting => self.end(id),
-            WaitKind::Woken if is_present && phase == Phase::Waiting => self.end(id),
-            WaitKind::Woken if is_present && phase == Phase::Ready => {}
+            WaitKind::Woken if is_current && phase == Phase::Waiting => self.end(id),
+            WaitKind::Woken if is_current && phase == Phase::Ready => {}
             // A signal handler reported the wake-up before the thread had announced the wait.
             WaitKind::Woken if is_new => self.begin(
                 id,
@@ -260,6 +264,7 @@ impl Waits {
                 },
                 page,
             ),
+            // The wait has already ended, so repeat the last reply.
             WaitKind::Woken => reply(
                 &waiter.fd,
                 &WaitReply {
@@ -267,7 +272,7 @@ impl Waits {
                     ..waiter.reply
                 },
             ),
-            WaitKind::Left if is_present => self.set_phase(id, Phase::Running),
+            WaitKind::Left if is_current => self.set_phase(id, Phase::Running),
             WaitKind::SendsConcurrently => {
                 _ = self
                     .concurrent
@@ -275,13 +280,15 @@ impl Waits {
                     .or_insert_with(|| Some(process::title(process)))
             }
             WaitKind::RanOutOfTurn => self.out_of_turn = Some(process::title(process)),
-            WaitKind::Signals => self.suspects.are_all = true,
+            WaitKind::Signals => self.dirty.includes_all = true,
             WaitKind::Wake | WaitKind::Left | WaitKind::Watches => {}
             _ if is_new => self.begin(id, request, page),
             _ => {}
         }
     }
 
+    /// Registers a wait that a thread has announced. An unseeded run queues the wait's deadline at
+    /// once, and a seeded run does so when the present turn ends.
     fn begin(&mut self, id: WaitId, wait: &WaitRequest, page: &Page) {
         self.set_phase(id, Phase::Waiting);
         let Some(waiter) = self.waiters.get_mut(&id) else {
@@ -297,7 +304,7 @@ impl Waits {
             }
         } else if wait.deadline != NEVER {
             let age = u64::from(start_order(process)) << 32 | u64::from(start_order(thread));
-            self.place(Position {
+            self.place(WaitSortKey {
                 due: page.due(wait.deadline),
                 tie_breaker: age,
                 id,
@@ -339,10 +346,9 @@ impl Waits {
     fn set_phase(&mut self, id: WaitId, phase: Phase) {
         if let Some(waiter) = self.waiters.get_mut(&id) {
             waiter.phase = phase;
-            waiter
-                .position
-                .take()
-                .map(|position| self.order.remove(&position));
+            if let Some(sort_key) = waiter.sort_key.take() {
+                self.order.remove(&sort_key);
+            }
             self.changed.remove(&ChangedWait::new(waiter.id.thread, id));
             self.ready.remove(&id);
             self.urgent.retain(|other| *other != id);
@@ -352,27 +358,26 @@ impl Waits {
     }
 
     /// Queues a thread to be woken at a virtual time, unless it is already queued to wake earlier.
-    fn place(&mut self, position: Position) {
-        if let Some(waiter) = self.waiters.get_mut(&position.id) {
-            waiter.position.inspect(|old| _ = self.order.remove(old));
-            let first = waiter.position.map_or(position, |old| old.min(position));
-            self.order.insert(*waiter.position.insert(first));
+    fn place(&mut self, sort_key: WaitSortKey) {
+        if let Some(waiter) = self.waiters.get_mut(&sort_key.id) {
+            waiter.sort_key.inspect(|old| _ = self.order.remove(old));
+            let first = waiter.sort_key.map_or(sort_key, |old| old.min(sort_key));
+            self.order.insert(*waiter.sort_key.insert(first));
         }
     }
 
+    /// Lets a waiting thread continue, and tells it the number and the plan of its turn.
     fn send_reply(&mut self, id: WaitId, turn: u64, plan: TurnPlan) {
         let is_in_slice = self
             .waiters
             .get(&id)
             .is_some_and(|it| it.wait.kind == WaitKind::Sliced);
-        self.set_phase(
-            id,
-            if is_in_slice {
-                Phase::Overdue
-            } else {
-                Phase::Running
-            },
-        );
+        let phase = if is_in_slice {
+            Phase::Overdue
+        } else {
+            Phase::Running
+        };
+        self.set_phase(id, phase);
         if let Some(waiter) = self.waiters.get_mut(&id) {
             waiter.reply = WaitReply {
                 number: waiter.wait.number,
@@ -392,7 +397,7 @@ impl Waits {
 
     /// Records that any thread may have been woken, for example by a signal.
     pub(crate) fn disturb(&mut self) {
-        self.suspects.are_all = true;
+        self.dirty.includes_all = true;
         self.something_happened();
     }
 
@@ -411,7 +416,7 @@ impl Waits {
     /// Records that a new process or thread may appear, and the origin from which its random
     /// choices are derived.
     pub(crate) fn expect_process(&mut self, origin: Origin, page: &Page) {
-        self.suspects.has_changed = true;
+        self.dirty.threads_changed = true;
         if let Some(turns) = &mut self.turns {
             turns.set_origin(origin, page.now());
         }
@@ -424,7 +429,7 @@ impl Waits {
 
     /// Returns the virtual time at which the next wait ends, in nanoseconds.
     pub(crate) fn next(&self) -> Option<u64> {
-        self.order.first().map(|position| position.due)
+        self.order.first().map(|sort_key| sort_key.due)
     }
 
     /// Returns whether a woken thread is waiting for the scheduler to let it run.

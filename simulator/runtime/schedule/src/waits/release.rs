@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_preload_protocol::{NEVER, NO_TURNS};
 
-use super::{Phase, Position, Waits};
+use super::{Phase, WaitSortKey, Waits};
 use crate::descriptors::ReadyWait;
 use crate::findings::{Activity, ActivityKind};
 use crate::ids::{ThreadId, WaitId};
@@ -32,6 +32,7 @@ impl Waits {
             .and_then(|id| self.waiters.get_mut(id))
             .filter(|it| it.phase == Phase::Running)
         {
+            // The thread's turn has ended although the thread has announced no wait.
             waiter.was_silent = true;
             self.something_happened();
         }
@@ -41,6 +42,7 @@ impl Waits {
         }
     }
 
+    /// Ends the waits for which a descriptor that the simulation watches has become ready.
     fn poll_descriptors(&mut self) {
         for ReadyWait { id, number } in self.descriptors.take_ready() {
             let Some(waiter) = self.waiters.get_mut(&id) else {
@@ -53,6 +55,8 @@ impl Waits {
         }
     }
 
+    /// Draws the seeded delay of a thread that has just blocked or been woken, and queues the
+    /// thread for the virtual time at which it may run.
     fn admit(&mut self, id: WaitId, page: &Page) {
         let (Some(turns), Some(waiter), now) =
             (&mut self.turns, self.waiters.get_mut(&id), page.now())
@@ -67,26 +71,17 @@ impl Waits {
         let delay = if stream.is_check { 0 } else { stream.delay };
         // A check command that keeps yielding is waiting for something, so let virtual time pass.
         let is_urgent = turns.is_exempt(stream, now) && !stream.keeps_yielding();
-        match waiter.phase {
-            Phase::Ready if is_urgent => self.urgent.push_back(id),
-            Phase::Ready => {
-                let due = now + stream.delay;
-                self.place(Position {
-                    due,
-                    tie_breaker,
-                    id,
-                });
-            }
-            _ if waiter.wait.deadline == NEVER => {}
-            _ => {
-                let due = page.due(waiter.wait.deadline).saturating_add(delay);
-                self.place(Position {
-                    due,
-                    tie_breaker,
-                    id,
-                });
-            }
-        }
+        let due = match waiter.phase {
+            Phase::Ready if is_urgent => return self.urgent.push_back(id),
+            Phase::Ready => now + stream.delay,
+            _ if waiter.wait.deadline == NEVER => return,
+            _ => page.due(waiter.wait.deadline).saturating_add(delay),
+        };
+        self.place(WaitSortKey {
+            due,
+            tie_breaker,
+            id,
+        });
     }
 
     /// Returns the node id for each long stall (an injected pause of a thread) that has begun since
@@ -147,6 +142,7 @@ impl Waits {
         !chosen.is_empty()
     }
 
+    /// Lets a thread run. In a seeded run, this begins the thread's turn.
     fn release(&mut self, id: WaitId, page: &mut Page) -> Option<ThreadId> {
         let waiter = self.waiters.get_mut(&id)?;
         let thread @ ThreadId { process, .. } = waiter.id;
