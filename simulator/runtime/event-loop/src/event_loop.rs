@@ -26,7 +26,7 @@ use crate::control_server::Control;
 use crate::error::Result;
 use crate::test_process::Watchdog;
 use crate::testbed::Testbed;
-use crate::{advance, examine, judge, lockstep};
+use crate::{advance, judge, lockstep, program_state};
 
 /// The most cluster events that run in a row before programs and control clients are served again.
 const BATCH: usize = 1000;
@@ -233,7 +233,7 @@ impl<'a> EventLoop<'a> {
         }
 
         let agenda = self.agenda(programs);
-        let mut state = examine::programs(
+        let mut state = program_state::programs(
             &mut self.testbed,
             &agenda,
             &programs.commands(),
@@ -246,7 +246,7 @@ impl<'a> EventLoop<'a> {
                 }
             }
             state = self.testbed.state.scheduler.examine_deadlines(&agenda);
-            examine::count_stalls(&mut self.testbed)?;
+            program_state::count_stalls(&mut self.testbed)?;
         }
         match state {
             ProgramsState::Running => return Ok(Some(self.testbed.state.scheduler.next_poll())),
@@ -268,7 +268,7 @@ impl<'a> EventLoop<'a> {
         }
         for _ in 0..BATCH {
             if state == ProgramsState::Blocked {
-                examine::observe_traffic(&mut self.testbed);
+                program_state::observe_traffic(&mut self.testbed);
             }
             if lockstep::release(&mut self.testbed, Output::Event)? {
                 return Ok(AT_ONCE);

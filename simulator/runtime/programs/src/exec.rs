@@ -10,14 +10,13 @@ use anyhow::{Context as _, anyhow};
 use nix::sys::signal::{Signal, kill};
 use nix::sys::signalfd::SignalFd;
 use nix::unistd::Pid;
-use quorate_preload_protocol::programs::ATTACHED;
+use quorate_preload_protocol::programs::{ATTACHED, NAMESPACES};
 use quorate_real::OpenNamespaces;
 use quorate_scenario::Libraries;
 use quorate_spawn::environment::{Variable, of_program};
 
 use crate::launch::{self, Leftovers, Options};
 use crate::output::Console;
-use crate::private::ADDRESS;
 use crate::{real, signals};
 
 /// The environment variables and namespaces that put a program on its node.
@@ -74,12 +73,12 @@ impl NodeEntry {
 
 /// Returns whether the node whose sockets are in `run_dir` has namespaces of its own.
 pub fn is_private(run_dir: &Path) -> bool {
-    run_dir.join(ADDRESS).exists()
+    run_dir.join(NAMESPACES).exists()
 }
 
 /// Opens the namespaces that a program must enter to run on this node, if the node has any.
 pub fn open_namespaces(run_dir: &Path) -> anyhow::Result<Option<OpenNamespaces>> {
-    match fs::read_to_string(run_dir.join(ADDRESS)) {
+    match fs::read_to_string(run_dir.join(NAMESPACES)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error.into()),
         Ok(address) if address.is_empty() => Err(anyhow!("it has private paths, and no power")),

@@ -18,7 +18,7 @@ use quorate_conf::ClusterConfig;
 use quorate_daemon::run_dir;
 use quorate_event_loop::Testbed;
 use quorate_ipc::server::Shortage;
-use quorate_preload_protocol::programs::{DEBUG_SOCKET, FILES, SYSLOG};
+use quorate_preload_protocol::programs::{DEBUG_SOCKET, FILES, NAMESPACES, SYSLOG};
 use quorate_random::Rng;
 use quorate_real::{Child, Corosync, Machine, RealCluster};
 use quorate_scenario::{NodeId, Private, Scenario};
@@ -26,9 +26,8 @@ use quorate_schedule::{Influence, Origin};
 
 use crate::launch::{self, Job, Options};
 use crate::phase_files::PhaseFiles;
-use crate::private;
 use crate::syslog::Syslog;
-use crate::{open_files, real};
+use crate::{open_files, private_node, real};
 use quorate_spawn::environment::{self, SHARED, Variable};
 
 /// The name of the socket in a node's directory at which new processes wait for the debugger.
@@ -137,9 +136,9 @@ impl NodeEnvironments {
                 let new = std::fs::create_dir_all(&run_dir).and_then(|()| {
                     environments
                         .syslogs
-                        .insert(node, Syslog::new(&run_dir, private::SYSLOG)?);
-                    let mut new =
-                        private::machine(&private, name, &environments.node_dir(node), &run_dir)?;
+                        .insert(node, Syslog::new(&run_dir, private_node::SYSLOG)?);
+                    let directory = environments.node_dir(node);
+                    let mut new = private_node::machine(&private, name, &directory, &run_dir)?;
                     new.install(&scenario.config).map(|()| new)
                 });
                 let new = new.map_err(on(node))?;
@@ -162,7 +161,7 @@ impl NodeEnvironments {
         // Mark every node as private. Otherwise `quorate exec` on a node that has never had power
         // would reach the machine's corosync.
         for node in self.private.keys() {
-            std::fs::write(run_dir(cluster, *node).join(private::ADDRESS), "")?;
+            std::fs::write(run_dir(cluster, *node).join(NAMESPACES), "")?;
         }
         let agent = vec![std::env::current_exe()?.into(), "agent".into()];
         RealCluster::new(scenario, corosync.clone(), agent, &self.private)

@@ -12,7 +12,7 @@ use quorate_event_loop::Testbed;
 use quorate_scenario::NodeId;
 use quorate_scenario::log::{LogEvent, Record};
 
-use crate::relay::are_streams_merged;
+use crate::stdout_relay::are_streams_merged;
 use crate::tail::Tail;
 
 /// The maximum length of the output of a program or a check in reports, in bytes.

@@ -12,13 +12,13 @@ use quorate_schedule::{Influence, POLL, Pace};
 
 use super::check_delay::Lull;
 use super::command::RunningCommand;
-use super::deadline::{Deadline, Position};
 use super::interrupt::Interrupt;
 use super::lifecycle::{AllPrograms, Facts, Goals, MainProgram, Moment, Part, Phase, Steps};
 use super::options::RunOptions;
 use super::properties::{Goal, Properties};
 use super::repairs::{repairs, revivals};
 use super::termination::Termination;
+use super::timeout::{Deadline, Position};
 use crate::debugger::Debugger;
 use crate::output::Console;
 use crate::signals;

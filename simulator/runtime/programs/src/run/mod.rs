@@ -7,7 +7,6 @@
 mod check_delay;
 mod command;
 mod controller;
-mod deadline;
 mod exits;
 mod interrupt;
 mod invariant_times;
@@ -16,6 +15,7 @@ mod options;
 mod properties;
 mod repairs;
 mod termination;
+mod timeout;
 
 use std::io;
 use std::os::fd::AsFd as _;

@@ -4,12 +4,13 @@ use std::io;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
+use quorate_preload_protocol::programs::{LIBRARY, NAMESPACES};
 use quorate_real::{Disk, Machine};
 use quorate_scenario::Private;
-
-use super::{ADDRESS, SYSLOG};
-use quorate_preload_protocol::programs::LIBRARY;
 use quorate_spawn::{cache, preload};
+
+/// The name of the socket in a private node's directory that is mounted as the node's `/dev/log`.
+pub(crate) const SYSLOG: &str = "syslog";
 
 /// The path of Quorate's fence agent on a node. Pacemaker looks for fence agents only in
 /// `/usr/sbin`.
@@ -47,5 +48,5 @@ pub(crate) fn machine(
             .map(Into::into),
     );
     kept.retain(|path| path.exists());
-    Ok(Machine::new(hostname, disk, kept, run_dir.join(ADDRESS)))
+    Ok(Machine::new(hostname, disk, kept, run_dir.join(NAMESPACES)))
 }
