@@ -8,15 +8,17 @@ use crate::backend::Change;
 use crate::error::Result;
 use crate::testbed::Testbed;
 
-/// Builds the scheduler's agenda: adds the cluster's next event and the scenario's next step to
-/// the `wishes` of the caller and the control clients.
-pub(crate) fn agenda(testbed: &Testbed<'_>, wishes: Agenda) -> Agenda {
-    let (outlook, due) = (testbed.backend.outlook(), testbed.player().due());
+/// Builds the scheduler's agenda, which lists what is due and when. `requested` holds what the
+/// loop's caller and the control clients wait for. This function adds the cluster's next event, the
+/// scenario's next step, and whether the programs have settled.
+pub(crate) fn agenda(testbed: &Testbed<'_>, requested: Agenda) -> Agenda {
+    let pending = testbed.backend.pending_work();
+    let due = testbed.player().due();
     let mut agenda = Agenda {
         now: testbed.now(),
-        event: outlook.event,
-        is_event_awaited: outlook.is_event_awaited,
-        awaits_settling: wishes.awaits_settling || due == Due::Idle,
+        event: pending.event,
+        is_event_awaited: pending.is_event_awaited,
+        awaits_settling: requested.awaits_settling || due == Due::Idle,
         has_programs: testbed
             .state
             .programs
@@ -24,23 +26,25 @@ pub(crate) fn agenda(testbed: &Testbed<'_>, wishes: Agenda) -> Agenda {
             .chain(testbed.attached.processes())
             .next()
             .is_some(),
-        ..wishes
+        ..requested
     };
-    let has_traffic = outlook.has_traffic || testbed.scheduler().has_traffic();
+    let has_traffic = pending.has_traffic || testbed.scheduler().has_traffic();
     let wake_ups = [testbed.scheduler().next_wake_up(&agenda), agenda.action];
     let wake_up = wake_ups.into_iter().flatten().min();
-    agenda.is_settled = outlook.is_stable
+    agenda.is_settled = pending.is_stable
         && !testbed.tests.are_busy()
         && testbed
             .state
             .settling
             .is_over(agenda.now, has_traffic, wake_up);
+    // In a stable cluster, a step waits for the programs to settle only so long that no later step
+    // with `at` becomes late.
     agenda.step = match due {
         Due::At(at) if testbed.state.is_step_due_at_program_start() => {
             StepDue::At(testbed.scheduler().after_turns(at))
         }
         Due::At(at) => StepDue::At(at),
-        Due::Idle if outlook.is_stable && !agenda.is_settled => {
+        Due::Idle if pending.is_stable && !agenda.is_settled => {
             StepDue::Settled(testbed.player().latest())
         }
         Due::Idle => StepDue::Settled(None),
@@ -69,6 +73,7 @@ pub(crate) fn perform(
     if testbed.scheduler().is_in_lockstep() && testbed.state.is_step_due_at_program_start() {
         testbed.state.player.excuse(before);
     }
+    // A `check` that has failed is retried only after something has happened.
     let is_activity = matches!(next, Next::Event | Next::Time(_) | Next::Deadline(_));
     if is_activity || programs != ProgramsState::Blocked {
         testbed.state.player.activity();
@@ -87,8 +92,8 @@ pub(crate) fn perform(
     Ok(())
 }
 
-/// Returns whether anything has happened since the last call to which a program or the caller
-/// may react.
+/// Returns whether anything has happened since the last call to which a program or the loop's
+/// caller may react.
 pub(crate) fn take_activity(testbed: &mut Testbed<'_>) -> bool {
     testbed.backend.take_activity()
         || testbed.scheduler().has_spinning()

@@ -1,9 +1,11 @@
-//! Tracks *attached* programs: those that a test in Python or Rust has started itself, and has
-//! announced on the control socket.
+//! Tracks *attached* programs, which a test in Python or Rust has started itself and has announced
+//! on the control socket.
 //!
-//! Such a program has no launcher, because the test must be the parent of its first process. So the
-//! cluster does the launcher's work for both languages: it follows the program into the background,
-//! and stops it from the top down. The [judge](crate::judge) decides what its end means.
+//! Other programs run under a *launcher* (`quorate launch`), which adopts their daemons and ends
+//! them. An attached program has no launcher, because the test must be the parent of the program's
+//! first process. So the cluster does the launcher's work for both languages: it finds the daemons
+//! that the program forks, and terminates parents before their children. The [judge](crate::judge)
+//! decides whether the program's exit is a failure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -21,37 +23,43 @@ use rustix::process::Signal;
 
 use crate::node_processes::NodeProcesses;
 
-/// The id of the process that adopts orphans, unless one of their ancestors does.
+/// The process id of init, which adopts an orphan unless an ancestor of the orphan is a subreaper.
 const INIT: u32 = 1;
 
 /// The processes that tests have started on the nodes. Dropping this value kills them.
 #[derive(Debug, Default)]
 pub(crate) struct Attached {
-    /// For each first process and daemon, the node and a descriptor that is readable after its exit.
+    /// The programs' first processes and their daemons, by process id. Each has its node, and a
+    /// descriptor that becomes readable when the process exits.
     running: BTreeMap<u32, (NodeId, OwnedFd)>,
     /// The socket directory of each node on which a test has started a process.
     run_dirs: BTreeMap<NodeId, PathBuf>,
     /// The control clients and their ancestors, which a power cut must never kill.
     clients: BTreeSet<u32>,
-    /// The processes that the last search for daemons has examined.
+    /// The processes that the last search for daemons has seen, which the next search skips.
     examined: BTreeSet<u32>,
+    /// Whether the attached programs have been sent SIGTERM, because the cluster is stopping.
     pub(crate) is_stopping: bool,
     /// Every attached program, by the id of its first process.
     pub(crate) spawned: BTreeMap<u32, Spawned>,
 }
 
-/// A program that a test has attached.
+/// A program that a test has started itself, and has announced on the control socket.
 #[derive(Debug)]
 pub(crate) struct Spawned {
     pub(crate) node: NodeId,
-    /// The test's process.
+    /// The process id of the test, which is the parent of the program's first process.
     pub(crate) parent: u32,
-    /// The status of the first process, if the cluster has seen it before the test collected it.
+    /// The exit status of the program's first process, if the cluster has read the status from the
+    /// zombie before the test reaped it.
     pub(crate) status: Option<i32>,
+    /// What the test has told the cluster about the program, such as its name and its exit status.
     pub(crate) note: Note,
 }
 
 impl Attached {
+    /// Begins to track a process that the control client `client` has started on a node. Fails
+    /// unless the process is a child of that client.
     pub(crate) fn add(
         &mut self,
         node: NodeId,
@@ -80,12 +88,13 @@ impl Attached {
         self.running.keys().copied()
     }
 
-    /// Returns each first process and daemon that still runs, with its node.
+    /// Returns the node and the process id of each attached program or daemon that is still
+    /// running.
     pub(crate) fn survivors(&self) -> impl Iterator<Item = (NodeId, u32)> {
         self.running.iter().map(|(&id, &(node, _))| (node, id))
     }
 
-    /// Keeps what a test says about its programs.
+    /// Stores the notes that a test has sent about its attached programs.
     pub(crate) fn annotate(&mut self, notes: Vec<Note>) {
         for note in notes {
             if let Some(spawned) = self.spawned.get_mut(&note.process) {
@@ -94,8 +103,8 @@ impl Attached {
         }
     }
 
-    /// Replaces the processes that have exited by the daemons that they have left, and returns
-    /// whether any has exited.
+    /// Stops tracking the processes that have exited, and begins to track the daemons that those
+    /// processes have left behind. Returns whether any process has exited.
     pub(crate) fn remove_exited(&mut self) -> bool {
         let before = self.running.len();
         self.running.retain(|&id, (_, exit)| {
@@ -113,9 +122,11 @@ impl Attached {
         has_exited
     }
 
-    /// Adds the orphans that run on the nodes. The search repeats until it meets no new process,
-    /// because a daemon may fork a second time meanwhile.
+    /// Begins to track the orphans that run on the nodes. The search repeats until it meets no new
+    /// process, because a daemon may fork a second time meanwhile.
     fn follow_daemons(&mut self) {
+        // An orphan becomes a child of init, of a subreaper among the tests and their ancestors, or
+        // of a private node's own init. Only in the last case does the parent identify the node.
         let mut adopters =
             BTreeMap::from_iter(self.clients.iter().chain([&INIT]).map(|&id| (id, None)));
         for (&node, run_dir) in &self.run_dirs {
@@ -141,6 +152,8 @@ impl Attached {
         }
     }
 
+    /// Begins to track an orphan if it runs on a node. Unless `private_node` is given, the orphan's
+    /// environment says which node that is.
     fn follow(&mut self, process: u32, private_node: Option<NodeId>) {
         if self.clients.contains(&process) || self.running.contains_key(&process) {
             return;
@@ -175,8 +188,8 @@ impl Attached {
         self.processes().for_each(terminate);
     }
 
-    /// Returns whether a process with this parent is a daemon of a test. A daemon can crash just
-    /// before its parent exits, so a parent that has exited since counts too.
+    /// Returns whether a process with this parent is an orphan, and so a daemon of a test. A daemon
+    /// can crash just before its parent exits, so a parent that has exited since counts too.
     pub(crate) fn is_orphaned(&self, node: NodeId, parent: u32) -> bool {
         let has_exited = |run_dir: &PathBuf| !NodeProcesses::of(run_dir).is_alive(parent);
         self.is_adopter(node, parent) || self.run_dirs.get(&node).is_some_and(has_exited)
@@ -190,7 +203,8 @@ impl Attached {
         })
     }
 
-    /// Stops all processes of these nodes (SIGSTOP), so that none reacts to the end of another.
+    /// Sends SIGSTOP to all attached processes of these nodes, so that no process can react to the
+    /// death of another. Dropping the result kills the processes.
     pub(crate) fn freeze(&mut self, nodes: &[NodeId]) -> Frozen {
         self.remove_exited();
         Frozen(freeze_all(|| with_descendants(self.roots(nodes))))
@@ -216,6 +230,7 @@ impl Attached {
     }
 }
 
+/// Sends SIGTERM, and then SIGCONT so that a stopped process can handle the signal.
 fn terminate(process: u32) {
     send(&[process], Signal::TERM);
     send(&[process], Signal::CONT);

@@ -1,8 +1,11 @@
 //! Connects the programs of a served cluster to each other's abstract sockets.
 //!
-//! Each `quorate exec` confines its program by itself, and the kernel keeps separately confined
-//! processes apart. The preload library then passes its socket to the server, which is not
-//! confined. The listener sees the server's process in `SO_PEERCRED`, so only programs of the
+//! Each `quorate exec` confines its program separately, so that the program cannot reach the
+//! machine's corosync. But the kernel also keeps separately confined processes from connecting to
+//! each other's abstract sockets. The preload library then passes its socket to the cluster's
+//! server, which is not confined, and the server connects the socket.
+//!
+//! The listening program sees the server's process in `SO_PEERCRED`, so only programs of the
 //! server's user are served.
 
 use std::io::{self, IoSliceMut};
@@ -24,6 +27,9 @@ use rustix::process::geteuid;
 
 use quorate_schedule::process::{ancestors, run_dir_of};
 
+/// The size of `sun_path`, the field for the name in the address of a Unix socket.
+const MAX_ADDRESS_LEN: usize = 108;
+
 /// The longest time that an exiting process takes from losing its environment in `/proc` to closing
 /// its sockets.
 const EXIT_TIME: Timespec = Timespec {
@@ -31,8 +37,8 @@ const EXIT_TIME: Timespec = Timespec {
     tv_nsec: 500_000_000,
 };
 
-/// Listens in a cluster's directory for programs that want a socket connected. The threads last as
-/// long as the process.
+/// Starts a thread that connects abstract sockets on behalf of confined programs, and that listens
+/// for their requests in the directory `cluster`. The thread lasts as long as the process.
 ///
 /// # Errors
 ///
@@ -70,11 +76,11 @@ pub fn start_connector(cluster: &Path) -> io::Result<()> {
     std::thread::Builder::new().spawn(accept).map(drop)
 }
 
+/// Receives a socket and an abstract name from a program, and connects the socket to that name.
+/// Fails with `EPERM` if the name is one of corosync's, or if the listener is outside the cluster.
 fn serve(client: &OwnedFd, cluster: &Path) -> Result<(), Errno> {
-    let (mut name, mut space) = (
-        [0; 108],
-        [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))],
-    );
+    let mut name = [0; MAX_ADDRESS_LEN];
+    let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
     let mut control = RecvAncillaryBuffer::new(&mut space);
     let received = recvmsg(
         client,
@@ -100,10 +106,12 @@ fn serve(client: &OwnedFd, cluster: &Path) -> Result<(), Errno> {
     if socket_type(&socket)? == SocketType::DGRAM {
         return Ok(());
     }
-    let family = ancestors(
+    // The listener can be identified only after connecting. It belongs to the cluster if it, or an
+    // ancestor, was started on one of the cluster's nodes.
+    let lineage = ancestors(
         peer_credentials(socket.as_fd()).map_or(0, |listener| listener.pid.unsigned_abs()),
     );
-    if family
+    if lineage
         .into_iter()
         .filter_map(run_dir_of)
         .any(|dir| dir.starts_with(cluster))

@@ -22,7 +22,7 @@ use quorate_schedule::{
     Agenda, FIRST_POLL, Influence, Next, Output, Pace, ProgramsState, TimeRequest,
 };
 
-use crate::control_server::Control;
+use crate::control_server::ControlServer;
 use crate::error::Result;
 use crate::test_process::Watchdog;
 use crate::testbed::Testbed;
@@ -50,8 +50,9 @@ pub enum Stop {
 
 /// The hooks through which the event loop lets its caller manage the processes on the nodes.
 pub trait Programs {
-    /// Collects output, exits and signals at the start of each pass, if a watched descriptor
-    /// `is_readable`. Returns a reason if the loop has to stop.
+    /// Collects the programs' output and exit statuses, and the caller's signals, at the start of
+    /// each pass. `is_readable` says whether a watched descriptor may have input. Returns a reason
+    /// if the loop has to stop.
     fn collect(&mut self, testbed: &mut Testbed<'_>, is_readable: bool) -> Result<Option<Stop>>;
 
     /// Starts and signals programs as the steps and control clients of this pass have asked.
@@ -77,12 +78,13 @@ pub trait Programs {
     }
 
     /// Returns whether the caller has something to do as soon as the programs have settled.
-    fn awaits_settling(&self, _driver: &Testbed<'_>) -> bool {
+    fn awaits_settling(&self, _testbed: &Testbed<'_>) -> bool {
         false
     }
 
-    /// Announces that virtual time is about to reach `at`. Returns true if the caller needs another
-    /// pass first, as for attaching a debugger. This must not change the course of the run.
+    /// Tells the caller that virtual time is about to reach `at`. Returns true if the caller needs
+    /// another pass first, for example to attach a debugger. Doing so must not change what happens
+    /// in the run.
     fn intervenes(&mut self, _at: Duration) -> bool {
         false
     }
@@ -99,23 +101,23 @@ pub trait Programs {
 /// scheduler's decisions.
 #[derive(Debug)]
 pub struct EventLoop<'a> {
-    /// The testbed is dropped before the control connections, because their end tells clients that
-    /// no file is left.
+    /// This field comes first, so that the testbed removes its files before the control connections
+    /// are closed. Clients take the closed connection to mean that no file is left.
     pub testbed: Testbed<'a>,
-    control: Control,
+    control: ControlServer,
     watchdog: Watchdog,
 }
 
 impl<'a> EventLoop<'a> {
-    /// Opens the control socket in the cluster's directory. Clients can only stop a cluster that
-    /// has a name.
+    /// Creates the event loop, and opens the control socket in the cluster's directory. `name` is
+    /// the name of a served cluster. Control clients cannot stop a cluster without a name.
     ///
     /// # Errors
     ///
     /// If the socket cannot be created.
     pub fn new(mut testbed: Testbed<'a>, name: Option<ClusterName>) -> Result<Self> {
         testbed.observed.is_served = name.is_some();
-        let control = Control::open(&testbed, name)?;
+        let control = ControlServer::open(&testbed, name)?;
         Ok(Self {
             testbed,
             control,
@@ -123,13 +125,14 @@ impl<'a> EventLoop<'a> {
         })
     }
 
-    /// Names the thread that runs the test, if the cluster is served from within the test's
-    /// process.
+    /// Sets the id of the thread that runs the test, if the cluster is served from within the
+    /// test's process.
     pub fn set_test_thread(&mut self, thread: Option<u32>) {
         self.testbed.tests.test_thread = thread;
     }
 
-    /// Names the process that has started a served cluster, and with which the cluster ends.
+    /// Sets the id of the cluster's owner: the process that has started a served cluster, and whose
+    /// exit ends the cluster.
     pub fn set_owner(&mut self, owner: Option<u32>) {
         self.testbed.observed.owner = owner;
     }
@@ -139,8 +142,8 @@ impl<'a> EventLoop<'a> {
         self.control.begin_stop(&mut self.testbed, 0);
     }
 
-    /// Sends a verdict to the control clients that have asked the cluster to stop, and returns what
-    /// they have got.
+    /// Sends the summary of a verdict to the control clients that have asked the cluster to stop,
+    /// and returns that summary.
     pub fn announce(&mut self, verdict: &Verdict) -> Summary {
         let summary = judge::summary(verdict, &self.testbed);
         self.control.reply_to_stop(&self.testbed, &summary);
@@ -190,10 +193,10 @@ impl<'a> EventLoop<'a> {
             .wait(timeout.into_iter().chain(limit).min())
     }
 
-    /// Tells the tests that control a served cluster why they hang. Returns the real time until the
-    /// next look.
+    /// Tells the tests that control a served cluster why they hang, if they do. Returns the real
+    /// time until the next check for hangs.
     fn explain_hangs(&mut self) -> Timeout {
-        if self.control.is_of_run() {
+        if self.control.belongs_to_run() {
             return None;
         }
         let testbed = &mut self.testbed;
@@ -203,7 +206,7 @@ impl<'a> EventLoop<'a> {
         let daemons = testbed.backend.daemons()?;
         Some(
             self.watchdog
-                .look(daemons, testbed.tests.test_thread, is_time_stopped),
+                .check(daemons, testbed.tests.test_thread, is_time_stopped),
         )
     }
 
@@ -225,7 +228,8 @@ impl<'a> EventLoop<'a> {
             }
             programs.follow(&mut self.testbed)?;
         }
-        if !self.control.is_of_run() {
+        // Tests can start processes in a served cluster at any time, so look for new ones.
+        if !self.control.belongs_to_run() {
             if let Some(daemons) = self.testbed.backend.daemons() {
                 self.testbed.tests.update(daemons);
             }
@@ -233,7 +237,7 @@ impl<'a> EventLoop<'a> {
         }
 
         let agenda = self.agenda(programs);
-        let mut state = program_state::programs(
+        let mut state = program_state::poll(
             &mut self.testbed,
             &agenda,
             &programs.commands(),
@@ -293,6 +297,7 @@ impl<'a> EventLoop<'a> {
                 return Ok(AT_ONCE);
             }
             advance::perform(&mut self.testbed, next, state)?;
+            // Continue with the batch only while nothing has happened that a program could notice.
             match next {
                 Next::Event | Next::Time(_) if !advance::take_activity(&mut self.testbed) => {}
                 Next::Event | Next::Time(_) | Next::Step | Next::WholeStep => break,
@@ -308,11 +313,8 @@ impl<'a> EventLoop<'a> {
     fn catch_up(&mut self, programs: &dyn Programs) -> Result<bool> {
         for _ in 0..BATCH {
             let agenda = self.agenda(programs);
-            let next = self
-                .testbed
-                .state
-                .scheduler
-                .next(ProgramsState::Busy, &agenda);
+            let scheduler = &mut self.testbed.state.scheduler;
+            let next = scheduler.next(ProgramsState::Busy, &agenda);
             advance::perform(&mut self.testbed, next, ProgramsState::Busy)?;
             if next != Next::Event {
                 return Ok(next == Next::WholeStep);
@@ -324,25 +326,24 @@ impl<'a> EventLoop<'a> {
     /// Collects for the scheduler what is due, and what the caller, the control clients and the
     /// tests wait for.
     fn agenda(&self, programs: &dyn Programs) -> Agenda {
-        let mut wishes = Agenda {
+        let mut requested = Agenda {
             action: programs.next_action(&self.testbed),
             awaits_settling: programs.awaits_settling(&self.testbed),
             ..Agenda::default()
         };
-        self.control.add_wishes(&self.testbed, &mut wishes);
+        self.control
+            .add_time_requests(&self.testbed, &mut requested);
         if let (Some(time), Pace::Manual) =
             (programs.needed_time(), self.testbed.scheduler().pace())
         {
-            wishes.time_request = TimeRequest::Time(time);
+            requested.time_request = TimeRequest::Time(time);
         }
-        let mut agenda = advance::agenda(&self.testbed, wishes);
+        let mut agenda = advance::agenda(&self.testbed, requested);
         let scheduler = self.testbed.scheduler();
+        // A test that is inside a call of libncssdk cannot ask for time, so ask on its behalf.
         if scheduler.pace() == Pace::Manual && !self.control.has_waits_that_end() {
-            match self
-                .testbed
-                .tests
-                .time_request(&agenda, scheduler.next_wake_up(&agenda))
-            {
+            let wake_up = scheduler.next_wake_up(&agenda);
+            match self.testbed.tests.time_request(&agenda, wake_up) {
                 TimeRequest::None => {}
                 TimeRequest::Settled if agenda.is_settled => {}
                 request => agenda.time_request = request,

@@ -1,5 +1,5 @@
-//! Reads from a testbed what it has found out about the programs: the limits of the simulation that
-//! they have met, messages for the user, and how the programs have used corosync.
+//! Queries a testbed for its diagnostics about the programs: the limits of the simulation that they
+//! have met, messages for the user, and how the programs have used corosync.
 
 use std::time::Duration;
 
@@ -14,15 +14,12 @@ use crate::error::Result;
 use crate::node_processes::NodeProcesses;
 use crate::testbed::Testbed;
 
-/// Warns of each process that has not followed Novell's rule to register again after
-/// `Members == 0`, although its node has quorum. Call it before the programs are stopped.
+/// Warns of each libncssdk client that was told that its node has left the cluster (`Members ==
+/// 0`), and has not registered again although the node has quorum. Novell's SDK requires that of
+/// its clients. Call this before the programs are stopped.
 pub fn warn_of_evicted(testbed: &mut Testbed<'_>) {
-    if testbed
-        .state
-        .scenario
-        .allow
-        .contains(&Allowed::LostConnection)
-    {
+    let allowed = &testbed.state.scenario.allow;
+    if allowed.contains(&Allowed::LostConnection) {
         return;
     }
     let all = testbed
@@ -54,7 +51,7 @@ pub fn warn_of_evicted(testbed: &mut Testbed<'_>) {
     }
 }
 
-/// Returns whether a `[[fault]]` has applied to any call.
+/// Returns whether any `[[fault]]` of the scenario has affected a call of a program.
 pub fn has_fault_applied(testbed: &mut Testbed<'_>) -> bool {
     testbed
         .backend
@@ -62,8 +59,8 @@ pub fn has_fault_applied(testbed: &mut Testbed<'_>) -> bool {
         .is_some_and(|it| it.cluster().has_fault_applied())
 }
 
-/// Returns the resource that the machine lacks, if programs could not connect or could not be
-/// examined for that reason.
+/// Returns the resource that the machine has run out of, such as descriptors, if that has kept
+/// programs from connecting or their threads from being inspected.
 #[must_use]
 pub fn shortage<'a>(testbed: &'a Testbed<'_>) -> Option<&'a Shortage> {
     let of_threads = testbed.scheduler().findings().shortage();
@@ -80,14 +77,8 @@ pub fn overflow(testbed: &mut Testbed<'_>) -> Option<Overflow> {
 /// queue of events has overflowed.
 pub fn take_notices(testbed: &mut Testbed<'_>) -> Vec<String> {
     let mut notices = std::mem::take(&mut testbed.state.scheduler.notices.messages);
-    notices.extend(
-        testbed
-            .state
-            .scheduler
-            .findings_mut()
-            .take_warning()
-            .map(str::to_owned),
-    );
+    let warning = testbed.state.scheduler.findings_mut().take_warning();
+    notices.extend(warning.map(str::to_owned));
     if let (Some(overflow), false) = (overflow(testbed), testbed.state.is_overflow_reported) {
         notices.push(overflow.to_string());
         testbed.state.is_overflow_reported = true;
@@ -95,8 +86,8 @@ pub fn take_notices(testbed: &mut Testbed<'_>) -> Vec<String> {
     notices
 }
 
-/// Takes the scheduler's record of what programs have done, by which `--check-determinism` explains
-/// a difference.
+/// Takes the scheduler's record of what the programs have done. `--check-determinism` uses the
+/// record to explain why two runs differ.
 pub fn take_activities(testbed: &mut Testbed<'_>) -> Vec<Activity> {
     let activities = testbed.state.scheduler.findings_mut().activities();
     activities.and_then(Option::take).unwrap_or_default()
@@ -117,8 +108,8 @@ pub fn take_new_processes(testbed: &mut Testbed<'_>) -> Vec<NewProcess> {
     new
 }
 
-/// Returns how each process has used each service of corosync. Real daemons do not tell, and give
-/// `None`.
+/// Returns how each process has used each service of corosync, or `None` with real daemons, which
+/// do not record that.
 pub fn client_processes(testbed: &mut Testbed<'_>) -> Option<Vec<ClientProcess>> {
     // A program that will wake up by a timer may still read the events since the last change, so
     // those do not count as unread.
@@ -130,7 +121,8 @@ pub fn client_processes(testbed: &mut Testbed<'_>) -> Option<Vec<ClientProcess>>
     Some(testbed.backend.daemons()?.client_processes(since))
 }
 
-/// Begins to record the calls, events and behaviours from which a search derives further histories.
+/// Begins to record the calls, events and behaviours from which `quorate search` derives further
+/// scenarios to try.
 pub fn begin_observations(testbed: &mut Testbed<'_>) {
     if let Some(daemons) = testbed.backend.daemons() {
         daemons.record_behaviours();
@@ -138,8 +130,8 @@ pub fn begin_observations(testbed: &mut Testbed<'_>) {
     }
 }
 
-/// Writes the warnings about limits of the simulation to a file, for the clients of releases whose
-/// reply to `stop` had no verdict.
+/// Writes the warnings about limits of the simulation to a file in the cluster's directory. Control
+/// clients of older releases read that file, because their reply to `stop` had no verdict.
 pub(crate) fn publish_warnings(testbed: &mut Testbed<'_>) -> Result<()> {
     let lines = String::from_iter(
         unsimulated(testbed)
@@ -195,6 +187,7 @@ fn oversized_group(group: &[u8], now: Duration) -> Check {
     )
 }
 
+/// Warns that a program's libncssdk is too old to apply faults and `on_call` to a call.
 fn missed_sdk_call(Call { node, function }: Call, now: Duration) -> Check {
     Check::skipped(
         format!("faults and on_call for {} on node {node}", function.name),

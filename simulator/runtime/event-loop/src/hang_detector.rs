@@ -1,4 +1,12 @@
-//! Explains to the user what a run is waiting for, when it has timed out or may never end.
+//! Detects a run that may never end, and explains to the user what the run is waiting for.
+//!
+//! Some waits have no time limit: a step may wait for a call that no program makes, or the run may
+//! wait for a daemon to exit. Real time alone cannot tell such a hang from a slow machine. So the
+//! user is warned only if the wait has lasted for some real seconds, and if either nothing is left
+//! that could end the wait, or much virtual time has passed at the same step. The run continues
+//! after the warning.
+//!
+//! The same explanation is printed when `--timeout` expires.
 
 use std::time::{Duration, Instant};
 
@@ -11,31 +19,35 @@ use crate::testbed::Testbed;
 /// The real time after which the user is told that a run waits without a time limit.
 const REPORT_AFTER: Duration = Duration::from_secs(5);
 
-/// The virtual time at one step after which an active cluster or program counts as endless. A run
-/// that follows the wall clock gets less, because its user has to sit through that time.
+/// The virtual time at one step after which a run counts as endless, even though its cluster or its
+/// programs are still active.
 const LONGEST_STEP: Duration = Duration::from_secs(600);
+/// Replaces [`LONGEST_STEP`] while virtual time follows the wall clock. It is shorter, because the
+/// user has to sit through this time.
 const LONGEST_REAL_STEP: Duration = Duration::from_secs(60);
 
 /// The interval at which a slow run is examined for signs that it is endless.
-const LOOK_AGAIN: Duration = Duration::from_secs(1);
+const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The most threads that the explanation of a hang lists.
 const LISTED_THREADS: usize = 40;
 
 /// Notices when a scenario has stayed at one step for so long that the run may never end.
 #[derive(Debug, Default)]
-pub struct Standstill {
+pub struct HangDetector {
+    /// The number of steps that had run when the detector was last called.
     step: usize,
+    /// The virtual time at which the run reached its present step.
     began_at: Duration,
     /// The real time since which the run has been waiting without a time limit.
     unbounded_since: Option<Instant>,
     is_reported: bool,
 }
 
-impl Standstill {
-    /// Calls `report` if the run may never end, at most once for each step. `is_bounded` says that
-    /// the caller limits the wait, as it does for a property. Returns the real time until the next
-    /// look is due.
+impl HangDetector {
+    /// Calls `report` with a warning if the run may never end, at most once for each step.
+    /// `is_bounded` says that the caller has a time limit for the present wait, as it has for a
+    /// property. Returns the real time after which to call this function again.
     pub fn observe(
         &mut self,
         testbed: &Testbed<'_>,
@@ -60,7 +72,7 @@ impl Standstill {
         }
         let rest = REPORT_AFTER.saturating_sub(self.unbounded_since?.elapsed());
         if rest.is_zero() && !self.looks_endless(testbed) {
-            return Some(LOOK_AGAIN);
+            return Some(RECHECK_INTERVAL);
         }
         if rest.is_zero() {
             self.is_reported = true;
@@ -76,8 +88,8 @@ impl Standstill {
         Some(rest)
     }
 
-    /// Returns whether the run seems stuck: nothing is left that could end its wait, or ample
-    /// virtual time has not ended it. Real time alone only shows that a run is slow.
+    /// Returns whether the run seems stuck: nothing is left that could end its wait, or minutes of
+    /// virtual time have not ended the wait. Real time alone only shows that a run is slow.
     fn looks_endless(&self, testbed: &Testbed<'_>) -> bool {
         let scheduler = testbed.scheduler();
         let agenda = advance::agenda(testbed, Agenda::default());
@@ -93,13 +105,14 @@ impl Standstill {
         self.is_unbounded(testbed) && (has_stopped || testbed.now() >= self.began_at + longest)
     }
 
+    /// Returns whether the scenario is waiting for something without a time limit.
     fn is_unbounded(&self, testbed: &Testbed<'_>) -> bool {
         // Without a scenario, a run is meant to last as long as its program.
         let has_scenario = testbed.scheduler().pace() == Pace::Idle || self.step > 0;
         match testbed.player().due() {
             Due::Call => true,
             Due::Finished => has_scenario && has_had_time_to_settle(testbed),
-            Due::Idle => !testbed.backend.outlook().is_stable,
+            Due::Idle => !testbed.backend.pending_work().is_stable,
             Due::At(_) | Due::Command => false,
         }
     }
@@ -108,7 +121,8 @@ impl Standstill {
     /// virtual time from advancing, only that thread is listed.
     #[must_use]
     pub fn explain_fully(testbed: &Testbed<'_>) -> String {
-        let (text, threads) = (Self::explain(testbed), testbed.scheduler().findings());
+        let text = Self::explain(testbed);
+        let threads = testbed.scheduler().findings();
         let mut lines = threads
             .holder()
             .map_or_else(|| threads.describe(), |holder| vec![holder]);
@@ -142,15 +156,16 @@ impl Standstill {
 }
 
 fn has_had_time_to_settle(testbed: &Testbed<'_>) -> bool {
-    (testbed.backend.outlook().is_stable && testbed.now() >= testbed.state.settling.end())
+    (testbed.backend.pending_work().is_stable && testbed.now() >= testbed.state.settling.end())
         || advance::agenda(testbed, Agenda::default()).is_settled
 }
 
+/// Names what keeps the scenario from continuing, as the end of the sentence "it waits for …".
 fn obstacle(testbed: &Testbed<'_>) -> String {
     let follows_wall_clock = testbed.scheduler().follows_wall_clock();
     match testbed.scheduler().findings().holder() {
         Some(thread) if !follows_wall_clock => format!("a program to block: {thread}"),
-        _ if !testbed.backend.outlook().is_stable => "the cluster to finish a change".into(),
+        _ if !testbed.backend.pending_work().is_stable => "the cluster to finish a change".into(),
         _ if follows_wall_clock => "virtual time, which passes as real time does".into(),
         _ if matches!(testbed.player().due(), Due::Idle | Due::Finished) => {
             format!(

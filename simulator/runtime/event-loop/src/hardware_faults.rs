@@ -1,4 +1,5 @@
-//! Carries out the operations on the disks and dates of nodes, and logs their effects.
+//! Injects the faults of a node's hardware: disk errors, writes that a power cut loses, and steps
+//! of the date. Also describes their effects for the log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -17,6 +18,7 @@ const VOLATILE: [&str; 2] = ["run", "dev/shm"];
 /// The faults that steps have given to the disks and dates of the nodes.
 #[derive(Debug)]
 pub(crate) struct HardwareFaults {
+    /// The files whose unsynced writes a power cut loses, as `lose_writes` has last set them.
     losses: Losses,
     /// The entries of `lose_writes` that have not matched any file in a power cut.
     unmatched: BTreeSet<String>,
@@ -26,6 +28,7 @@ pub(crate) struct HardwareFaults {
     errors: BTreeMap<NodeId, Errno>,
     /// Counts the disk errors and the lost writes that programs have met.
     pub(crate) coverage: Coverage,
+    /// The last error in injecting a fault, until [`Self::validate`] returns it.
     error: Option<io::Error>,
 }
 
@@ -42,6 +45,7 @@ pub(crate) fn refusal(operation: &Operation, scheduler: &mut Scheduler) -> Optio
     })
 }
 
+/// Returns the simulated disks of the nodes, or `None` unless the programs run in virtual time.
 pub(crate) fn disks(scheduler: &mut Scheduler) -> Option<&mut Disks> {
     Some(scheduler.hardware()?.disks())
 }
@@ -69,7 +73,7 @@ impl HardwareFaults {
 
     /// Applies operations to disks and dates, and returns the events to log. The programs that lose
     /// power must already be halted.
-    pub(crate) fn follow(
+    pub(crate) fn apply(
         &mut self,
         now: Duration,
         operations: &[Operation],
@@ -159,6 +163,8 @@ impl HardwareFaults {
         records.collect()
     }
 
+    /// Turns a lost write or a failed call into an event for the log, and counts it in the
+    /// coverage.
     fn describe(&mut self, node: NodeId, event: Event) -> LogEvent {
         match event {
             Event::Lost(path, loss) => {

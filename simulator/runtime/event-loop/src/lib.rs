@@ -35,7 +35,7 @@ pub use backend::{Backend, Real, Simulated};
 pub use connector::start_connector;
 pub use error::DriverError;
 pub use event_loop::{EventLoop, Programs, Stop};
-pub use hang_detector::Standstill;
+pub use hang_detector::HangDetector;
 pub use log::LogSink;
 pub use node_programs::NodeProgram;
 pub use testbed::Testbed;

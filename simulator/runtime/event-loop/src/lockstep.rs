@@ -8,8 +8,8 @@ use quorate_schedule::{Influence, Output};
 use crate::error::Result;
 use crate::testbed::Testbed;
 
-/// Serves the requests of blocked programs in a seeded run, and sends at most one reply.
-/// Returns a timeout if the programs have to be examined again.
+/// Serves the requests of blocked programs in a seeded run, and sends at most one reply. Returns a
+/// timeout of zero if a program may be running again, so that the loop has to wait for it to block.
 pub(crate) fn serve(testbed: &mut Testbed<'_>) -> Result<Option<Duration>> {
     let position = testbed.player().position();
     let has_served = testbed.serve()?;

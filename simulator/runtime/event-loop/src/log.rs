@@ -16,6 +16,8 @@ const MAX_EVENTS: usize = 256;
 /// event log is incomplete.
 pub type LogSink<'a> = Box<dyn FnMut(&[Record]) -> io::Result<()> + 'a>;
 
+/// A cluster's event log. It passes each event to a `LogSink`, and keeps the recent events for
+/// control clients.
 pub struct Log<'a> {
     write: LogSink<'a>,
     error: Option<io::Error>,
@@ -74,6 +76,7 @@ impl<'a> Log<'a> {
         }
     }
 
+    /// Returns the first error in writing the log, after which the log is incomplete.
     pub(crate) fn error(&self) -> Option<&io::Error> {
         self.error.as_ref()
     }

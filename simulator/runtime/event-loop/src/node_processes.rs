@@ -1,12 +1,16 @@
-//! Looks up processes by the ids that they report, which on a private node are the node's own.
+//! Looks up a node's processes in `/proc`, by the ids that the processes themselves report.
+//!
+//! A private node has its own PID namespace, so its ids are valid only in the node's own `/proc`.
 
 use std::fs;
 use std::path::Path;
 
 use quorate_preload_protocol::programs::NAMESPACES;
 
+/// Gives access to the `/proc` in which the process ids of one node are valid.
 pub(crate) struct NodeProcesses {
-    /// The first process of a private node, which adopts the node's orphans.
+    /// The id of a private node's first process, which adopts the node's orphans. It is `None` if
+    /// the node has no namespaces.
     pub(crate) init: Option<u32>,
 }
 

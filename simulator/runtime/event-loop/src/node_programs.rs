@@ -23,16 +23,17 @@ pub struct NodeProgram {
 pub struct NodePrograms {
     /// The caller of the event loop keeps this list of programs up to date.
     pub all: Vec<NodeProgram>,
+    /// The signals, starts and power cuts that the loop's caller has yet to carry out.
     pub(crate) actions: Vec<(Target, ProgramAction)>,
     /// The nodes on which no program has been started since they lost power.
     pub(crate) powered_off: BTreeSet<NodeId>,
 }
 
 impl NodePrograms {
-    /// Queues what operations have requested for programs. A program that is to be killed or
-    /// stopped is frozen at once, before the daemons close its connections: a machine that loses
-    /// power does not see corosync die.
-    pub(crate) fn take(&mut self, actions: Vec<(Target, ProgramAction)>) {
+    /// Queues the signals, starts and power cuts that operations have requested for programs. A
+    /// program that is to be killed or stopped is frozen at once, before the daemons close its
+    /// connections: a machine that loses power does not see corosync die.
+    pub(crate) fn queue(&mut self, actions: Vec<(Target, ProgramAction)>) {
         for (target, action) in actions {
             if let ProgramAction::PowerOff | ProgramAction::Signal(Signal::Kill | Signal::Stop) =
                 action
@@ -58,6 +59,7 @@ impl NodePrograms {
         !self.actions.is_empty()
     }
 
+    /// Returns the process id of each running program's launcher.
     pub(crate) fn processes(&self) -> impl Iterator<Item = u32> {
         self.all.iter().filter_map(|program| program.process)
     }

@@ -1,29 +1,33 @@
-//! Finds out whether the programs are blocked, which they must be before virtual time advances, and
-//! records what their threads have done meanwhile.
+//! Polls whether the programs are running or blocked, because virtual time may advance only while
+//! all of them are blocked.
+//!
+//! The poll also collects what the scheduler has seen the threads do meanwhile: calls of fsync and
+//! stalls, which can trigger steps, and concurrent multicasts on one handle, which fail the run.
 
 use quorate_scenario::{Check, ClusterEvent, NodeId};
 use quorate_schedule::{Agenda, Findings as _, Influence, ProgramsState};
 
-use crate::control_server::Control;
+use crate::control_server::ControlServer;
 use crate::error::Result;
 use crate::hardware_faults;
 use crate::testbed::Testbed;
 
-/// Returns whether the programs and the `commands` of checks are running or blocked. A program with
-/// an unanswered request does not count as blocked.
-pub(crate) fn programs(
+/// Returns whether the programs are running or blocked. `commands` are the processes of checks and
+/// properties, which count like programs. A program with an unanswered request does not count as
+/// blocked.
+pub(crate) fn poll(
     testbed: &mut Testbed<'_>,
     agenda: &Agenda,
     commands: &[u32],
-    control: &Control,
+    control: &ControlServer,
 ) -> Result<ProgramsState> {
-    let state = threads(testbed, agenda, commands, control)?;
+    let state = poll_threads(testbed, agenda, commands, control)?;
     report_concurrent_sender(testbed);
     count_syncs(testbed)?;
     if state != ProgramsState::Blocked {
         return Ok(state);
     }
-    let are_tests_blocked = testbed.tests.examine();
+    let are_tests_blocked = testbed.tests.poll_blocked();
     if !are_tests_blocked {
         return Ok(ProgramsState::Running);
     }
@@ -40,12 +44,13 @@ pub(crate) fn programs(
     })
 }
 
-/// Tells the scheduler which processes matter, and lets it examine their threads.
-fn threads(
+/// Tells the scheduler which processes must be blocked before time advances, and lets the scheduler
+/// inspect their threads.
+fn poll_threads(
     testbed: &mut Testbed<'_>,
     agenda: &Agenda,
     commands: &[u32],
-    control: &Control,
+    control: &ControlServer,
 ) -> Result<ProgramsState> {
     let Testbed {
         attached,
@@ -71,13 +76,10 @@ fn threads(
     })?)
 }
 
+/// Fails the run if two threads of a program have multicast on one CPG handle at the same time.
 fn report_concurrent_sender(testbed: &mut Testbed<'_>) {
-    if let Some(program) = testbed
-        .state
-        .scheduler
-        .findings_mut()
-        .take_concurrent_sender()
-    {
+    let findings = testbed.state.scheduler.findings_mut();
+    if let Some(program) = findings.take_concurrent_sender() {
         let failure = "two threads have called cpg_mcast_joined on one handle at once. corosync's \
             libcpg has no lock for that, so that messages can be corrupted";
         let name = format!("{program}: one thread at a time sends on a handle");
@@ -99,28 +101,21 @@ fn count_syncs(testbed: &mut Testbed<'_>) -> Result<()> {
 /// Counts the threads that the scheduler has just stalled, because a step may be waiting for a
 /// stall.
 pub(crate) fn count_stalls(testbed: &mut Testbed<'_>) -> Result<()> {
-    for node in testbed.state.scheduler.take_stalls() {
-        testbed.backend.count_program_event(
-            &mut testbed.state,
-            NodeId(node),
-            ClusterEvent::Stall,
-        )?;
+    let Testbed { backend, state, .. } = testbed;
+    for node in state.scheduler.take_stalls() {
+        backend.count_program_event(state, NodeId(node), ClusterEvent::Stall)?;
     }
     Ok(())
 }
 
-/// Records a moment at which all programs are blocked, for the decision whether they have
-/// settled.
+/// Records whether messages are in flight, which decides when the programs count as settled. Call
+/// this only while all programs are blocked.
 pub(crate) fn observe_traffic(testbed: &mut Testbed<'_>) {
-    testbed
-        .state
-        .settling
-        .excuse(testbed.state.scheduler.slow_start());
-    let outlook = testbed.backend.outlook();
-    let has_traffic = outlook.has_traffic || testbed.scheduler().has_traffic();
+    let slow_start = testbed.scheduler().slow_start();
+    testbed.state.settling.excuse(slow_start);
+    let pending = testbed.backend.pending_work();
+    let has_traffic = pending.has_traffic || testbed.scheduler().has_traffic();
     let now = testbed.now();
-    testbed
-        .state
-        .settling
-        .observe(now, has_traffic, outlook.delayed_until);
+    let settling = &mut testbed.state.settling;
+    settling.observe(now, has_traffic, pending.delayed_until);
 }

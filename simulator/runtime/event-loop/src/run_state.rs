@@ -13,21 +13,23 @@ use crate::log::{Log, LogSink};
 use crate::node_programs::NodePrograms;
 use crate::settle::Settling;
 
-/// The parts of a testbed that are the same for simulated and real nodes.
+/// The state of a test cluster that is the same for simulated and real nodes: the progress of its
+/// scenario, its scheduler, its programs and its log.
 #[derive(Debug)]
 pub struct RunState<'a> {
     pub scenario: &'a Scenario,
     pub player: ScenarioPlayer<'a>,
     pub(crate) scheduler: Scheduler,
     pub(crate) settling: Settling,
-    /// Whether [`Self::await_fencing`] has been called.
+    /// Whether the programs get the extra time to settle that fencing a node takes, even without a
+    /// split. [`Self::await_fencing`] sets this.
     pub is_fencing_awaited: bool,
     pub programs: NodePrograms,
     pub(crate) hardware_faults: HardwareFaults,
     pub(crate) limits: Limits,
     pub log: Log<'a>,
-    /// The virtual time at which a program was last started. It stays while a step is due at that
-    /// time, even if more programs start.
+    /// The virtual time at which a program was last started. While a step is due at that time, the
+    /// start of further programs does not change the value.
     pub(crate) program_started_at: Option<Duration>,
     /// Whether the user has been told that a program's queue of events has overflowed.
     pub(crate) is_overflow_reported: bool,
@@ -66,33 +68,36 @@ impl<'a> RunState<'a> {
 
     /// Reacts to a change of the nodes: halts the programs that lose power, writes the log, and
     /// updates the clocks and disks that programs see.
-    pub(crate) fn follow(&mut self, nodes: &mut dyn Nodes) {
-        self.programs.take(nodes.take_program_actions());
+    pub(crate) fn after_change(&mut self, nodes: &mut dyn Nodes) {
+        self.programs.queue(nodes.take_program_actions());
         self.player.verify_if_idle(nodes);
         if self.scenario.relies_on_fencing {
             self.player.splits.follow(nodes);
             self.update_settling();
         }
-        let (now, scheduler) = (nodes.now(), &mut self.scheduler);
+        let now = nodes.now();
+        let scheduler = &mut self.scheduler;
         let mut records = self.hardware_faults.take_events(scheduler);
         records.append(&mut nodes.take_log());
         self.log.write(&records);
-        self.limits.follow(&records, nodes);
+        self.limits.note_events(&records, nodes);
         scheduler.set_time(now);
         let operations = nodes.take_machine_operations();
         if !operations.is_empty() {
             self.log
-                .write(&self.hardware_faults.follow(now, &operations, scheduler));
+                .write(&self.hardware_faults.apply(now, &operations, scheduler));
         }
     }
 
-    /// Gives the programs the time of a fencing to settle from now on, also without a split.
+    /// Extends the programs' time to settle from now on, so that it suffices for fencing a node,
+    /// even if the cluster has not split.
     pub fn await_fencing(&mut self) {
         self.is_fencing_awaited = true;
         self.update_settling();
     }
 
-    /// Fencing is commonly delayed for longer than programs get to settle.
+    /// Chooses the time that programs get to settle. While they may be fencing a node, they get at
+    /// least the scenario's `within`, because fencing is commonly delayed for longer than `settle`.
     fn update_settling(&mut self) {
         let has_programs = self.programs.processes().next().is_some();
         self.settling.time = self.scenario.settle;
@@ -107,7 +112,8 @@ impl<'a> RunState<'a> {
         self.hardware_faults.skews.get(&node).copied().unwrap_or(0)
     }
 
-    /// Whether a node's disk has made a call fail since this time.
+    /// Returns whether an injected error of a node's disk has made a call fail since this virtual
+    /// time.
     pub fn has_disk_failed(&mut self, node: NodeId, since: Duration) -> bool {
         let at = hardware_faults::disks(&mut self.scheduler).and_then(|all| all.failed_at(node.0));
         at.is_some_and(|at| Duration::from_nanos(at) >= since)

@@ -1,4 +1,18 @@
-//! Decides when programs have settled after a change of the cluster.
+//! Decides when programs have *settled*, which means that they have finished reacting to the last
+//! change of the cluster.
+//!
+//! That all programs are blocked is not enough: a daemon may be sleeping before it reconnects. But
+//! the run cannot wait for every timer either, because periodic timers never end. So programs get
+//! the scenario's `settle` after each change, and have settled as soon as no program has a deadline
+//! within that time:
+//!
+//! ```text
+//! settle = 5 s, last change at 20 s
+//! a program sleeps until 22 s    not settled: time advances to 22 s, and the program runs
+//! it then sleeps until 60 s      settled at 22 s, because 60 s is later than 20 s + 5 s
+//! ```
+//!
+//! Messages in flight are awaited too, but only for a limited time if they never pause.
 //!
 //! A change is a step, or anything that keeps the cluster from being
 //! [stable](quorate_cluster::Cluster::is_stable). A message is no change, because most cluster
@@ -7,9 +21,10 @@
 use std::ops::Range;
 use std::time::Duration;
 
-/// If programs send messages without a pause, the run waits for the scenario's `settle`, clamped to
-/// these bounds.
+/// The lower bound of the virtual time for which the run waits for a stream of messages to pause.
+/// Within the bounds, that time equals the time that programs get to settle.
 const SHORTEST_TRAFFIC: Duration = Duration::from_millis(50);
+/// The upper bound of the virtual time for which the run waits for a stream of messages to pause.
 const LONGEST_TRAFFIC: Duration = Duration::from_secs(1);
 
 /// Tracks the virtual time that programs get to react to the last change of the cluster.
@@ -20,6 +35,7 @@ pub(crate) struct Settling {
     changed_at: Duration,
     /// The total time for which the scheduler has delayed child processes since the last change.
     held_for: Duration,
+    /// The virtual time until which the scheduler has last delayed a child process.
     held_until: Duration,
     /// The time since which messages have been in flight without a pause.
     traffic_since: Option<Duration>,
@@ -39,6 +55,7 @@ impl Settling {
         }
     }
 
+    /// Records a change of the cluster, which restarts the programs' time to settle.
     pub(crate) fn changed(&mut self, now: Duration) {
         self.changed_at = now;
         self.held_for = self.held_until.saturating_sub(now);
@@ -63,7 +80,8 @@ impl Settling {
         self.held_until = held.end;
     }
 
-    /// Records whether messages are in flight at a moment when all programs are blocked.
+    /// Records whether messages are in flight at a moment when all programs are blocked. `delayed`
+    /// is the time at which the last request that a fault delays will be served.
     pub(crate) fn observe(&mut self, now: Duration, has_traffic: bool, delayed: Option<Duration>) {
         self.traffic_since = has_traffic.then(|| self.traffic_since.unwrap_or(now));
         if self.traffic_end().is_some_and(|end| now < end) {
@@ -71,6 +89,8 @@ impl Settling {
         }
     }
 
+    /// Returns the virtual time at which the run stops waiting for uninterrupted messages to pause,
+    /// or `None` if no message is in flight.
     fn traffic_end(&self) -> Option<Duration> {
         let awaited = self.time.clamp(SHORTEST_TRAFFIC, LONGEST_TRAFFIC);
         Some(self.end().max(self.traffic_since? + awaited))

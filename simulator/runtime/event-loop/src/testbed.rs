@@ -35,7 +35,9 @@ pub struct Testbed<'a> {
     pub(crate) attached: Attached,
     pub backend: Box<dyn Backend>,
     pub state: RunState<'a>,
+    /// The tests that use libncssdk in their own process.
     pub(crate) tests: TestProcesses,
+    /// What a served cluster knows about the processes that it has not started.
     pub(crate) observed: Observations,
 }
 
@@ -122,8 +124,9 @@ impl<'a> Testbed<'a> {
         Ok(self.backend.server().watch(fd).map_err(DaemonError::from)?)
     }
 
-    /// Runs an operation that is no step of the scenario, such as a repair. If the operation is a
-    /// request to votequorum, returns votequorum's answer.
+    /// Runs an operation that is not a step of the scenario, such as a repair. The inner result is
+    /// an error if the operation is impossible. If the operation is a request to votequorum, the
+    /// inner result contains votequorum's answer.
     pub fn operate(
         &mut self,
         operation: &Operation,
@@ -211,7 +214,8 @@ impl<'a> Testbed<'a> {
         std::mem::take(&mut self.state.programs.actions)
     }
 
-    /// Tells the scheduler that the caller has started, woken or held a process.
+    /// Tells the scheduler that the loop's caller has started or woken a process, or has waited for
+    /// a debugger.
     pub fn note(&mut self, influence: Influence) {
         let is_start = matches!(influence, Influence::Starts(origin) if !origin.is_check);
         if is_start && !self.state.is_step_due_at_program_start() {

@@ -34,9 +34,10 @@ pub enum Change {
     WholeStep,
 }
 
-/// What the nodes will do without a further step or call, as far as the scheduler needs to know.
+/// Says when the nodes will next act without a further step or call, and whether they are in the
+/// middle of a change. The scheduler needs this to decide how far virtual time may skip.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Outlook {
+pub struct PendingWork {
     /// The virtual time of the cluster's next event.
     pub event: Option<Duration>,
     /// Whether the cluster's next event can change anything that a program sees.
@@ -71,7 +72,7 @@ pub trait Backend {
     fn start(&mut self, run: &mut RunState<'_>) -> Result<()>;
 
     /// Returns when the nodes will next act by themselves, and whether they are stable.
-    fn outlook(&self) -> Outlook;
+    fn pending_work(&self) -> PendingWork;
 
     /// Lets virtual time pass on the nodes, or runs the scenario's next step.
     fn change(&mut self, run: &mut RunState<'_>, change: Change) -> Result<()>;
@@ -86,7 +87,8 @@ pub trait Backend {
     /// Returns the open connections of programs to the nodes' corosync.
     fn connections(&self) -> Vec<Connection>;
 
-    /// Whether programs are in this machine's network, and so have to be kept from its corosync.
+    /// Returns whether the programs run in this machine's network namespace, and so have to be kept
+    /// from connecting to the machine's own corosync.
     fn shares_network(&self) -> bool;
 
     /// Ends the namespaces of a private node after a power cut, unless the backend has already
@@ -105,8 +107,8 @@ pub trait Backend {
     /// Returns whether a node's corosync has been started, but has yet to accept connections.
     fn is_starting(&self, node: NodeId) -> bool;
 
-    /// Returns the simulated daemons, which record what programs do. Real daemons record nothing,
-    /// and give `None`.
+    /// Returns the simulated daemons, which record what programs do, or `None` if the daemons are
+    /// real.
     fn daemons(&mut self) -> Option<&mut SimDaemons> {
         None
     }
@@ -139,8 +141,8 @@ pub trait Backend {
         Ok(())
     }
 
-    /// Returns the process that the IPC server has woken by itself, as by completing a handshake. A
-    /// seeded run must wait until that process blocks again.
+    /// Returns the id of a process that the IPC server has woken without the scheduler, for example
+    /// by completing a handshake. A seeded run must wait until that process blocks again.
     fn take_woken(&mut self) -> Option<u32> {
         None
     }
@@ -156,7 +158,8 @@ pub trait Backend {
         false
     }
 
-    /// Tells the daemons whether virtual time is skipping ahead. If so, they block a program that
-    /// repeats a refused request in a tight loop, which would otherwise hold time still.
+    /// Tells the daemons whether virtual time is skipping ahead. If so, the daemons delay their
+    /// reply to a program that repeats a refused request in a tight loop. That program would
+    /// otherwise never block, and so keep time from advancing.
     fn delay_retries(&mut self, _is_skipping: bool) {}
 }

@@ -1,5 +1,5 @@
-//! The backend of `--real`. Real daemons act by themselves in real time, so the event loop polls
-//! them.
+//! Implements the backend of `--real`, whose nodes run the real corosync. Real daemons act by
+//! themselves in real time, so the event loop polls them.
 
 use std::io;
 use std::time::{Duration, Instant};
@@ -16,11 +16,11 @@ use quorate_scenario::{
 };
 use quorate_schedule::{Pace, Scheduler};
 
-use super::{Backend, Change, Outlook};
+use super::{Backend, Change, PendingWork};
 use crate::error::Result;
 use crate::run_state::RunState;
 
-/// The interval at which the daemons are polled.
+/// The interval at which the state of the real daemons is polled.
 const INTERVAL: Duration = Duration::from_millis(20);
 
 /// A cluster of real daemons.
@@ -36,11 +36,8 @@ pub struct Real {
 }
 
 impl Real {
-    /// Creates the directory of a cluster, under its name or else under a new name.
-    ///
-    /// # Errors
-    ///
-    /// If the name is in use, or the system refuses the directory.
+    /// Creates the directory of a cluster, and returns the IPC server that owns the directory.
+    /// Without `name`, a new name is chosen.
     pub fn directory(name: Option<&ClusterName>) -> Result<Server> {
         let server = match name {
             Some(name) => Server::named(&base(), &name.server_name(), Limits::default()),
@@ -49,7 +46,8 @@ impl Real {
         Ok(server.map_err(DaemonError::from)?)
     }
 
-    /// Wraps daemons that use the server's directory. The cluster's time starts now.
+    /// Creates the backend for real daemons that use the server's directory. The cluster's time
+    /// starts now.
     #[must_use]
     pub fn new(server: Server, cluster: RealCluster) -> Self {
         let created = Instant::now();
@@ -72,14 +70,15 @@ impl Real {
                 }
             }
         }
-        self.follow(run)
+        self.update_state(run)
     }
 
-    fn follow(&mut self, run: &mut RunState<'_>) -> Result<()> {
+    /// Updates the run's state after the real daemons have been polled or changed.
+    fn update_state(&mut self, run: &mut RunState<'_>) -> Result<()> {
         let now = self.cluster.now();
         let changed_at = self.cluster.changed_at().max(run.settling.changed_at());
         run.settling.changed(changed_at);
-        run.follow(&mut self.cluster);
+        run.after_change(&mut self.cluster);
         let nodes = || {
             self.connections()
                 .iter()
@@ -103,11 +102,13 @@ impl Real {
         Ok(())
     }
 
+    /// Runs an operation of the scenario's setup, and waits until the cluster is idle.
     fn set_up(&mut self, run: &mut RunState<'_>, operation: &Operation) -> Result<()> {
         self.operate(run, operation)?.map_err(io::Error::other)?;
         self.poll_until(run, RealCluster::is_idle)
     }
 
+    /// Starts corosync on all nodes, and fails if any node stays down.
     fn start_all(&mut self, run: &mut RunState<'_>) -> Result<()> {
         let all = Vec::from_iter(run.scenario.config.nodes().iter().map(|node| node.id));
         let up = Operation::Up(all.clone());
@@ -171,14 +172,14 @@ impl Backend for Real {
         Ok(())
     }
 
-    fn outlook(&self) -> Outlook {
-        Outlook {
+    fn pending_work(&self) -> PendingWork {
+        PendingWork {
             // Schedule the next poll from now. Counting from the last poll would keep the event
             // loop from its other work if polls are slow.
             event: Some(self.created.elapsed() + INTERVAL),
             is_event_awaited: true,
             is_stable: self.cluster.is_idle(),
-            ..Outlook::default()
+            ..PendingWork::default()
         }
     }
 
@@ -191,7 +192,7 @@ impl Backend for Real {
             && (before.1 != Due::Idle || self.cluster.is_idle());
         if is_due && matches!(change, Change::Step | Change::WholeStep) {
             run.player.start_unobserved_step(&mut self.cluster);
-            self.follow(run)?;
+            self.update_state(run)?;
         }
         Ok(())
     }
@@ -203,7 +204,7 @@ impl Backend for Real {
     ) -> Result<std::result::Result<CsError, Refusal>> {
         self.poll(run)?;
         let result = self.cluster.apply(operation);
-        self.follow(run)?;
+        self.update_state(run)?;
         Ok(result)
     }
 

@@ -1,5 +1,5 @@
-//! The backend with simulated nodes, whose daemons answer programs only when the event loop serves
-//! them.
+//! Implements the backend with simulated nodes, whose daemons answer programs only when the event
+//! loop serves them.
 
 use std::io;
 use std::time::{Duration, SystemTime};
@@ -18,7 +18,7 @@ use quorate_schedule::{
     Influence, LinuxThreads, Pace, Processes, Release, Scheduler, Seeded, process,
 };
 
-use super::{Backend, Change, Outlook};
+use super::{Backend, Change, PendingWork};
 use crate::error::{DriverError, Result};
 use crate::run_state::RunState;
 
@@ -27,12 +27,8 @@ use crate::run_state::RunState;
 pub struct Simulated(pub SimDaemons);
 
 impl Simulated {
-    /// Creates the nodes of a scenario, all down, and the cluster's directory under its name or
-    /// else under a new name.
-    ///
-    /// # Errors
-    ///
-    /// If the name is in use, or the system refuses the directory.
+    /// Creates the nodes of a scenario, with corosync not yet started, and the cluster's directory.
+    /// Without `name`, a new name is chosen for the directory.
     pub fn new(scenario: &Scenario, name: Option<&ClusterName>) -> Result<Self> {
         let cluster = new_cluster(scenario);
         Ok(Self(match name {
@@ -56,7 +52,7 @@ impl Simulated {
             if was_changing {
                 run.settling.changed(cluster.now());
             }
-            run.follow(cluster);
+            run.after_change(cluster);
             result
         })?;
         let now = self.0.cluster().now();
@@ -139,10 +135,10 @@ impl Backend for Simulated {
         })
     }
 
-    fn outlook(&self) -> Outlook {
+    fn pending_work(&self) -> PendingWork {
         let cluster = self.0.cluster();
         let is_idle = cluster.is_idle();
-        Outlook {
+        PendingWork {
             event: cluster.next_event_at(),
             is_event_awaited: !is_idle || self.0.awaits_tick(),
             is_stable: is_idle || cluster.is_stable(),
@@ -219,11 +215,12 @@ impl Backend for Simulated {
     }
 
     fn serve(&mut self, run: &mut RunState<'_>) -> Result<bool> {
+        // A step with `on_call` runs before the call that triggers it is served.
         let on_call = |cluster: &mut Cluster, call: &Call| {
             if run.player.on_call(cluster, call) {
                 run.player.run_step(cluster);
                 run.settling.changed(cluster.now());
-                run.follow(cluster);
+                run.after_change(cluster);
             }
             Ok::<_, DriverError>(())
         };

@@ -1,4 +1,7 @@
-//! Serves the clients of a cluster's control socket.
+//! Serves the clients of a cluster's control socket, such as `quorate ctl` and tests.
+//!
+//! [`requests`] carries out each request. A request that cannot be answered at once becomes one of
+//! the [`waits`]. [`stop`] handles the request that ends the cluster.
 
 mod requests;
 mod stop;
@@ -15,24 +18,24 @@ use crate::error::Result;
 use crate::judge;
 use crate::log::micros;
 use crate::testbed::Testbed;
-use stop::{STOP, Stage};
-use waits::{Polled, Wait};
+use stop::{STOP, StopStage};
+use waits::{ClientWait, Polled};
 
-/// Serves the control socket, and keeps the requests that wait for their reply.
+/// Serves a cluster's control socket, and keeps the requests that cannot be answered yet.
 #[derive(Debug)]
-pub(crate) struct Control {
+pub(crate) struct ControlServer {
     socket: ControlSocket,
     /// The name of a served cluster. The cluster of `quorate run` has no name.
     name: Option<ClusterName>,
-    waits: BTreeMap<ConnectionId, Wait>,
-    stage: Stage,
-    /// The process that has first asked the cluster to stop.
-    asker: u32,
-    /// The clients that have asked for that, and wait for the verdict.
-    stoppers: Vec<ConnectionId>,
+    waits: BTreeMap<ConnectionId, ClientWait>,
+    stage: StopStage,
+    /// The id of the process that has first asked the cluster to stop, or 0 if no client has asked.
+    requester: u32,
+    /// The control clients that have asked the cluster to stop, and are waiting for the verdict.
+    stop_clients: Vec<ConnectionId>,
 }
 
-impl Control {
+impl ControlServer {
     pub(crate) fn open(testbed: &Testbed<'_>, name: Option<ClusterName>) -> Result<Self> {
         let socket = ControlSocket::open(testbed.directory())?;
         testbed.watch_fd(socket.fd())?;
@@ -40,15 +43,15 @@ impl Control {
             socket,
             name,
             waits: BTreeMap::new(),
-            stage: Stage::Serving,
-            asker: 0,
-            stoppers: Vec::new(),
+            stage: StopStage::Serving,
+            requester: 0,
+            stop_clients: Vec::new(),
         })
     }
 
     /// Returns whether the cluster belongs to `quorate run`, in which case no test controls it from
     /// outside.
-    pub(crate) fn is_of_run(&self) -> bool {
+    pub(crate) fn belongs_to_run(&self) -> bool {
         self.name.is_none()
     }
 
@@ -61,22 +64,22 @@ impl Control {
     /// Returns whether a control client waits for a reply, and so decides how far virtual time
     /// advances.
     pub(crate) fn has_waits_that_end(&self) -> bool {
-        self.waits.values().any(Wait::has_end)
+        self.waits.values().any(ClientWait::has_end)
     }
 
     /// Returns the process ids of the waiting control clients and of their ancestors.
     pub(crate) fn waiting_processes(&self) -> Vec<u32> {
         self.waits
             .values()
-            .flat_map(Wait::processes)
+            .flat_map(ClientWait::processes)
             .copied()
             .collect()
     }
 
     /// Adds to the scheduler's agenda how far the waiting control clients want virtual time to
     /// advance.
-    pub(crate) fn add_wishes(&self, testbed: &Testbed<'_>, wishes: &mut Agenda) {
-        waits::add_wishes(self.waits.values(), testbed, wishes);
+    pub(crate) fn add_time_requests(&self, testbed: &Testbed<'_>, requested: &mut Agenda) {
+        waits::add_time_requests(self.waits.values(), testbed, requested);
     }
 
     /// Replies to the control clients that wait for programs to block or settle, and returns
@@ -93,7 +96,7 @@ impl Control {
     }
 
     /// Replies to the control clients whose wait is over, and handles new requests. Returns the
-    /// real time after which it must be called again.
+    /// real time after which this function must be called again.
     pub(crate) fn serve(
         &mut self,
         testbed: &mut Testbed<'_>,
@@ -120,7 +123,7 @@ impl Control {
                     }
                 }
                 Message::Judge(notes) => {
-                    testbed.observed.note_asker(process);
+                    testbed.observed.note_requester(process);
                     testbed.attached.annotate(notes);
                     let summary = judge::take_new_failures(testbed);
                     self.socket
@@ -129,9 +132,10 @@ impl Control {
             }
             timeouts.push(Duration::ZERO);
         }
+        // Forget the waits of clients that have disconnected.
         self.waits
             .retain(|&client, _| client == STOP || self.socket.has(client));
-        if self.stage == Stage::Examining && !self.waits.contains_key(&STOP) {
+        if self.stage == StopStage::AwaitingBlocked && !self.waits.contains_key(&STOP) {
             // The stop is about to begin its next wait.
             timeouts.push(Duration::ZERO);
         }
@@ -139,6 +143,8 @@ impl Control {
     }
 }
 
+/// Returns the reply that a request has succeeded. `happened` says whether what the client has
+/// waited for has occurred, such as the exit of a process.
 fn done(testbed: &Testbed<'_>, happened: bool) -> Reply {
     let time_us = micros(testbed.now());
     Reply::Done { time_us, happened }

@@ -9,8 +9,8 @@ use quorate_scenario::message::{ErrorKind, NodeStatus, Reply, Request, Status};
 use quorate_scenario::{DaemonState, NodeId, Nodes, Operation, ScenarioError, ScenarioErrorKind};
 use quorate_schedule::{Agenda, Pace, ProgramsState, StepDue};
 
-use super::waits::{Until, Wait};
-use super::{Control, done};
+use super::waits::{ClientWait, Until};
+use super::{ControlServer, done};
 use crate::error::Result;
 use crate::log::micros;
 use crate::testbed::Testbed;
@@ -19,7 +19,7 @@ use crate::{advance, findings, hardware_faults};
 /// The most virtual time that a control client can skip with one request.
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-impl Control {
+impl ControlServer {
     /// Carries out a control client's request. Returns `None` if the request waits, and gets its
     /// reply later.
     pub(super) fn handle(
@@ -56,7 +56,7 @@ impl Control {
                 );
             }
             Request::Stop => {
-                self.stoppers.push(client);
+                self.stop_clients.push(client);
                 self.begin_stop(testbed, process);
                 return Ok(None);
             }
@@ -102,10 +102,12 @@ impl Control {
                 limit: Duration::from_millis(limit_ms),
             },
         };
-        self.waits.insert(client, Wait::new(until, process));
+        self.waits.insert(client, ClientWait::new(until, process));
         Ok(None)
     }
 
+    /// Describes the cluster for a control client, with the logged events whose number is above
+    /// `events_after`.
     fn status(&self, testbed: &Testbed<'_>, events_after: u64) -> Reply {
         let cluster = testbed.nodes();
         let player = testbed.player();
@@ -170,6 +172,8 @@ fn run_next(testbed: &mut Testbed<'_>) -> Result<Reply> {
     Ok(done(testbed, first.is_some()))
 }
 
+/// Parses an operation in the syntax of a scenario's step, and runs the operation. `files` has the
+/// contents of the files that the operation names.
 fn change(
     testbed: &mut Testbed<'_>,
     step: &str,
@@ -213,6 +217,7 @@ fn change(
     })
 }
 
+/// Tells an operation that is impossible in the cluster's present state from an invalid operation.
 fn kind_of(error: &ScenarioError) -> ErrorKind {
     match error {
         ScenarioError::Scenario {

@@ -1,71 +1,79 @@
-//! Takes a served cluster from the request to stop to its verdict.
+//! Stops a served cluster in stages, from the request to stop to the verdict.
 //!
-//! How the programs use corosync is examined first, because they disconnect when they end. Then
-//! the attached programs get SIGTERM, and time to end. After that the event loop returns, and its
-//! caller gives the verdict, for which the request has waited.
+//! First, the cluster checks how the programs use corosync, because that cannot be seen once they
+//! have disconnected. Then the programs that tests have started get SIGTERM, and time to exit.
+//! After that the event loop returns. The loop's caller computes the verdict, which is the reply to
+//! the request.
 
 use quorate_control_protocol::{ConnectionId, Summary};
 use quorate_scenario::{Check, DaemonState};
 use quorate_schedule::process::{self, with_descendants};
 
-use super::waits::{TIME_TO_STOP, Until, Wait};
-use super::{Control, done};
+use super::waits::{ClientWait, TIME_TO_STOP, Until};
+use super::{ControlServer, done};
 use crate::judge;
 use crate::testbed::Testbed;
 
-/// The key of the stop's own wait. No connection has this id, so the stop continues if its client
-/// disconnects.
+/// The key under which a stopping cluster keeps its own wait for the programs among the waits of
+/// the control clients. No connection has this id, so the stop continues if its client disconnects.
 pub(super) const STOP: ConnectionId = 0;
 
+/// Says how far a served cluster has come in stopping.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Stage {
+pub(super) enum StopStage {
+    /// Nobody has asked the cluster to stop.
     #[default]
     Serving,
-    /// The programs finish what they are doing.
-    Examining,
-    /// The attached programs have had SIGTERM. Without time, they can only end at once.
+    /// The programs may finish what they are doing, before their use of corosync is checked.
+    AwaitingBlocked,
+    /// The programs that tests have started have been sent SIGTERM. `has_time` says whether virtual
+    /// time may advance while they exit.
     Terminating { has_time: bool },
     /// The event loop has returned, and the verdict is due.
     Over,
 }
 
-impl Control {
-    /// Begins to stop the cluster, at the wish of the process `asker`.
-    pub(crate) fn begin_stop(&mut self, testbed: &mut Testbed<'_>, asker: u32) {
-        if self.stage != Stage::Serving {
+impl ControlServer {
+    /// Begins to stop the cluster, unless it is already stopping. `requester` is the id of the
+    /// process that has asked for the stop.
+    pub(crate) fn begin_stop(&mut self, testbed: &mut Testbed<'_>, requester: u32) {
+        if self.stage != StopStage::Serving {
             return;
         }
-        (self.stage, self.asker) = (Stage::Examining, asker);
-        testbed.observed.note_asker(asker);
+        self.stage = StopStage::AwaitingBlocked;
+        self.requester = requester;
+        testbed.observed.note_requester(requester);
         // A program that seems to ignore its events may be about to read them.
         if !judge::misuses(testbed).is_empty() {
-            let wait = Wait::new(Until::Blocked { process: None }, asker);
+            let wait = ClientWait::new(Until::Blocked { process: None }, requester);
             self.waits.insert(STOP, wait);
         }
     }
 
-    /// Enters the next stage of a stop if the present one is over. Returns true once, when the
-    /// attached programs have ended or have had their time.
+    /// Enters the next stage of stopping the cluster, if the present stage is over. Returns true
+    /// exactly once, when the programs of tests have exited or their time to exit is over.
     pub(crate) fn continue_stop(&mut self, testbed: &mut Testbed<'_>) -> bool {
         if self.waits.contains_key(&STOP) {
             return false;
         }
         match self.stage {
-            Stage::Serving | Stage::Over => false,
-            Stage::Examining => {
+            StopStage::Serving | StopStage::Over => false,
+            StopStage::AwaitingBlocked => {
                 self.terminate(testbed);
                 self.continue_stop(testbed)
             }
-            Stage::Terminating { has_time } => {
+            StopStage::Terminating { has_time } => {
                 if has_time {
                     warn_of_survivors(testbed);
                 }
-                self.stage = Stage::Over;
+                self.stage = StopStage::Over;
                 true
             }
         }
     }
 
+    /// Records the warnings about the programs' use of corosync, and then sends SIGTERM to the
+    /// programs that tests have started.
     fn terminate(&mut self, testbed: &mut Testbed<'_>) {
         let misuses = judge::misuses(testbed);
         testbed.observed.tolerated.extend(misuses);
@@ -78,24 +86,25 @@ impl Control {
         // that the scenario does not expect.
         let has_time =
             testbed.player().steps_left() == 0 && testbed.state.scenario.received.is_empty();
-        self.stage = Stage::Terminating { has_time };
+        self.stage = StopStage::Terminating { has_time };
         if testbed.attached.processes().next().is_some() {
             let end = testbed.now() + TIME_TO_STOP * u32::from(has_time);
             self.waits
-                .insert(STOP, Wait::new(Until::Stopped(end), self.asker));
+                .insert(STOP, ClientWait::new(Until::Stopped(end), self.requester));
         }
     }
 
     /// Sends the verdict to the clients that have asked the cluster to stop.
     pub(crate) fn reply_to_stop(&mut self, testbed: &Testbed<'_>, summary: &Summary) {
-        for client in self.stoppers.drain(..) {
+        for client in self.stop_clients.drain(..) {
             self.socket
                 .reply_with(client, &done(testbed, true), Some(summary));
         }
     }
 }
 
-/// Warns of each client of corosync that has outlasted its time to stop.
+/// Warns of each client of corosync that is still running although its time to exit after SIGTERM
+/// is over.
 fn warn_of_survivors(testbed: &mut Testbed<'_>) {
     for (node, survivor) in Vec::from_iter(testbed.attached.survivors()) {
         // A client cannot finalize while its corosync is frozen.

@@ -1,5 +1,12 @@
-//! Handles the control requests that wait for virtual time or for programs. A wait only states its
-//! goal; the event loop advances time.
+//! Handles the control requests that wait for virtual time or for programs.
+//!
+//! The event loop must keep running while a client waits. So a [`ClientWait`] only stores the
+//! condition that ends the wait. In each pass, the loop asks the waits how far virtual time should
+//! advance, and whether their conditions hold.
+//!
+//! A wait can have stages. For example, a client that waits for a program's exit begins with
+//! [`Until::Exit`]. Once the program has exited, the condition becomes [`Until::Blocked`], so that
+//! the other programs have reacted before the client gets its reply.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -17,12 +24,12 @@ use crate::testbed::Testbed;
 /// programs may keep calling corosync, or wait for a debugger or for the reader of their output.
 const BLOCKING_LIMIT: Duration = Duration::from_secs(5);
 
-/// The virtual time, and the real time, that the programs of a test get from SIGTERM to SIGKILL.
-/// It equals the default of a run.
+/// The time that the programs of a test get from SIGTERM to SIGKILL, both in virtual and in real
+/// time. `quorate run` gives its programs the same time by default.
 pub(super) const TIME_TO_STOP: Duration = Duration::from_secs(10);
 
-/// The most real time that one pass of the event loop counts against a wait. Any more is due to a
-/// busy machine.
+/// The most real time that one pass of the event loop is counted against [`BLOCKING_LIMIT`]. A
+/// longer pass is due to a busy machine.
 const LONGEST_PASS: Duration = POLL.saturating_mul(2);
 
 /// The interval at which virtual time catches up while a client has asked it to follow the wall
@@ -31,15 +38,15 @@ const TICK: Duration = Duration::from_millis(5);
 
 /// A control request that gets its reply only when a condition holds.
 #[derive(Debug)]
-pub(super) struct Wait {
+pub(super) struct ClientWait {
     until: Until,
     /// The requesting process and its ancestors.
     clients: Vec<u32>,
-    /// The real time at which the request arrived or entered its present stage. For
-    /// [`Until::Blocked`], the time of the last poll.
+    /// The real time at which the request arrived or its condition last changed. While the
+    /// condition is [`Until::Blocked`], this is the time of the last poll.
     since: Instant,
     /// The real time for which the request will still wait for programs to block.
-    patience: Duration,
+    time_left: Duration,
 }
 
 /// The condition that ends a control client's wait. Each `limit` is a timeout in real time.
@@ -64,7 +71,8 @@ pub(super) enum Until {
     },
     /// Wait until all programs are blocked. The reply says whether the given process has exited.
     Blocked { process: Option<u32> },
-    /// Wait until this virtual time or the exit of all attached processes.
+    /// Wait until all programs that tests have started have exited, but at most until this virtual
+    /// time.
     Stopped(Duration),
     /// Let virtual time follow the wall clock until the client disconnects. The value is the
     /// virtual time to reach next.
@@ -80,10 +88,10 @@ pub(super) enum Polled {
 
 /// Combines the waits of all control clients into one goal for virtual time, which must not skip
 /// past the end of any wait.
-pub(super) fn add_wishes<'a>(
-    waits: impl Iterator<Item = &'a Wait>,
+pub(super) fn add_time_requests<'a>(
+    waits: impl Iterator<Item = &'a ClientWait>,
     testbed: &Testbed<'_>,
-    wishes: &mut Agenda,
+    requested: &mut Agenda,
 ) {
     let (now, pace) = (testbed.now(), testbed.scheduler().pace());
     // The earliest fixed end wins. If no wait has a fixed end, the wait that asks for most time
@@ -100,18 +108,19 @@ pub(super) fn add_wishes<'a>(
                 limits.push(time);
             }
             Until::Exit { .. } | Until::Blocked { .. } | Until::Stopped(_) => {
-                wishes.action = Some(now)
+                requested.action = Some(now)
             }
             Until::Connected { .. } => connected = Some(TimeRequest::Settled),
             Until::Settled { .. } => {
-                (wishes.awaits_settling, settled) = (true, Some(TimeRequest::Settled))
+                requested.awaits_settling = true;
+                settled = Some(TimeRequest::Settled);
             }
             Until::Never(time) if now < time => tick = Some(TimeRequest::Time(time)),
             Until::Never(_) => {}
         }
     }
     let limit = limits.into_iter().min().map(TimeRequest::Time);
-    wishes.time_request = limit.or(settled).or(tick).or(connected).unwrap_or_default();
+    requested.time_request = limit.or(settled).or(tick).or(connected).unwrap_or_default();
 }
 
 fn has_exited(testbed: &Testbed<'_>, process: Option<u32>) -> bool {
@@ -122,16 +131,18 @@ fn have_stopped(testbed: &Testbed<'_>, deadline: Duration) -> bool {
     testbed.now() >= deadline || testbed.attached.processes().next().is_none()
 }
 
-impl Wait {
+impl ClientWait {
     pub(super) fn new(until: Until, client: u32) -> Self {
         Self {
             until,
             clients: ancestors(client),
             since: Instant::now(),
-            patience: BLOCKING_LIMIT,
+            time_left: BLOCKING_LIMIT,
         }
     }
 
+    /// Returns whether the wait will end with a reply. A request to follow the wall clock lasts
+    /// until its client disconnects.
     pub(super) fn has_end(&self) -> bool {
         !matches!(self.until, Until::Never(_))
     }
@@ -165,6 +176,8 @@ impl Wait {
         }
     }
 
+    /// Checks whether the wait has ended or has timed out, and moves on to the wait's next
+    /// condition if it has several.
     pub(super) fn poll(&mut self, testbed: &mut Testbed<'_>) -> Polled {
         let (now, passed) = (testbed.now(), self.since.elapsed());
         let timeout = |text| Polled::Over(Reply::refused(ErrorKind::Timeout, text));
@@ -199,7 +212,8 @@ impl Wait {
             Until::Exit { time, process } => {
                 testbed.attached.remove_exited();
                 if now >= time || has_exited(testbed, process) {
-                    (self.until, self.since) = (Until::Blocked { process }, Instant::now());
+                    self.until = Until::Blocked { process };
+                    self.since = Instant::now();
                 }
             }
             Until::Stopped(_) => {
@@ -208,21 +222,24 @@ impl Wait {
                     return Polled::Over(done(testbed, true));
                 }
             }
-            Until::Blocked { process } if self.patience.is_zero() => {
+            Until::Blocked { process } if self.time_left.is_zero() => {
                 return Polled::Over(done(testbed, has_exited(testbed, process)));
             }
-            Until::Blocked { .. } => self.spend_patience(testbed),
+            Until::Blocked { .. } => self.count_down(testbed),
             Until::Never(_) if testbed.scheduler().pace() != Pace::Manual => {
                 // At this pace time passes anyway. The scheduler must not ignore the client, which
                 // may be a program under test.
                 self.clients.clear();
                 return Polled::Pending(None);
             }
+            // Virtual time has caught up. After a tick, ask for as much virtual time as has passed
+            // in real time.
             Until::Never(time) if now >= time && passed < TICK => {
                 return Polled::Pending(Some(TICK - passed));
             }
             Until::Never(time) if now >= time => {
-                (self.until, self.since) = (Until::Never(now + passed), Instant::now());
+                self.until = Until::Never(now + passed);
+                self.since = Instant::now();
                 return Polled::Pending(Some(Duration::ZERO));
             }
             Until::Time(_) | Until::Settled { .. } | Until::Never(_) => {}
@@ -230,13 +247,13 @@ impl Wait {
         Polled::Pending(Some(POLL))
     }
 
-    /// Charges the real time since the last pass to this wait, unless a thread is computing. The
-    /// scheduler limits computing by CPU time, so that a test behaves alike on a busy and on a
-    /// quiet machine.
-    fn spend_patience(&mut self, testbed: &Testbed<'_>) {
+    /// Subtracts the real time since the last pass from the time for which this request waits for
+    /// programs to block, unless a thread is computing. The scheduler limits computing by CPU time,
+    /// so that a test behaves alike on a busy and on a quiet machine.
+    fn count_down(&mut self, testbed: &Testbed<'_>) {
         let passed = std::mem::replace(&mut self.since, Instant::now()).elapsed();
         if !testbed.scheduler().findings().has_working_thread() {
-            self.patience = self.patience.saturating_sub(passed.min(LONGEST_PASS));
+            self.time_left = self.time_left.saturating_sub(passed.min(LONGEST_PASS));
         }
     }
 

@@ -1,7 +1,7 @@
-//! Reads the backtrace that the preload library has written for a crash, and lets binutils'
-//! `addr2line` name its frames.
+//! Reads the backtrace that the preload library has written for a crash, and looks up the function
+//! and source line of each frame with binutils' `addr2line`.
 //!
-//! Without that program, or without symbols, a frame is shown as a file and an offset.
+//! Without `addr2line`, or without symbols, a frame is shown as a file and an offset.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -9,15 +9,17 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The last words in the names of functions that only end a program, such as `die` and `log_fatal`.
-const GIVING_UP: [&str; 6] = ["abort", "assert", "bug", "die", "fatal", "panic"];
+/// A function whose name ends in one of these words, such as `die` or `log_fatal`, is assumed to do
+/// nothing but abort the program.
+const ABORT_WORDS: [&str; 6] = ["abort", "assert", "bug", "die", "fatal", "panic"];
 
-/// The frames of a crash, the innermost first.
+/// The call stack of a program that has crashed, with the innermost frame first.
 #[derive(Clone, Debug, Default)]
 pub struct Backtrace(Vec<Frame>);
 
 #[derive(Clone, Debug)]
 struct Frame {
+    /// The executable or shared library that contains the frame's code.
     object: PathBuf,
     address: u64,
     function: Option<String>,
@@ -54,7 +56,7 @@ impl Backtrace {
     /// out, because their debug files take seconds to read.
     #[must_use]
     pub fn with_names(mut self) -> Self {
-        let own = self.0.iter().filter(|frame| !frame.is_of_system());
+        let own = self.0.iter().filter(|frame| !frame.is_system_library());
         for object in BTreeSet::from_iter(own.map(|frame| frame.object.clone())) {
             let frames = Vec::from_iter(self.0.iter_mut().filter(|frame| frame.object == object));
             let mut command = Command::new("addr2line");
@@ -79,14 +81,15 @@ impl Backtrace {
         self
     }
 
-    /// Where the program has crashed: its innermost frame outside the system's libraries, as
-    /// `renew at lease.c:12`. If that function only ends the program, its caller is the place.
+    /// Returns where the program has crashed, as in `renew at lease.c:12`. That is the innermost
+    /// frame outside the system's libraries, apart from functions such as `die` that only abort the
+    /// program.
     #[must_use]
     pub fn place(&self) -> Option<String> {
         let own = self
             .0
             .iter()
-            .find(|frame| !frame.is_of_system() && !frame.gives_up());
+            .find(|frame| !frame.is_system_library() && !frame.only_aborts());
         own.or(self.0.first()).map(ToString::to_string)
     }
 }
@@ -94,21 +97,22 @@ impl Backtrace {
 impl Frame {
     /// Returns whether the frame is in a library of the system or of Quorate, rather than in the
     /// program's own code.
-    fn is_of_system(&self) -> bool {
+    fn is_system_library(&self) -> bool {
         let directories = ["/lib", "/lib64", "/usr/lib", "/usr/lib64"];
         let name = self.file_name();
         name.starts_with("libquorate")
             || (name.contains(".so") && directories.iter().any(|it| self.object.starts_with(it)))
     }
 
-    fn gives_up(&self) -> bool {
+    /// Returns whether the name of the frame's function suggests that it only aborts the program.
+    fn only_aborts(&self) -> bool {
         // C++ adds the parameters to a name, and gcc adds suffixes such as `.part.0`.
         let name = self
             .function
             .as_deref()
             .and_then(|name| name.split(['(', '.']).next());
         let last_word = name.and_then(|name| name.rsplit(['_', ':']).next());
-        last_word.is_some_and(|word| GIVING_UP.contains(&word.to_lowercase().as_str()))
+        last_word.is_some_and(|word| ABORT_WORDS.contains(&word.to_lowercase().as_str()))
     }
 
     fn file_name(&self) -> String {

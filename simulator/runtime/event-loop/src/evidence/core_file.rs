@@ -13,9 +13,11 @@ use rustix::process::{Resource, getrlimit};
 /// tick.
 const TICK: Duration = Duration::from_millis(10);
 
-/// The environment is at the top of the stack, and so within this many bytes of a core file's end.
+/// The number of bytes at the end of a core file that are searched for an environment variable. The
+/// environment is at the top of the stack, which comes late in the file.
 const TAIL: u64 = 4 << 20;
 
+/// The result of looking for a crashed program's core file. It displays as advice for the user.
 #[derive(Debug)]
 pub enum CoreFile {
     /// The path of the core file, and the time at which the file was written.
@@ -26,9 +28,9 @@ pub enum CoreFile {
 }
 
 impl CoreFile {
-    /// Finds the newest core file that a program has left since its start. Other programs and runs
+    /// Finds the newest core file that a program has left since `start`. Other programs and runs
     /// write to the same directory, and private nodes share process ids. So the file must contain
-    /// `mark`, the value of a variable that only this program has.
+    /// `mark`, the value of an environment variable that only this program has.
     #[must_use]
     pub fn since(start: SystemTime, mark: &Path) -> Self {
         let pattern = fs::read_to_string("/proc/sys/kernel/core_pattern").unwrap_or_default();
@@ -38,7 +40,7 @@ impl CoreFile {
             let name = path.file_name()?.to_str()?;
             let entries = path.parent()?.read_dir().ok()?.flatten();
             let named =
-                entries.filter(|entry| has_form(&entry.file_name().to_string_lossy(), name));
+                entries.filter(|entry| matches_pattern(&entry.file_name().to_string_lossy(), name));
             let dated = named.filter_map(|entry| Some((modified(&entry.path())?, entry.path())));
             dated
                 .filter(|(time, file)| {
@@ -53,7 +55,7 @@ impl CoreFile {
 }
 
 /// Returns whether a file name begins with the part of `core_pattern` before the first `%`.
-fn has_form(name: &str, pattern: &str) -> bool {
+fn matches_pattern(name: &str, pattern: &str) -> bool {
     name.starts_with(pattern.split('%').next().unwrap_or_default())
 }
 
@@ -68,8 +70,10 @@ fn modified(file: &Path) -> Option<SystemTime> {
 /// Returns whether a file is an ELF core dump of a process that had an environment variable with
 /// this value.
 fn is_core_with(file: &Path, value: &Path) -> io::Result<bool> {
-    let (file, mut header) = (fs::File::open(file)?, [0; 18]);
+    let file = fs::File::open(file)?;
+    let mut header = [0; 18];
     file.read_exact_at(&mut header, 0)?;
+    // The header is read up to the field `e_type`, which is 4 (`ET_CORE`) in a core file.
     if !(header.starts_with(b"\x7fELF") && header.ends_with(&4_u16.to_ne_bytes())) {
         return Ok(false);
     }

@@ -1,4 +1,5 @@
-//! Reads what a program leaves behind when it fails: a backtrace, a core file, a sanitizer's report.
+//! Reads what a program leaves behind when it fails: a backtrace, a core file, or a sanitizer's
+//! report.
 
 mod backtrace;
 mod core_file;

@@ -1,16 +1,16 @@
-//! Decides what it means that an unsupervised program has crashed, has a sanitizer's report, or has
-//! exited with an error.
+//! Decides whether a crash, a sanitizer's report or an error status of an unsupervised program
+//! fails a test. A program is *unsupervised* if a test or a shell has started it, and not Quorate.
 //!
-//! A test may expect any of these, and then asks for the exit status. So the verdict depends on who
-//! has that status:
+//! A test may provoke any of these on purpose, and then asks for the program's exit status. So the
+//! verdict depends on who has collected that status:
 //!
-//! | | nobody | the test, without asking | the test |
+//! | | nobody | the test, as a side effect | the test, by asking for it |
 //! |---|---|---|---|
 //! | a crash | failure | warning | – |
-//! | a sanitizer's report | failure | warning | warning, unless the status shows it |
-//! | an error of a client of corosync | warning | – | – |
+//! | a sanitizer's report | failure | warning | warning, unless the status shows a failure |
+//! | an error status of a client of corosync | warning | – | – |
 //!
-//! A report also fails a program that has exited with 0.
+//! A sanitizer's report always fails a program that has exited with 0.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -24,50 +24,57 @@ use quorate_preload_protocol::reports::Kinship;
 use quorate_scenario::{Allowed, Check, Failure, NodeId, ProgramEnd, Verdict};
 use quorate_schedule::process::{self, parent_of, zombie_status};
 
-use super::observations::{End, Fault, is_tool};
+use super::observations::{EndCause, ReportedEnd, is_tool};
 use crate::attached::Spawned;
 use crate::evidence::{Backtrace, CoreFile, crash_of, is_sanitizer_summary};
 use crate::findings;
 use crate::node_processes::NodeProcesses;
 use crate::testbed::Testbed;
 
-/// Says who has the exit status of a process.
+/// Says whether a test has collected the exit status of a process, and so knows how it has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Collection {
-    /// The process still runs, is a zombie, or was adopted.
+    /// The test has not collected the status: the process still runs, is a zombie, or is an orphan.
     Uncollected,
-    /// The status was collected without a question, as by Python's `terminate` or by a shell.
+    /// The status was collected as a side effect, for example by Python's `terminate` or by a
+    /// shell, so the test's code has not seen it.
     Unseen,
-    /// The parent has waited for the process.
+    /// The test has explicitly waited for the process, and has got its exit status.
     Asked,
 }
 
-/// An attached program, or any other process that has reported its end.
+/// A process whose exit is to be judged: a program that a test has started, or any other process
+/// that has reported a failure through the preload library.
 #[derive(Debug)]
 struct Subject {
     node: NodeId,
-    /// The process that identifies the subject.
+    /// The id of the judged process. For a whole program, this is the id of its first process.
     process: u32,
-    /// The id that the ending process has on its node, which names the file with its backtrace.
+    /// The id that the failing process has in its node's PID namespace. The name of the file with
+    /// the backtrace contains this id.
     id_on_node: u32,
     name: String,
     at: Duration,
     collection: Collection,
     /// The exit status as a shell shows it, if it is known.
     status: Option<i32>,
+    /// The line that stands for a sanitizer's report about the process, if there is a report.
     report: Option<String>,
-    /// Whether an exit with an error would be a fault of a client of corosync.
+    /// Whether an error status deserves a warning. That is so for a client of corosync that has no
+    /// excuse, such as having lost its corosync.
     must_succeed: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Severity {
     Failure,
-    /// A warning, which this word in `allow` turns off.
+    /// A warning, which the scenario can turn off with this entry in `allow`.
     Warning(Allowed),
 }
 
 impl Subject {
+    /// Returns how the process has failed and how serious that is, or `None` if there is nothing to
+    /// report.
     fn judge(&self) -> Option<(ProgramEnd, Severity)> {
         use Collection::{Asked, Uncollected, Unseen};
         let warning = Severity::Warning(Allowed::WorkerCrash);
@@ -95,9 +102,11 @@ impl Subject {
     }
 }
 
-/// Adds the warnings to a verdict, and the failures that no test has been told of.
+/// Adds the exits of unsupervised programs to a verdict: all warnings, and each failure that has
+/// not yet been reported to a test.
 pub(super) fn add_new(verdict: &mut Verdict, testbed: &mut Testbed<'_>) {
-    // The verdict has its own check for an error of reading.
+    // An error can be ignored here, because the verdict has a separate check for unreadable
+    // reports.
     let _ = testbed.read_reports();
     let scenario = testbed.state.scenario;
     for subject in subjects(testbed) {
@@ -110,16 +119,11 @@ pub(super) fn add_new(verdict: &mut Verdict, testbed: &mut Testbed<'_>) {
             _ => end.to_string(),
         };
         let is_expected = scenario.exit_code.is_some() && scenario.exit_code == subject.status;
+        let key = (subject.node, subject.process);
         match severity {
-            _ if testbed
-                .observed
-                .told
-                .contains(&(subject.node, subject.process)) => {}
+            _ if testbed.observed.reported.contains(&key) => {}
             Severity::Failure => {
-                testbed
-                    .observed
-                    .told
-                    .insert((subject.node, subject.process));
+                testbed.observed.reported.insert(key);
                 verdict.evidence += &evidence(testbed, subject.node, subject.id_on_node, &end);
                 fail(
                     verdict,
@@ -178,6 +182,8 @@ fn evidence(testbed: &Testbed<'_>, node: NodeId, process: u32, end: &ProgramEnd)
     format!("the crash on node {node}: {core_file}\n{backtrace}")
 }
 
+/// Lists the processes to judge: the programs that tests have started, the other processes that
+/// have reported a failure, and the test's children that have connected and are zombies.
 fn subjects(testbed: &mut Testbed<'_>) -> Vec<Subject> {
     let lost = clients_without_corosync(testbed);
     let testbed = &*testbed;
@@ -196,8 +202,10 @@ fn subjects(testbed: &mut Testbed<'_>) -> Vec<Subject> {
         let has_program_failed = program
             .is_some_and(|it| it.report.is_some() || it.status.is_some_and(|code| code != 0));
         let is_attached = program.is_some();
+        // The status of a program is that of its first process, but a sanitizer's report in any of
+        // its processes counts for the program.
         let is_of_program =
-            end.kinship == Kinship::First || matches!(end.fault, Fault::Sanitizer(_));
+            end.kinship == Kinship::First || matches!(end.cause, EndCause::Sanitizer(_));
         let subject = match programs.get_mut(&end.program) {
             Some(program) if is_of_program => program,
             _ => others
@@ -246,19 +254,20 @@ impl Subject {
         }
     }
 
-    fn add(&mut self, end: &End) {
+    /// Merges a failure that the preload library has reported into what is known about the process.
+    fn add(&mut self, end: &ReportedEnd) {
         self.at = end.at;
         if self.name.is_empty() {
             self.name.clone_from(&end.name);
         }
-        match &end.fault {
-            Fault::Status(status) => {
+        match &end.cause {
+            EndCause::Status(status) => {
                 self.status.get_or_insert(*status);
                 self.id_on_node = end.process;
                 self.must_succeed &= !end.is_excused;
             }
             // A sanitizer announces its report, and gives the summary only at the end.
-            Fault::Sanitizer(line) => {
+            EndCause::Sanitizer(line) => {
                 let has_summary = self.report.as_deref().is_some_and(is_sanitizer_summary);
                 if self.report.is_none() || (!has_summary && is_sanitizer_summary(line)) {
                     self.report = Some(line.clone());
@@ -268,6 +277,8 @@ impl Subject {
     }
 }
 
+/// Collects what is known about the exit of a program that a test has started. `lost` lists the
+/// processes that have lost their connection to corosync.
 fn of_attached(testbed: &Testbed<'_>, id: u32, spawned: &Spawned, lost: &[u32]) -> Subject {
     let (note, observed) = (&spawned.note, &testbed.observed);
     let is_uncollected = parent_of(id) == Some(spawned.parent);
@@ -281,7 +292,8 @@ fn of_attached(testbed: &Testbed<'_>, id: u32, spawned: &Spawned, lost: &[u32]) 
     }));
     let ends = || observed.ends.iter().filter(|end| end.program == id);
     let is_client = !clients.is_empty() || ends().any(|end| end.is_client);
-    // Only a report tells when the process has ended, and so whether it had corosync.
+    // Only the preload library's report tells when the process has ended, and so whether corosync
+    // was running then.
     let has_reported = ends().any(|end| end.kinship == Kinship::First);
     let has_lost_corosync = clients.iter().any(|(id, _)| lost.contains(id));
     let (status, report) = if is_uncollected {
@@ -303,8 +315,8 @@ fn of_attached(testbed: &Testbed<'_>, id: u32, spawned: &Spawned, lost: &[u32]) 
     }
 }
 
-/// Finds a report in the output of a program. A sanitizer that is linked statically, as by clang,
-/// tells the preload library only of fatal reports.
+/// Finds the summary of a sanitizer's report in the file with a program's output. A sanitizer that
+/// is linked statically, as by clang, tells the preload library only of fatal reports.
 fn printed_report(output: &Path) -> Option<String> {
     let file = File::open(Some(output).filter(|it| it.is_file())?).ok()?;
     let lines = BufReader::new(file).split(b'\n').map_while(Result::ok);
@@ -312,13 +324,15 @@ fn printed_report(output: &Path) -> Option<String> {
     lines.find(|line| is_sanitizer_summary(line))
 }
 
-/// Returns who has the status of a process that is not the first one of an attached program.
-fn collection_of(testbed: &Testbed<'_>, end: &End, is_attached: bool) -> Collection {
+/// Returns whether the test has collected the exit status of a process that it has not announced to
+/// the cluster. `is_attached` says that the process descends from a program that the test has
+/// announced.
+fn collection_of(testbed: &Testbed<'_>, end: &ReportedEnd, is_attached: bool) -> Collection {
     let (test, adopters) = match testbed.observed.test_lineage.split_first() {
         Some((test, ancestors)) => (Some(*test), ancestors),
         None => (None, &[][..]),
     };
-    let is_running = matches!(end.fault, Fault::Sanitizer(_))
+    let is_running = matches!(end.cause, EndCause::Sanitizer(_))
         && NodeProcesses::of(&testbed.run_dir(end.node)).is_alive(end.process);
     let is_adopted = end.kinship == Kinship::Detached
         || adopters.contains(&end.parent)

@@ -1,12 +1,12 @@
-//! Judges the end of every test cluster, whoever has started it.
+//! Computes the verdict at the end of every test cluster, whoever has started the cluster.
 //!
-//! `quorate run`, `quorate serve` and `TestCluster` all call [`conclude`]. A test in Python or C, and
-//! `quorate ctl stop`, get the [`summary`] of that verdict as the reply to their request to stop.
-//! They only display it.
+//! `quorate run`, `quorate serve` and `TestCluster` all call [`conclude`]. A test in Python or C,
+//! and `quorate ctl stop`, get the [`summary`] of that verdict as the reply to their request to
+//! stop. These clients only display the summary.
 //!
 //! The programs of a run, and the `[[program]]`s of a served cluster, have a supervisor, which adds
-//! their exits to the verdict. For all other processes, `observations` collects the facts, and
-//! `exits` and `usage` apply the rules.
+//! their exits to the verdict. All other processes are *unsupervised*. For them, `observations`
+//! collects the facts, and `exits` and `usage` apply the rules.
 
 mod exits;
 mod observations;
@@ -23,9 +23,10 @@ pub(crate) use observations::{Observations, is_client, observe};
 pub use usage::first_misuse;
 pub(crate) use usage::{misuses, warn_of_evicted_if_settled};
 
-/// Adds to a verdict all that the cluster knows at its end: the scenario's expectations, the faults
-/// of unsupervised programs, what the simulation could not examine, and the statistics for a
-/// search. `exit_code` is compared with the scenario's key of that name.
+/// Adds to a verdict all that the cluster knows at its end: the results of the scenario's
+/// expectations, the failures of programs that tests have started, what the simulation could not
+/// examine, and the statistics for a search. `exit_code` is compared with the scenario's key of
+/// that name.
 pub fn conclude(verdict: &mut Verdict, testbed: &mut Testbed<'_>, exit_code: Option<i32>) {
     let now = testbed.now();
     let trace = testbed.backend.daemons().map(SimDaemons::client_trace);
@@ -56,8 +57,8 @@ pub fn conclude(verdict: &mut Verdict, testbed: &mut Testbed<'_>, exit_code: Opt
     verdict.coverage.triggers = state.player.triggers().clone();
 }
 
-/// Returns the crashes and sanitizers' reports that no test has been told of. pytest asks after
-/// each test, because a cluster may serve many.
+/// Returns the crashes and sanitizers' reports that have not yet been reported to a test. The
+/// pytest plugin asks for them after each test, because one cluster may serve many tests.
 pub(crate) fn take_new_failures(testbed: &mut Testbed<'_>) -> Summary {
     let mut verdict = Verdict::default();
     exits::add_new(&mut verdict, testbed);
@@ -68,7 +69,7 @@ pub(crate) fn take_new_failures(testbed: &mut Testbed<'_>) -> Summary {
     }
 }
 
-/// Puts a verdict into words for a control client.
+/// Converts a verdict to the messages that a control client displays.
 #[must_use]
 pub fn summary(verdict: &Verdict, testbed: &Testbed<'_>) -> Summary {
     let shortage = findings::shortage(testbed).map(ToString::to_string);

@@ -1,8 +1,9 @@
 //! Collects what a served cluster can learn about the processes that it has not started.
 //!
-//! There are three sources. The daemons know who connects. The preload library reports how a
-//! process ends. And `/proc` shows whether a test has collected a status, because its child is a
-//! zombie until then.
+//! The cluster is not the parent of such a process, so it gets no exit status. It has three other
+//! sources. The simulated daemons know which processes connect. The preload library reports when a
+//! process fails. And `/proc` shows whether a test has collected the exit status of its child,
+//! because the child is a zombie until then.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -22,54 +23,62 @@ use crate::limits::Death;
 use crate::testbed::Testbed;
 use rustix::process::Signal;
 
-/// The facts about the unsupervised processes of a served cluster.
+/// What a served cluster knows about the processes that tests and shells have started on its nodes.
 #[derive(Debug)]
 pub(crate) struct Observations {
-    /// The cluster of a run observes nothing, because all its programs have a supervisor.
+    /// Whether this is a served cluster. The cluster of `quorate run` needs no observations,
+    /// because it has started all its programs itself.
     pub(crate) is_served: bool,
     /// The process that has started the cluster, if the cluster ends with that process.
     pub(crate) owner: Option<u32>,
-    /// The test, followed by its ancestors. An owner is a test if it asks for the verdict itself,
-    /// which a shell cannot.
+    /// The process ids of the test and of its ancestors, or nothing if no test is known. The
+    /// process that has started the cluster counts as a test if it asks for the verdict itself,
+    /// which a shell cannot do.
     pub(super) test_lineage: Vec<u32>,
-    /// The virtual and the real time at which the nodes had formed a cluster.
+    /// The virtual time at which the nodes had formed a cluster.
     began_at: Duration,
+    /// The real time at which the nodes had formed a cluster. An older core file is from another
+    /// run.
     pub(super) began: SystemTime,
     /// Each process that has connected to a simulated node, by its id.
-    pub(super) clients: BTreeMap<u32, Client>,
-    pub(super) ends: Vec<End>,
-    /// The crashes of the daemons that attached programs have left, with their descriptions.
+    pub(super) clients: BTreeMap<u32, ObservedClient>,
+    pub(super) ends: Vec<ReportedEnd>,
+    /// The crashes of the daemons that the programs of tests have forked, each with a message for
+    /// the user.
     pub(super) daemon_crashes: Vec<(Death, String)>,
-    /// The processes whose failure a test has already been told of.
-    pub(super) told: BTreeSet<(NodeId, u32)>,
+    /// The node and the id of each process whose failure has already been reported to a test.
+    pub(super) reported: BTreeSet<(NodeId, u32)>,
     /// The warnings that have arisen while the cluster was stopping.
     pub(crate) tolerated: Vec<Check>,
 }
 
 /// A process that has connected to corosync.
 #[derive(Debug)]
-pub(super) struct Client {
+pub(super) struct ObservedClient {
     pub(super) name: String,
-    /// `None` for a test, which selects its node while it runs.
+    /// The processes that may take over this client's connections. It is `None` if the client is
+    /// the test itself, which is not started on a node but selects one while it runs.
     pub(super) family: Option<Family>,
     pub(super) node: NodeId,
     /// Whether the process lacks virtual time, as the children of a plain test in C do.
     pub(super) waits_in_real_time: bool,
 }
 
-/// The processes that may take over each other's connections, as a daemon does from its parent, or
-/// a worker from another one. The tools that a script runs are each a family of their own.
+/// Identifies the processes that may take over each other's connections, as a daemon does from its
+/// parent, or a worker from another worker. They have the same node, program and executable. So
+/// each tool that a script runs is a family of its own.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Family {
     run_dir: PathBuf,
-    /// The first process of their program, or 0 if Quorate has not started that.
+    /// The id of the program's first process, or 0 if Quorate has not started the program.
     pub(super) program: u32,
     executable: PathBuf,
 }
 
-/// An [`Ending`] that a process has reported, with its circumstances.
+/// A failure that a process has reported through the preload library (an [`Ending`]), with the
+/// state of the cluster at that time.
 #[derive(Debug)]
-pub(super) struct End {
+pub(super) struct ReportedEnd {
     pub(super) node: NodeId,
     pub(super) at: Duration,
     pub(super) process: u32,
@@ -77,15 +86,16 @@ pub(super) struct End {
     pub(super) program: u32,
     pub(super) kinship: Kinship,
     pub(super) name: String,
-    pub(super) fault: Fault,
-    /// Whether the process uses corosync, and is none of corosync's own tools.
+    pub(super) cause: EndCause,
+    /// Whether the process uses corosync, and is not one of corosync's own tools.
     pub(super) is_client: bool,
     /// Whether corosync was gone, or the cluster was stopping, so that an error is to be expected.
     pub(super) is_excused: bool,
 }
 
+/// The way in which a process has failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Fault {
+pub(super) enum EndCause {
     /// The process has ended with this status, as a shell shows it.
     Status(i32),
     /// A sanitizer has printed this line.
@@ -103,7 +113,7 @@ impl Observations {
             clients: BTreeMap::new(),
             ends: Vec::new(),
             daemon_crashes: Vec::new(),
-            told: BTreeSet::new(),
+            reported: BTreeSet::new(),
             tolerated: Vec::new(),
         }
     }
@@ -115,8 +125,9 @@ impl Observations {
             .is_some_and(|it| it.family.is_none())
     }
 
-    /// Records which process asks for a verdict.
-    pub(crate) fn note_asker(&mut self, process: u32) {
+    /// Records that a process has asked for a verdict. If that process has also started the
+    /// cluster, it is taken to be the test.
+    pub(crate) fn note_requester(&mut self, process: u32) {
         if self.owner == Some(process) {
             self.test_lineage = ancestors(process);
         }
@@ -124,7 +135,8 @@ impl Observations {
 }
 
 impl Family {
-    /// Returns `None` for a process that has ended, or that was not started on a node.
+    /// Returns the family of a process, or `None` if the process has ended or was not started on a
+    /// node.
     pub(super) fn of(process: u32) -> Option<Self> {
         let run_dir = run_dir_of(process)?;
         let [attached, first] = [ATTACHED, FIRST_PROCESS]
@@ -138,7 +150,8 @@ impl Family {
     }
 }
 
-/// Returns whether a process is one of corosync's tools, whose exit statuses are answers.
+/// Returns whether a process name is that of one of corosync's tools. Their exit status answers a
+/// question, such as whether the node has quorum, and so is no sign of a failure.
 pub(super) fn is_tool(name: &str) -> bool {
     name.starts_with("corosync-")
 }
@@ -148,8 +161,9 @@ pub(crate) fn is_client(testbed: &Testbed<'_>, process: u32) -> bool {
     testbed.observed.clients.contains_key(&process) || has_client_library(process)
 }
 
-/// Records the new crashes of the tests' daemons. Call it while the programs
-/// are blocked, so that each parent has had the time to wait for its child, or to exit.
+/// Records the new crashes of the daemons that the programs of tests have forked. Call this while
+/// the programs are blocked, so that each parent has had the time to wait for its child, or to
+/// exit.
 pub(crate) fn observe(testbed: &mut Testbed<'_>) -> Result<()> {
     if !testbed.observed.is_served {
         return Ok(());
@@ -161,13 +175,14 @@ pub(crate) fn observe(testbed: &mut Testbed<'_>) -> Result<()> {
         let has_lost_debugger = attached.is_stopping && death.signal == Signal::TRAP.as_raw();
         !has_lost_debugger && attached.is_orphaned(death.node, parent)
     };
-    let crashes = testbed.state.limits.crashes.take_of_daemons(counts);
+    let crashes = testbed.state.limits.crashes.take_daemon_crashes(counts);
     testbed.observed.daemon_crashes.extend(crashes);
     Ok(())
 }
 
 impl Testbed<'_> {
-    /// Records the processes that have newly connected, before they can exit.
+    /// Records the name and the environment of each newly connected process, while `/proc` still
+    /// shows them.
     pub(crate) fn observe_clients(&mut self) {
         let cluster = self.directory().to_owned();
         let connections = self.backend.daemons().map(|it| it.clients());
@@ -176,7 +191,7 @@ impl Testbed<'_> {
             self.observed.clients.entry(id).or_insert_with(|| {
                 let preloads = variable(id, "LD_PRELOAD").unwrap_or_default();
                 let preloads = preloads.to_string_lossy();
-                Client {
+                ObservedClient {
                     name: process::name(id),
                     family: Family::of(id).filter(|it| it.run_dir.starts_with(&cluster)),
                     node: connection.node,
@@ -187,18 +202,18 @@ impl Testbed<'_> {
         }
     }
 
-    /// Records the report of a process that is ending.
+    /// Records the preload library's report that a process is failing.
     pub(crate) fn observe_ending(&mut self, node: NodeId, ending: Ending<'_>) {
         let has_connected = self.observed.clients.contains_key(&ending.process);
         let is_client = (ending.is_linked || has_connected) && !is_tool(ending.name);
-        let fault = match ending.cause {
+        let cause = match ending.cause {
             // Scripts run many commands that fail, such as `grep`.
             Cause::Exit(_) if !is_client && ending.kinship != Kinship::First => return,
-            Cause::Exit(status) => Fault::Status(status),
-            Cause::Crash(signal) => Fault::Status(128 + signal),
-            Cause::Sanitizer(line) => Fault::Sanitizer(line.to_owned()),
+            Cause::Exit(status) => EndCause::Status(status),
+            Cause::Crash(signal) => EndCause::Status(128 + signal),
+            Cause::Sanitizer(line) => EndCause::Sanitizer(line.to_owned()),
         };
-        self.observed.ends.push(End {
+        self.observed.ends.push(ReportedEnd {
             node,
             at: self.now(),
             process: ending.process,
@@ -206,14 +221,16 @@ impl Testbed<'_> {
             program: ending.program,
             kinship: ending.kinship,
             name: ending.name.to_owned(),
-            fault,
+            cause,
             is_client,
             is_excused: self.attached.is_stopping || self.lacks_corosync(node, has_connected),
         });
     }
 
-    /// Returns whether a node's corosync is not running. Unless the daemon knows the connections of
-    /// a process, that process may also just be noticing a recent restart.
+    /// Returns whether a failing process may lack corosync, because its node's corosync is not
+    /// serving. `is_known` says that the daemon has recorded the connections of the process. If
+    /// not, a recent restart of corosync counts too, because the process may only just be noticing
+    /// it.
     fn lacks_corosync(&self, node: NodeId, is_known: bool) -> bool {
         let is_recent = |since| {
             let is_restart = since > self.observed.began_at;

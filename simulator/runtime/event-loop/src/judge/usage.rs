@@ -12,6 +12,7 @@ use super::observations::Family;
 use crate::testbed::Testbed;
 use crate::{advance, findings};
 
+/// The advice that is appended to a warning about a program that does not follow virtual time.
 const REAL_TIME: &str = ". This program waits in real time, so it may only have been too late; to give \
     it virtual time, start the test with libquorate_preload.so in LD_PRELOAD";
 
@@ -23,8 +24,9 @@ fn have_settled(testbed: &Testbed<'_>) -> bool {
     !may_sleep && advance::agenda(testbed, Agenda::default()).is_settled
 }
 
-/// Returns a failed check for each living client of a served cluster that misuses corosync, unless
-/// the scenario allows that. Before the programs have settled, there is none.
+/// Returns a failed check for each living client of a served cluster that does not reconnect or
+/// does not read its events, unless the scenario allows that. Returns nothing until the programs
+/// have settled.
 pub(crate) fn misuses(testbed: &mut Testbed<'_>) -> Vec<Check> {
     if !have_settled(testbed) {
         return Vec::new();
@@ -45,6 +47,8 @@ pub(crate) fn misuses(testbed: &mut Testbed<'_>) -> Vec<Check> {
         };
         let (client, allowed) = (&clients[&processes[0].id], misuse.allowed_by());
         let is_up = testbed.nodes().daemon_state(client.node) == Some(DaemonState::Up);
+        // A client cannot reconnect while its corosync is not up, and a stopped client can do
+        // nothing.
         if (!is_up && allowed != Allowed::UnreadEvents)
             || testbed.state.scenario.allow.contains(&allowed)
             || !active.get_or_insert_with(active_families).contains(family)
@@ -62,21 +66,21 @@ pub(crate) fn misuses(testbed: &mut Testbed<'_>) -> Vec<Check> {
     checks
 }
 
-/// Returns the families that have a process which has neither ended nor been stopped.
+/// Returns each [`Family`] of processes of which at least one has neither exited nor been stopped.
 fn active_families() -> BTreeSet<Family> {
     let active = process::all().filter(|id| !process::is_stopped(*id));
     active.filter_map(Family::of).collect()
 }
 
-/// See [`findings::warn_of_evicted`].
+/// Warns of the libncssdk clients that have not registered again, as [`findings::warn_of_evicted`]
+/// does, but only if the programs have had their time to react.
 pub(crate) fn warn_of_evicted_if_settled(testbed: &mut Testbed<'_>) {
     if have_settled(testbed) {
         findings::warn_of_evicted(testbed);
     }
 }
 
-/// The sums of the counts of events in [`ClientProcess`], over a program's processes that use one
-/// service.
+/// The numbers of events of one service, summed over a program's [`ClientProcess`]es.
 #[derive(Default)]
 struct EventCounts {
     sent: usize,
@@ -84,8 +88,10 @@ struct EventCounts {
     pending: usize,
 }
 
-/// Returns the first misuse of corosync by a program with these processes, and its time if that is
-/// known. `runs` says whether a process is still alive.
+/// Checks that a program has connected to corosync, has reconnected and subscribed again after
+/// losing its connection, and reads its events. Returns the first rule that the program breaks,
+/// with the virtual time if that is known. `processes` are all the program's processes, and `runs`
+/// says whether a process is still alive.
 pub fn first_misuse(
     processes: &[&ClientProcess],
     runs: impl Fn(u32) -> bool,

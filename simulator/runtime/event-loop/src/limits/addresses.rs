@@ -1,5 +1,5 @@
 //! Writes the hosts of corosync.conf to a file, so that the preload library can refuse connections
-//! to a live cluster.
+//! to them. The configuration may be that of a live cluster, which a test must not reach.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -13,6 +13,7 @@ use quorate_preload_protocol::reports::ADDRESSES;
 
 use super::report_file::create_shared;
 
+/// The file that lists the hosts to which programs must not connect.
 #[derive(Debug)]
 pub(super) struct Addresses {
     file: File,

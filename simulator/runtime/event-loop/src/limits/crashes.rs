@@ -1,5 +1,7 @@
-//! Collects the crashes of processes whose exit status Quorate does not get. A worker's crash causes
-//! a warning, and that of a test's daemon [fails the test](crate::judge).
+//! Collects the crashes of processes whose exit status Quorate does not get.
+//!
+//! If a program's worker process crashes while the program continues, the run warns. If a daemon
+//! crashes that a test's program has forked, the crash [fails the test](crate::judge).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,6 +18,7 @@ pub(crate) struct Death {
     pub(crate) signal: i32,
 }
 
+/// The crashes that the preload library has reported, and the signals that only look like crashes.
 #[derive(Debug, Default)]
 pub(crate) struct Crashes {
     /// The crashes, each with its virtual time and the name of the process.
@@ -27,6 +30,8 @@ pub(crate) struct Crashes {
 }
 
 impl Crashes {
+    /// Records a crash. `parent` is 0 if the parent itself has reported the crash, which means that
+    /// the parent has waited for the process.
     pub(super) fn add(&mut self, death: Death, name: &str, parent: u32, at: Duration) {
         if parent == 0 {
             self.unawaited.remove(&death);
@@ -41,6 +46,7 @@ impl Crashes {
         self.deaths.entry(death).or_insert((at, name.to_owned()));
     }
 
+    /// Records that a process was sent this signal on purpose, so that its death is no crash.
     pub(super) fn excuse(&mut self, death: Death) {
         self.sent.insert(death);
     }
@@ -51,9 +57,10 @@ impl Crashes {
             .retain(|death, _| death.node != node || death.signal != signal);
     }
 
-    /// Takes and describes the new crashes of daemons. `counts` gets a crash and the parent of its
-    /// process.
-    pub(crate) fn take_of_daemons(
+    /// Takes the new crashes of daemons, each with a message for the user. `counts` is called with
+    /// each crash that no parent has waited for and with the parent's id, and says whether the
+    /// process is a daemon.
+    pub(crate) fn take_daemon_crashes(
         &mut self,
         counts: impl Fn(Death, u32) -> bool,
     ) -> Vec<(Death, String)> {

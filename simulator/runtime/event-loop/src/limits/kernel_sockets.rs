@@ -10,7 +10,7 @@ use quorate_preload_protocol::reports::{Protocol, Socket};
 use quorate_scenario::NodeId;
 use quorate_schedule::process::run_dir_of;
 
-/// The state of a connected socket in the kernel's tables.
+/// The state of a connected socket in `/proc/net/tcp` and `/proc/net/udp`.
 const ESTABLISHED: &str = "01";
 
 /// A TCP or UDP socket of this machine, which either is connected or listens.
@@ -19,6 +19,7 @@ pub(super) struct OpenSocket {
     pub(super) peer: Option<SocketAddr>,
 }
 
+/// Returns the connected and the listening TCP and UDP sockets in this network namespace.
 pub(super) fn all() -> Vec<OpenSocket> {
     let mut sockets = Vec::new();
     for protocol in Protocol::ALL {
@@ -51,7 +52,8 @@ fn parse_row(protocol: Protocol, row: &str) -> Option<OpenSocket> {
     (peer.is_none() || state == ESTABLISHED).then_some(OpenSocket { own, peer })
 }
 
-/// The kernel prints an address as words of 32 bits in the CPU's byte order, as in `0100007F:1B59`.
+/// Parses an address from `/proc/net`. The kernel prints the host as words of 32 bits in the CPU's
+/// byte order, so 127.0.0.1:7001 is `0100007F:1B59` on x86.
 fn parse_address(text: &str) -> Option<SocketAddr> {
     let (host, port) = text.split_once(':')?;
     let mut bytes = Vec::new();

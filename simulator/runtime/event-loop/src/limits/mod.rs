@@ -1,7 +1,11 @@
 //! Warns when programs meet a limit of the simulation, so that such a run does not pass silently.
 //!
-//! The preload library [reports](quorate_preload_protocol::reports) what programs do. The reports are read
-//! before each change of the cluster, so each is judged by the network as it was at its time.
+//! For example, a simulated partition cuts only corosync's traffic. If two programs keep talking
+//! over their own TCP connection, the run has not tested what its author thinks.
+//!
+//! The preload library [reports](quorate_preload_protocol::reports) what programs do. The reports
+//! are read before each change of the cluster, so each report is compared with the state that the
+//! simulated network had when the program acted.
 
 mod addresses;
 mod crashes;
@@ -34,10 +38,15 @@ use report_file::{ReportFile, create_shared};
 /// once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Limit {
+    /// The programs' own TCP or UDP traffic has crossed a simulated fault.
     UncutTraffic,
+    /// A program has tried to use an address from corosync.conf.
     NodeAddress,
+    /// A program has found its port in use, because all nodes share the machine's network.
     SharedPorts,
+    /// A program has tried to set the machine's clock, or to reset the machine.
     Machine,
+    /// A program has called a server outside the run, for which virtual time does not wait.
     OutsideServer,
 }
 
@@ -113,7 +122,8 @@ impl Limits {
         self.reports.read()
     }
 
-    /// Records the limit of the simulation that a process has met, if a fact shows one.
+    /// Processes one report of the preload library, and records any limit of the simulation that
+    /// the report reveals.
     pub(crate) fn note(&mut self, node: NodeId, fact: Fact<'_>, nodes: &dyn Nodes) {
         let now = nodes.now();
         match fact {
@@ -179,9 +189,10 @@ impl Limits {
         }
     }
 
-    /// Looks for connections between programs that survive a new partition or power cut. Must be
+    /// Reacts to new events of the cluster: looks for connections between programs that survive a
+    /// partition or a power cut, and records the hosts of a newly loaded corosync.conf. Must be
     /// called before the programs of a node without power are killed.
-    pub(crate) fn follow(&mut self, records: &[Record], nodes: &dyn Nodes) {
+    pub(crate) fn note_events(&mut self, records: &[Record], nodes: &dyn Nodes) {
         let mut files = Vec::new();
         for record in records {
             let occasion = match (&record.event, record.node) {
@@ -205,8 +216,9 @@ impl Limits {
         files.into_iter().for_each(|file| self.addresses.add(file));
     }
 
-    /// Records a program's exit status, which may explain a worker's crash or show that a port in
-    /// use has mattered.
+    /// Records a program's exit status. If the status stands for a signal, a crash with that signal
+    /// is no longer reported as a worker's. If the program has failed after finding a port in use,
+    /// the run warns of the shared ports.
     pub(crate) fn program_ended(&mut self, node: NodeId, status: i32) {
         self.crashes.forget(node, status - 128);
         let has_failed = (1..128).contains(&status) || status == 128 + Signal::SIGABRT as i32;
@@ -215,6 +227,7 @@ impl Limits {
         }
     }
 
+    /// Records that a program has met a limit of the simulation. Only the first occasion is kept.
     fn meet(&mut self, limit: Limit, at: Duration, occasion: String) {
         self.met.entry(limit).or_insert((at, occasion));
     }

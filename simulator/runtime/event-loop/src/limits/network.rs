@@ -1,8 +1,10 @@
-//! Finds the programs' own TCP and UDP between two nodes that a simulated fault has separated.
+//! Detects the programs' own TCP and UDP traffic between two nodes that a simulated fault has
+//! separated.
 //!
-//! The nodes share the machine's network, so a port identifies the node that listens there. Traffic
-//! escapes a fault if it begins during the fault, or if its connection is open when the fault
-//! begins. A private node has a network of its own, and takes no part.
+//! The simulation cannot cut such traffic, so the run has to warn of it. All nodes share the
+//! machine's network, so a port identifies the node that listens there. Traffic escapes a fault if
+//! it begins during the fault, or if its connection is open when the fault begins. A private node
+//! has a network namespace of its own, and is ignored here.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr, UdpSocket};
@@ -15,10 +17,11 @@ use quorate_scenario::{NodeId, Nodes};
 
 use super::kernel_sockets;
 
-/// The most addresses at which a run looks for a server outside itself. Each look reads the
-/// kernel's tables of sockets.
+/// The most addresses for which a run checks whether they belong to a server outside the run. The
+/// number is limited, because each check reads the kernel's tables of sockets.
 const MAX_LOOKUPS: usize = 32;
 
+/// Tracks which node's programs listen at which ports, and which nodes own the sending sockets.
 #[derive(Debug)]
 pub(super) struct ProgramNetwork {
     cluster: PathBuf,
@@ -28,7 +31,7 @@ pub(super) struct ProgramNetwork {
     /// The node of each socket that has connected or sent a datagram, by the socket's inode.
     senders: BTreeMap<u32, NodeId>,
     powered_off: BTreeSet<NodeId>,
-    /// The addresses at which the run has looked for a server outside itself.
+    /// The addresses that have already been checked for a server outside the run.
     looked_up: BTreeSet<SocketAddr>,
 }
 
@@ -89,8 +92,8 @@ impl ProgramNetwork {
         ))
     }
 
-    /// Describes a program's call if it goes to another machine, or to a process of this machine
-    /// that is on no node.
+    /// Returns a description for a warning if a program connects or sends to another machine, or to
+    /// a process of this machine that is on no node.
     pub(super) fn look_for_outside_server(
         &mut self,
         from: NodeId,
@@ -143,8 +146,9 @@ impl ProgramNetwork {
         ))
     }
 
-    /// Describes a TCP connection of a node that is losing its power. The kernel will close that
-    /// connection, where a real peer would get no answer for minutes.
+    /// Records that a node is losing its power, and returns a description for a warning if the node
+    /// has a TCP connection to another node. The kernel will close that connection, whereas a real
+    /// peer would get no answer for minutes.
     pub(super) fn power_off(&mut self, node: NodeId) -> Option<String> {
         self.powered_off.insert(node);
         let mut open = self
@@ -173,6 +177,7 @@ impl ProgramNetwork {
             .any(|(_, other)| *other != node)
     }
 
+    /// Returns the open connections between the programs of different nodes.
     fn connections(&mut self) -> Vec<Connection> {
         // Static and Go programs bypass the preload library, so their sockets must be found in
         // `/proc`.
@@ -242,6 +247,7 @@ impl ProgramNetwork {
     }
 }
 
+/// Returns whether an address belongs to this machine.
 fn is_local(host: IpAddr) -> bool {
     host.is_loopback() || UdpSocket::bind((host, 0)).is_ok()
 }

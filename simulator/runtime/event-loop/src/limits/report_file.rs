@@ -8,6 +8,7 @@ use std::path::Path;
 use quorate_preload_protocol::reports::REPORTS;
 use rustix::fs::{FallocateFlags, fallocate};
 
+/// The reading end of the file to which the preload library appends its reports, one on each line.
 #[derive(Debug)]
 pub(super) struct ReportFile {
     file: File,
@@ -50,7 +51,8 @@ impl ReportFile {
     }
 }
 
-/// Creates a file to which all users may write who can enter the cluster's directory.
+/// Creates a file that every user may write, so that programs can append to it after changing their
+/// user. The permissions of the cluster's directory limit who can reach the file.
 pub(super) fn create_shared(path: &Path) -> io::Result<File> {
     let file = File::options()
         .read(true)

@@ -1,7 +1,7 @@
 //! Lets libncssdk work in the process of a test that controls the cluster.
 //!
-//! Time ignores a test's process, and advances only when the test asks for that. libncssdk needs
-//! two exceptions:
+//! Virtual time normally ignores a test's own process, and advances only when the test asks for
+//! that. libncssdk needs two exceptions:
 //!
 //! * The library's threads turn corosync's events into epochs. Time waits for those threads, so
 //!   that the callbacks of a change have run, or can be dispatched, when the test's `wait_idle`
@@ -9,8 +9,8 @@
 //! * A thread in `NCS_Register` or `NCS_Lock` waits for messages, and cannot ask for time
 //!   meanwhile. So such a call counts as a request to advance time until the call returns.
 //!
-//! A test's process is one that has selected its node while it ran. Programs have their node in
-//! their initial environment.
+//! A test is told from a program under test by its initial environment. A program is started on a
+//! node, whereas a test selects its node while it runs.
 
 mod watchdog;
 
@@ -29,9 +29,9 @@ pub(crate) use watchdog::Watchdog;
 /// holds.
 const LONGEST_LOCK_WAIT: Duration = Duration::from_secs(600);
 
-/// The real time for which a sleeping thread of libncssdk counts as busy. It is limited, because a
-/// callback may be waiting for the test itself.
-const PATIENCE: Duration = Duration::from_secs(2);
+/// The longest real time for which a sleeping thread of libncssdk counts as busy. The time is
+/// limited, because a callback may be waiting for the test itself.
+const BUSY_LIMIT: Duration = Duration::from_secs(2);
 
 /// The processes of tests that use libncssdk.
 #[derive(Debug, Default)]
@@ -43,10 +43,12 @@ pub(crate) struct TestProcesses {
     pub(crate) test_thread: Option<u32>,
 }
 
+/// The process of one test that is connected to a node.
 #[derive(Debug, Default)]
 struct TestProcess {
     /// The ids of the test's process and of its ancestors.
     lineage: Vec<u32>,
+    /// Detects whether libncssdk's threads, and the threads inside its calls, are blocked.
     watched: ChosenThreads,
     work: Work,
 }
@@ -75,8 +77,8 @@ impl Work {
         self.is_busy |= reported
             .busy
             .values()
-            .any(|since| since.elapsed() < PATIENCE);
-        if reported.reported_at.elapsed() < PATIENCE {
+            .any(|since| since.elapsed() < BUSY_LIMIT);
+        if reported.reported_at.elapsed() < BUSY_LIMIT {
             // `NCS_Register` starts the reader at once, and the callback thread when it succeeds.
             let mut calls = reported.calls.values();
             if calls.any(|(call, _)| call.function == "NCS_Register") {
@@ -110,7 +112,7 @@ impl TestProcess {
     }
 }
 
-/// Whether a process exists and is no zombie, which has no executable.
+/// Returns whether a process exists and is not a zombie. A zombie has no executable in `/proc`.
 fn is_alive(process: u32) -> bool {
     std::fs::read_link(format!("/proc/{process}/exe")).is_ok()
 }
@@ -199,7 +201,7 @@ impl TestProcesses {
 
     /// Returns whether all threads of libncssdk, and all threads inside its calls, are blocked in
     /// the tests' processes.
-    pub(crate) fn examine(&mut self) -> bool {
+    pub(crate) fn poll_blocked(&mut self) -> bool {
         self.known
             .iter_mut()
             .all(|(id, test)| test.as_mut().is_none_or(|test| test.is_blocked(*id)))

@@ -1,9 +1,9 @@
 //! Tells a test why it hangs, if it waits for something that only the test itself could bring
-//! about.
+//! about. An example is a test that waits for an event, but has not let virtual time advance.
 //!
 //! The client libraries print nothing, and the server of a C test has no standard error. So the
-//! message goes to the standard error of the process that waits. The call is not ended: another
-//! thread or process may still end the wait.
+//! message goes to the standard error of the process that waits. The call is not ended, because
+//! another thread or process may still end the wait.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -19,66 +19,71 @@ use rustix::fs::OFlags;
 
 use super::is_test;
 
-/// The real time between two looks at the tests. A test is told that it hangs if two looks find it
-/// in the same wait.
+/// The real time between two checks for hangs. A test is told that it hangs if two checks in a row
+/// find it in the same wait.
 const INTERVAL: Duration = Duration::from_secs(2);
 
-/// Names the descriptor of the test's standard error, if that is not 2: pytest shows descriptor 2
-/// only after the test.
+/// The environment variable with the number of the descriptor that leads to the test's real
+/// standard error. pytest captures descriptor 2, and shows that output only after the test.
 const TEST_STDERR: &str = "QUORATE_TEST_STDERR";
 
 /// A thread that waits in a client library has one of these words in its `/proc/PID/wchan`.
 const LIBRARY_WAITS: [&str; 3] = ["futex", "poll", "unix_stream"];
 
-/// A process that may hang.
+/// A wait in which a process was found, and which is reported as a hang if the next check finds it
+/// again.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Clone)]
-struct Suspect {
+struct PossibleHang {
     process: u32,
-    /// A virtual time that identifies the wait, so that two looks can tell whether it is still the
-    /// same wait.
+    /// A virtual time that identifies the wait, so that two checks can tell whether the process is
+    /// still in the same wait.
     since: Duration,
     message: String,
 }
 
+/// Checks periodically whether a test hangs in a client library, and tells the test why.
 #[derive(Debug)]
 pub(crate) struct Watchdog {
-    looked_at: Instant,
-    suspects: BTreeSet<Suspect>,
-    told: BTreeSet<Suspect>,
+    checked_at: Instant,
+    /// The waits that the last check has found.
+    hangs: BTreeSet<PossibleHang>,
+    /// The waits that have been reported as hangs, and had not ended at the last check.
+    reported: BTreeSet<PossibleHang>,
 }
 
 impl Watchdog {
     pub(crate) fn new() -> Self {
         Self {
-            looked_at: Instant::now(),
-            suspects: BTreeSet::new(),
-            told: BTreeSet::new(),
+            checked_at: Instant::now(),
+            hangs: BTreeSet::new(),
+            reported: BTreeSet::new(),
         }
     }
 
-    /// Tells each test that hangs why it does, if the next look is due. Returns the real time until
-    /// the following look.
-    pub(crate) fn look(
+    /// Tells each hanging test why it hangs, if the next check is due. `is_time_stopped` says that
+    /// virtual time cannot advance until a test asks for that. Returns the real time until the next
+    /// check.
+    pub(crate) fn check(
         &mut self,
         daemons: &mut SimDaemons,
         test_thread: Option<u32>,
         is_time_stopped: bool,
     ) -> Duration {
-        if let Some(rest) = INTERVAL.checked_sub(self.looked_at.elapsed()) {
+        if let Some(rest) = INTERVAL.checked_sub(self.checked_at.elapsed()) {
             return rest;
         }
-        let mut suspects = callers(daemons, test_thread, is_time_stopped);
-        if suspects.is_empty() && is_time_stopped {
-            suspects = sleepers(daemons);
+        let mut hangs = hangs_in_ncssdk(daemons, test_thread, is_time_stopped);
+        if hangs.is_empty() && is_time_stopped {
+            hangs = hangs_in_client_library(daemons);
         }
-        let lasting = &suspects & &self.suspects;
-        for suspect in lasting.difference(&self.told) {
-            tell(suspect);
+        let lasting = &hangs & &self.hangs;
+        for hang in lasting.difference(&self.reported) {
+            report(hang);
         }
         *self = Self {
-            looked_at: Instant::now(),
-            suspects,
-            told: lasting,
+            checked_at: Instant::now(),
+            hangs,
+            reported: lasting,
         };
         INTERVAL
     }
@@ -86,18 +91,18 @@ impl Watchdog {
 
 /// Returns the processes whose test thread is inside a call of libncssdk, each with the likely
 /// reason.
-fn callers(
+fn hangs_in_ncssdk(
     daemons: &mut SimDaemons,
     test_thread: Option<u32>,
     is_time_stopped: bool,
-) -> BTreeSet<Suspect> {
+) -> BTreeSet<PossibleHang> {
     let mut calls = Vec::new();
     for (&(node, process), reported) in &*daemons.ncs_processes() {
         let call = reported.calls.get(&test_thread.unwrap_or(process));
         calls.extend(call.map(|(call, since)| (node, process, call.clone(), *since)));
     }
     let cluster = daemons.cluster();
-    let mut suspects = BTreeSet::new();
+    let mut hangs = BTreeSet::new();
     for (node, process, call, since) in calls {
         // Require libncssdk's reader thread. That also rules out a process id from another PID
         // namespace.
@@ -120,20 +125,20 @@ fn callers(
             "a fault or a stopped program holds the reply back; end that before the call"
         };
         let message = format!("{call} on node {node} does not return, because {reason}");
-        suspects.insert(Suspect {
+        hangs.insert(PossibleHang {
             process,
             since,
             message,
         });
     }
-    suspects
+    hangs
 }
 
 /// Returns the connected tests all of whose threads seem to wait in a client library, each with
 /// advice.
-fn sleepers(daemons: &SimDaemons) -> BTreeSet<Suspect> {
+fn hangs_in_client_library(daemons: &SimDaemons) -> BTreeSet<PossibleHang> {
     let cluster = daemons.cluster();
-    let mut suspects = BTreeSet::new();
+    let mut hangs = BTreeSet::new();
     for client in daemons.clients() {
         let process = client.pid;
         let is_waiting = |wchan: &String| LIBRARY_WAITS.iter().any(|part| wchan.contains(part));
@@ -157,32 +162,33 @@ fn sleepers(daemons: &SimDaemons) -> BTreeSet<Suspect> {
             "virtual time stands still; call quorate_wait_idle() before you wait for an event, or start the cluster with --pace real"
         };
         let message = format!("the test is blocked on node {node}, and {advice}");
-        suspects.insert(Suspect {
+        hangs.insert(PossibleHang {
             process,
             since: cluster.now(),
             message,
         });
     }
-    suspects
+    hangs
 }
 
 fn is_paused(cluster: &dyn Nodes, node: NodeId) -> bool {
     cluster.daemon_state(node) == Some(DaemonState::Paused)
 }
 
-fn tell(suspect: &Suspect) {
-    let line = format!("quorate: {}\n", suspect.message);
+/// Writes the explanation of a hang to the standard error of the process that hangs.
+fn report(hang: &PossibleHang) {
+    let line = format!("quorate: {}\n", hang.message);
     // Errors are ignored below, because there is no other way to reach the user.
-    if suspect.process == std::process::id() {
+    if hang.process == std::process::id() {
         let _ = std::io::stderr().write_all(line.as_bytes());
         return;
     }
     let descriptor = match std::env::var(TEST_STDERR) {
-        Ok(named) if suspect.process == std::os::unix::process::parent_id() => named,
+        Ok(named) if hang.process == std::os::unix::process::parent_id() => named,
         _ => "2".to_owned(),
     };
     let flags = OFlags::NONBLOCK | OFlags::NOCTTY;
-    let path = format!("/proc/{}/fd/{descriptor}", suspect.process);
+    let path = format!("/proc/{}/fd/{descriptor}", hang.process);
     let stderr = File::options()
         .append(true)
         .custom_flags(flags.bits() as i32)

@@ -6,7 +6,7 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
 use quorate_cluster::player::{Due, Reaction};
-use quorate_event_loop::{DriverError, EventLoop, Programs, Standstill, Stop, Testbed, findings};
+use quorate_event_loop::{DriverError, EventLoop, HangDetector, Programs, Stop, Testbed, findings};
 use quorate_scenario::{Check, Operation, Scenario, Timeliness};
 use quorate_schedule::{Influence, POLL, Pace};
 
@@ -49,7 +49,7 @@ pub(super) struct Run<'a, 'b> {
     /// The running command of a step's `check`.
     command: Option<RunningCommand>,
     lull: Lull,
-    standstill: Standstill,
+    standstill: HangDetector,
     /// A failed check for each program that has misused corosync. It is `None` until the end of the
     /// scenario.
     pub(super) misuse: Option<Vec<Check>>,
@@ -217,7 +217,7 @@ impl<'a, 'b> Run<'a, 'b> {
             termination: None,
             command: None,
             lull: Lull::default(),
-            standstill: Standstill::default(),
+            standstill: HangDetector::default(),
             misuse: None,
             notices: Vec::new(),
             repairs: Vec::new(),
@@ -369,7 +369,7 @@ impl<'a, 'b> Run<'a, 'b> {
             } else {
                 Timeliness::TimedOut
             };
-            self.timed_out = Some(Standstill::explain_fully(testbed));
+            self.timed_out = Some(HangDetector::explain_fully(testbed));
         }
     }
 
