@@ -42,8 +42,9 @@ impl NodeEntry {
         })
     }
 
-    /// Replaces this process by the program, and leaves its daemons to the cluster. Only a child
-    /// can enter a private node, so there this returns the status of the program's first process.
+    /// Replaces this process by the program, with `name` as its `argv[0]`. The cluster keeps track
+    /// of the daemons that the program forks. Only a child process can enter a private node, so on
+    /// such a node this function returns, with the exit status of the program's first process.
     pub fn run_in_place(&self, name: &OsStr, words: &[OsString]) -> io::Result<u8> {
         if let Some(namespaces) = &self.namespaces {
             let mut variables = self.variables.clone();

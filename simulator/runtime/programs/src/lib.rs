@@ -6,6 +6,9 @@
 //! [`run()`] takes the programs through a scenario to a verdict, and [`serve()`] keeps them running
 //! until the cluster is stopped. The executable has to pass the subcommands `launch` and `sweep` to
 //! [`launch`] and [`sweep`].
+//!
+//! Each program runs under a *launcher*, a `quorate launch` process from which all processes of the
+//! program descend. A *private node* is a node whose programs run in namespaces of their own.
 #![forbid(unsafe_code)]
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 

@@ -38,12 +38,14 @@ pub(crate) const DEBUGGER_SOCKET: &str = "debug";
 pub(crate) struct NodeEnvironments {
     /// The directory that contains the shared directory and the directory of each node.
     files: PathBuf,
+    /// The files that tell each node's programs in which phase the run is.
     pub(crate) phases: PhaseFiles,
+    /// Whether each node's programs see the node's name as their host name, as in a seeded run.
     has_host_names: bool,
     /// The seed of the programs' random numbers.
     seed: Option<u64>,
-    /// Whether each launcher must confine its program from the machine's corosync, because this
-    /// process is not confined.
+    /// Whether each launcher must keep its program from reaching the machine's own corosync. That
+    /// is needed if this process is not confined itself, so that programs inherit no confinement.
     pub(crate) confines: bool,
     pub(crate) has_real_daemons: bool,
     variables: BTreeMap<NodeId, Vec<Variable>>,
@@ -89,8 +91,9 @@ pub(crate) enum Role {
 }
 
 impl NodeEnvironments {
-    /// Creates the nodes' directories in `keep`, or else in the directory `cluster`, with which
-    /// they are removed. With `corosync`, every node gets namespaces for real daemons.
+    /// Creates the nodes' directories in `keep`. Without `keep`, they are created in the cluster's
+    /// directory, and so are removed with the cluster. With `corosync`, every node gets namespaces
+    /// for real daemons.
     pub(crate) fn new(
         scenario: &Scenario,
         cluster: &Path,
@@ -121,6 +124,7 @@ impl NodeEnvironments {
             syslogs: BTreeMap::new(),
             debugged: None,
         };
+        // With real daemons, corosync-qnetd needs a machine of its own too.
         let server = corosync.map(|_| NodeId::QDEVICE);
         for node in scenario.nodes().into_iter().chain(server) {
             let mut private = Private::of_node(&scenario.programs, node);
@@ -141,7 +145,7 @@ impl NodeEnvironments {
                     let mut new = private_node::machine(&private, name, &directory, &run_dir)?;
                     new.install(&scenario.config).map(|()| new)
                 });
-                let new = new.map_err(on(node))?;
+                let new = new.map_err(name_node(node))?;
                 environments
                     .private
                     .insert(node, Rc::new(RefCell::new(new)));
@@ -177,8 +181,8 @@ impl NodeEnvironments {
         self.files.join(node_dir(node))
     }
 
-    /// Says which of the directories that programs commonly write to is on a full file system, if
-    /// one is.
+    /// Returns a shortage of disk space if a directory that programs commonly write to is on a full
+    /// file system.
     pub(crate) fn shortage(&self) -> Option<Shortage> {
         let directories = [
             self.files.clone(),
@@ -199,6 +203,8 @@ impl NodeEnvironments {
         let mut variables = self.variables(testbed, start.node)?.clone();
         variables.retain(|old| start.variables.iter().all(|new| new.0 != old.0));
         variables.extend_from_slice(&start.variables);
+        // Derive the process's random seed from its identity, so that the seed does not depend on
+        // which other processes have started.
         let parts = [start.node.0.into(), start.program_key, start.start_key];
         let own = |seed| {
             parts
@@ -260,11 +266,15 @@ impl NodeEnvironments {
             command.stdout(stdout).stderr(stderr);
         }
         match self.private.get_mut(&start.node) {
-            Some(node) => node.borrow_mut().spawn(command).map_err(on(start.node)),
+            Some(node) => node
+                .borrow_mut()
+                .spawn(command)
+                .map_err(name_node(start.node)),
             None => command.spawn().map(Child::from),
         }
     }
 
+    /// Returns whether a node's programs run in namespaces of their own.
     pub(crate) fn is_private(&self, node: NodeId) -> bool {
         self.private.contains_key(&node)
     }
@@ -272,29 +282,31 @@ impl NodeEnvironments {
     /// Ends the namespaces of a private node, which also kills the checks and the programs of
     /// `quorate exec` inside them.
     pub(crate) fn power_off(&mut self, testbed: &Testbed<'_>, node: NodeId) -> io::Result<()> {
-        let private = self.private.get(&node);
-        private
-            .map_or(Ok(()), |machine| {
-                testbed.backend.follow_power_off(&mut machine.borrow_mut())
-            })
-            .map_err(on(node))
+        self.with_machine(node, |machine| testbed.backend.follow_power_off(machine))
     }
 
     /// Replaces the corosync.conf of a private node, and its hosts file.
     pub(crate) fn install(&mut self, node: NodeId, config: &ClusterConfig) -> io::Result<()> {
-        let private = self.private.get(&node);
-        private
-            .map_or(Ok(()), |machine| machine.borrow_mut().install(config))
-            .map_err(on(node))
+        self.with_machine(node, |machine| machine.install(config))
     }
 
     /// Returns `Some` if a program has called reboot(2) in its node's own PID namespace. The value
     /// says whether the node is to start again.
     pub(crate) fn take_reset(&mut self, node: NodeId) -> io::Result<Option<bool>> {
-        let private = self.private.get_mut(&node);
-        private
-            .map_or(Ok(None), |machine| machine.borrow_mut().take_reset())
-            .map_err(on(node))
+        self.with_machine(node, Machine::take_reset)
+    }
+
+    /// Applies `action` to the machine of a private node, and names the node in an error. Returns
+    /// the default value if the node is not private.
+    fn with_machine<T: Default>(
+        &self,
+        node: NodeId,
+        action: impl FnOnce(&mut Machine) -> io::Result<T>,
+    ) -> io::Result<T> {
+        match self.private.get(&node) {
+            Some(machine) => action(&mut machine.borrow_mut()).map_err(name_node(node)),
+            None => Ok(T::default()),
+        }
     }
 
     /// Makes the programs of a node send their syslog messages to the cluster.
@@ -314,6 +326,8 @@ impl NodeEnvironments {
         Ok(())
     }
 
+    /// Returns the environment variables of a node's programs. The first call for a node also
+    /// creates the node's directory and its syslog socket.
     fn variables(&mut self, testbed: &Testbed<'_>, node: NodeId) -> io::Result<&Vec<Variable>> {
         self.capture_syslog(testbed, node)?;
         let directory = self.node_dir(node);
@@ -380,7 +394,7 @@ fn host_name(config: &ClusterConfig, node: NodeId) -> String {
 }
 
 /// Returns a function that puts the node's id before an error message.
-fn on(node: NodeId) -> impl Fn(io::Error) -> io::Error {
+fn name_node(node: NodeId) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("node {node}: {error}"))
 }
 

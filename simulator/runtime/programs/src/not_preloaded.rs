@@ -1,8 +1,9 @@
-//! Reports the programs that the preload library cannot be loaded into.
+//! Warns of the programs into which the preload library cannot be loaded, such as static ones.
 //!
-//! The library examines every program that a process of the cluster starts, and `quorate launch`
-//! the first one. Both append what they find to a file of the cluster: the standard error of a
-//! program may be redirected or compared.
+//! The preload library checks every program that a process of the cluster starts, and `quorate
+//! launch` checks the first program. Neither prints a warning, because the standard error of a
+//! program may be redirected or compared. Both append what they find to a file in the cluster's
+//! directory, from which the command prints the warnings.
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -36,8 +37,9 @@ impl NotPreloaded {
 
     /// Adds a program to the list if the preload library cannot be loaded into it, as when it is
     /// linked statically.
-    pub(crate) fn examine(&self, program: &Path) -> io::Result<()> {
-        let (meta, mut head) = (program.metadata()?, Vec::with_capacity(HEAD_LEN));
+    pub(crate) fn add_if_affected(&self, program: &Path) -> io::Result<()> {
+        let meta = program.metadata()?;
+        let mut head = Vec::with_capacity(HEAD_LEN);
         // Ignore an error, because a set-user-ID program need not be readable.
         let _ =
             File::open(program).and_then(|file| file.take(HEAD_LEN as u64).read_to_end(&mut head));

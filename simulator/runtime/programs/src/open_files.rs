@@ -10,14 +10,15 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// The highest open-file limit to ask for. Some code closes every descriptor up to the limit, and
 /// containers have hard limits of a billion.
-const MOST: u64 = 1 << 20;
+const MAX_LIMIT: u64 = 1 << 20;
 
 /// The user's soft open-file limit, if [`raise`] has changed the limit.
 static ORIGINAL: OnceLock<u64> = OnceLock::new();
 
+/// Raises this process's soft open-file limit as far as the hard limit and [`MAX_LIMIT`] allow.
 pub(crate) fn raise() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    let wanted = maximum.unwrap_or(MOST).min(MOST);
+    let wanted = maximum.unwrap_or(MAX_LIMIT).min(MAX_LIMIT);
     if let Some(current) = current.filter(|current| *current < wanted) {
         ORIGINAL.get_or_init(|| current);
         set(wanted);

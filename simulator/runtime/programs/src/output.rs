@@ -1,4 +1,4 @@
-//! Forwards the output of programs, and keeps the last of it for reports.
+//! Forwards the output of programs, and keeps the end of each program's output for reports.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -50,8 +50,8 @@ pub enum Mode {
     /// Programs write to pipes, so that a report can quote their output. `quorate` forwards the
     /// output unchanged.
     Forwarded,
-    /// The output is forwarded unchanged, and each line also goes to the event log, for the
-    /// timeline of a find.
+    /// The output is forwarded unchanged, and each line also goes to the event log. A search shows
+    /// those lines in the timeline of a failure that it has found.
     Logged,
     /// Each line goes to standard output with its node and virtual time, and to the log. A
     /// program's two streams share one pipe, which keeps their order.
@@ -64,9 +64,11 @@ pub(crate) struct ProgramOutput {
     mode: Mode,
     pub(crate) console: &'static dyn Console,
     pipes: Vec<Pipe>,
+    /// The output that is kept of each program, by the program's index in the supervisor.
     programs: BTreeMap<usize, Printed>,
 }
 
+/// The reading end of a program's standard output or standard error.
 #[derive(Debug)]
 struct Pipe {
     file: File,
@@ -134,8 +136,8 @@ impl ProgramOutput {
         Ok(Some([output, error]))
     }
 
-    /// Forwards what programs have printed without labels. Called before anything else is printed,
-    /// so that the order is the same as without pipes.
+    /// Forwards the programs' pending output, in the modes that pass it on unchanged. Call this
+    /// before printing anything else, so that the order is the same as without pipes.
     pub(crate) fn forward(&mut self) {
         if matches!(self.mode, Mode::Forwarded | Mode::Logged) {
             self.read();

@@ -1,5 +1,9 @@
-//! Writes each node's `QUORATE_PHASE_FILE`, which tells properties the phase of the run and when it
-//! began, by that node's date.
+//! Writes each node's `QUORATE_PHASE_FILE`, from which a property's command can read the phase of
+//! the run.
+//!
+//! The file has one line, such as `progress 1700000042.500000`: the name of the phase, and the date
+//! at which the phase began. Each node has its own file, because `clock_step` can change the date
+//! of a node.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -19,6 +23,7 @@ pub(crate) struct PhaseFiles {
 }
 
 impl PhaseFiles {
+    /// Begins a new phase of the run, and writes it to the file of each node.
     pub(crate) fn begin(&mut self, testbed: &Testbed<'_>, name: &'static str) -> io::Result<()> {
         let since = testbed
             .date()

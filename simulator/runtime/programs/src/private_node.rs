@@ -1,4 +1,5 @@
-//! Lays out the file system of a private node, which runs in its own namespaces.
+//! Lays out the file system of a *private node*: a node with `private` paths or real daemons, whose
+//! programs and checks run in the node's own namespaces.
 
 use std::io;
 use std::os::unix::ffi::OsStrExt as _;

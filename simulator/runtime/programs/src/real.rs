@@ -8,7 +8,8 @@ use quorate_spawn::environment::{RUN_DIR, Variable};
 /// programs away from the node's real corosync.
 const REAL_DIR: &str = "QUORATE_REAL_DIR";
 
-/// The file in a cluster's directory that says that its daemons are real.
+/// The name of an empty file in a cluster's directory, which exists if the cluster's daemons are
+/// real.
 pub(crate) const MARK: &str = "real";
 
 /// Returns whether the node whose directory is `run_dir` runs a real corosync.
@@ -16,8 +17,8 @@ pub fn is_real(run_dir: &Path) -> bool {
     run_dir.with_file_name(MARK).exists()
 }
 
-/// Changes a program's variables so that it connects to the corosync in its namespaces, if its node
-/// is real.
+/// Changes the environment variables of a program on a real node, so that the program connects to
+/// the corosync in its namespaces. Does nothing on a simulated node.
 pub fn adapt(variables: &mut Vec<Variable>, run_dir: &Path) {
     if is_real(run_dir) {
         variables.retain(|(name, _)| *name != RUN_DIR);
@@ -25,7 +26,7 @@ pub fn adapt(variables: &mut Vec<Variable>, run_dir: &Path) {
     }
 }
 
-/// The directory of the real node on which this command runs.
+/// Returns the directory of the real node on which this command runs, if it runs on a real node.
 pub fn own_run_dir() -> Option<PathBuf> {
     std::env::var_os(REAL_DIR).map(PathBuf::from)
 }

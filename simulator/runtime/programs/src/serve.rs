@@ -19,12 +19,12 @@ use crate::syslog::Syslog;
 
 type Result<T> = std::result::Result<T, DriverError>;
 
-/// The settings of a served cluster that its [`Setup`](crate::Setup) lacks.
+/// The settings of a served cluster, in addition to those in its [`Setup`](crate::Setup).
 #[derive(Clone, Copy, Debug)]
 pub struct ServeOptions<'a> {
-    /// Receives SIGCHLD, and the signals that terminate the command.
+    /// The descriptor that receives SIGCHLD, and the signals that terminate the command.
     pub signals: &'a SignalFd,
-    /// Becomes readable when the cluster's owner has exited.
+    /// A descriptor that becomes readable when the process that has started the cluster exits.
     pub owner: Option<BorrowedFd<'a>>,
     /// Whether the log gets the syslog messages of the programs that a test starts.
     pub captures_syslog: bool,
@@ -43,7 +43,8 @@ struct Service<'a, 'b> {
     cleanup: Option<Cleanup>,
 }
 
-/// The time in which the `[[program]]`s have to end after SIGTERM.
+/// The deadlines, in virtual and in real time, by which the `[[program]]`s have to exit after
+/// SIGTERM.
 struct Cleanup {
     virtual_end: Duration,
     real_end: Instant,
@@ -51,8 +52,8 @@ struct Cleanup {
 }
 
 impl Service<'_, '_> {
-    /// Whether nobody waits for the programs to end in order: the owner has gone, or the user has
-    /// sent a second signal.
+    /// Returns whether the programs are to be killed without an orderly stop, because the cluster's
+    /// owner has exited or the user has sent a second signal.
     fn is_abandoned(&self) -> bool {
         let has_exited = |owner| {
             let mut fds = [PollFd::new(owner, PollFlags::POLLIN)];
@@ -61,9 +62,11 @@ impl Service<'_, '_> {
         self.interrupts > 1 || self.options.owner.is_some_and(has_exited)
     }
 
+    /// Adds a failed check for each program that has newly failed, unless the scenario's
+    /// `exit_code` expects its status.
     fn record_failures(&mut self, testbed: &mut Testbed<'_>) {
-        for (at, program) in self.programs.iter().enumerate() {
-            let is_new = program.failure.is_some() && self.failed.insert(at);
+        for (index, program) in self.programs.iter().enumerate() {
+            let is_new = program.failure.is_some() && self.failed.insert(index);
             if is_new && !program.has_failed_as(testbed.state.scenario.exit_code) {
                 testbed.add_check(failure_of(program));
             }
@@ -72,21 +75,21 @@ impl Service<'_, '_> {
 
     /// Sends the programs SIGTERM one after another, and runs the cluster until they have ended or
     /// have had their time.
-    fn terminate(&mut self, events: &mut EventLoop<'_>) -> Result<()> {
-        let testbed = &events.testbed;
+    fn terminate(&mut self, event_loop: &mut EventLoop<'_>) -> Result<()> {
+        let testbed = &event_loop.testbed;
         let Some(longest) = self.programs.iter().map(Program::time_to_stop).max() else {
             return Ok(());
         };
         // At the manual pace, time must not run a step that the test has not reached.
         let has_time =
             testbed.scheduler().pace() != Pace::Manual || testbed.player().steps_left() == 0;
-        self.programs.begin_end(Signal::SIGTERM);
+        self.programs.begin_shutdown(Signal::SIGTERM);
         self.cleanup = Some(Cleanup {
             virtual_end: testbed.now() + longest * u32::from(has_time),
             real_end: Instant::now() + longest.max(crate::launch::TERMINATION_TIMEOUT) * 2,
             is_over: false,
         });
-        events.run(self).map(drop)
+        event_loop.run(self).map(drop)
     }
 }
 
@@ -115,7 +118,8 @@ impl Programs for Service<'_, '_> {
             Some(cleanup) => {
                 cleanup.is_over || Instant::now() > cleanup.real_end || !self.programs.has_running()
             }
-            // The signal may have reached the programs too, as that of a terminal or of `timeout` does.
+            // After a signal, exits are not recorded as failures. The signal may have reached the
+            // programs too, as that of a terminal or of timeout(1) does.
             None if self.interrupts > 0 => self.interrupts > interrupts_before,
             None => {
                 self.record_failures(testbed);
@@ -157,11 +161,11 @@ impl Programs for Service<'_, '_> {
 /// Runs the programs and serves the cluster until a control client or a signal stops it, or its
 /// owner exits.
 pub fn serve(
-    events: &mut EventLoop<'_>,
+    event_loop: &mut EventLoop<'_>,
     programs: &mut Supervisor<'_>,
     options: ServeOptions<'_>,
 ) -> Result<Verdict> {
-    let testbed = &mut events.testbed;
+    let testbed = &mut event_loop.testbed;
     for fd in options.owner.into_iter().chain([options.signals.as_fd()]) {
         testbed.watch_fd(fd)?;
     }
@@ -183,40 +187,44 @@ pub fn serve(
         interrupts: 0,
         cleanup: None,
     };
-    if events.run(&mut service)? == Stop::Ended && !service.is_abandoned() {
-        events.begin_stop();
-        events.run(&mut service)?;
+    // After a first signal, stop as orderly as if a control client had asked for the stop.
+    if event_loop.run(&mut service)? == Stop::Ended && !service.is_abandoned() {
+        event_loop.begin_stop();
+        event_loop.run(&mut service)?;
     }
 
     // Judge the scenario before the cleanup, whose events it does not expect.
-    let testbed = &mut events.testbed;
+    let testbed = &mut event_loop.testbed;
     let mut verdict = Verdict::new(testbed.state.scenario);
-    let failed = service.failed.iter().map(|at| &service.programs.all[*at]);
+    let failed = service
+        .failed
+        .iter()
+        .map(|index| &service.programs.all[*index]);
     judge::conclude(&mut verdict, testbed, Program::first_failed_status(failed));
     verdict
         .checks
         .extend(service.programs.untested(testbed.now()));
     if !service.is_abandoned() {
-        service.terminate(events)?;
+        service.terminate(event_loop)?;
     }
     verdict.tolerated.extend(
         service
             .programs
             .iter()
-            .filter_map(|it| it.late_stop(&events.testbed)),
+            .filter_map(|it| it.late_stop(&event_loop.testbed)),
     );
-    service.programs.abort(&mut events.testbed)?;
-    // The loop has ended with the last program, whose last words may explain its crash.
+    service.programs.abort(&mut event_loop.testbed)?;
+    // The loop has ended with the last program, whose last syslog messages may explain its crash.
     Syslog::receive_all(&mut service.programs.environments.syslogs);
-    service.programs.show_syslog(&mut events.testbed);
-    for (at, program) in service.programs.iter().enumerate() {
+    service.programs.show_syslog(&mut event_loop.testbed);
+    for (index, program) in service.programs.iter().enumerate() {
         if program.has_crashed() {
             verdict
                 .checks
-                .extend((!service.failed.contains(&at)).then(|| failure_of(program)));
+                .extend((!service.failed.contains(&index)).then(|| failure_of(program)));
             verdict.evidence += &program.backtrace.clone().with_names().to_string();
         }
     }
-    events.announce(&verdict);
+    event_loop.announce(&verdict);
     Ok(verdict)
 }

@@ -49,8 +49,8 @@ pub struct Setup<'a> {
 impl<'a> Setup<'a> {
     /// Starts the nodes, but no program yet, and returns when the nodes have formed a cluster.
     ///
-    /// Drop the supervisor first, as `let (events, programs) = ...` does: the event loop removes
-    /// the directory to which the programs write.
+    /// Drop the supervisor first, as `let (event_loop, programs) = ...` does: the event loop
+    /// removes the directory to which the programs write.
     pub fn start(
         self,
         mut log: LogSink<'a>,
@@ -85,14 +85,16 @@ impl<'a> Setup<'a> {
         } else {
             start()?
         };
-        let events = EventLoop::new(testbed, self.name.cloned())?;
+        let event_loop = EventLoop::new(testbed, self.name.cloned())?;
         Ok((
-            events,
+            event_loop,
             Supervisor::new(scenario, self.programs, environments, output),
         ))
     }
 }
 
+/// Creates the simulated or real nodes, without starting them, and the environments of their
+/// programs.
 fn nodes(setup: &Setup<'_>) -> Result<(Box<dyn Backend>, NodeEnvironments), DriverError> {
     let Setup {
         scenario,

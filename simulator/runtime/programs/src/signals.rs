@@ -10,11 +10,12 @@ use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd, siginfo};
 use quorate_real::signals::{is_ignored, restore_default};
 
-/// Makes the command and its programs independent of the signals that their caller ignores.
+/// Restores the default actions of SIGINT, SIGTERM and SIGCHLD, in case the command's parent has
+/// ignored them.
 ///
-/// A shell ignores SIGINT in its background jobs, but scripts send that signal to them all the same.
-/// While SIGCHLD is ignored, children leave no exit status. Only an ignored SIGHUP is kept, because
-/// it is what `nohup` asks for.
+/// A shell ignores SIGINT in its background jobs, but scripts send that signal to them all the
+/// same. While SIGCHLD is ignored, children leave no exit status. An ignored SIGHUP stays ignored,
+/// because that is what `nohup` asks for.
 pub fn reset_ignored() {
     [Signal::SIGINT, Signal::SIGTERM, Signal::SIGCHLD]
         .into_iter()
@@ -22,7 +23,7 @@ pub fn reset_ignored() {
 }
 
 /// Returns the signals that ask the command to terminate: SIGINT, SIGTERM and SIGHUP. An ignored
-/// signal is left out, because a descriptor would receive it.
+/// signal is left out, because a signalfd would receive the signal although it is ignored.
 pub fn termination() -> SigSet {
     let signals = [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP];
     signals.into_iter().filter(|it| !is_ignored(*it)).collect()
@@ -39,14 +40,14 @@ pub fn termination_and_children() -> SigSet {
 /// themselves, so it is not forwarded.
 pub(crate) const FROM_TERMINAL: i32 = 128;
 
-/// Blocks signals in this thread and those that it starts. The descriptor is readable while one of
-/// them is pending.
+/// Blocks signals in this thread and in the threads that it starts. Returns a descriptor that is
+/// readable while one of the signals is pending.
 pub fn block(signals: &SigSet) -> anyhow::Result<SignalFd> {
     let blocked = signals.thread_block().and_then(|()| descriptor(signals));
     blocked.context("signals")
 }
 
-/// A descriptor that is readable while one of the signals is pending.
+/// Returns a descriptor that is readable while one of the signals is pending.
 fn descriptor(signals: &SigSet) -> nix::Result<SignalFd> {
     SignalFd::with_flags(signals, SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC)
 }
@@ -64,17 +65,19 @@ pub(crate) fn note(info: &siginfo) -> Option<Signal> {
     Some(signal)
 }
 
-/// Makes the command end without waiting for a reader that does not read, as after a signal.
+/// Makes the command stop waiting for a reader that does not read its output, as the command does
+/// after a signal to terminate.
 pub fn begin_termination() {
     TERMINATING.store(true, Ordering::Relaxed);
 }
 
-/// Whether the command has read a signal to terminate, or has [begun](begin_termination) to.
+/// Returns whether the command has read a signal to terminate, or has called [`begin_termination`].
 pub fn is_terminating() -> bool {
     TERMINATING.load(Ordering::Relaxed)
 }
 
-/// Waits until the reader of a full pipe has read. Fails after a signal to terminate.
+/// Waits until a descriptor is writable, as a full pipe is once its reader has read. Fails instead
+/// of waiting if the command has received a signal to terminate.
 pub fn wait_writable(file: BorrowedFd<'_>) -> io::Result<()> {
     let file = PollFd::new(file, PollFlags::POLLOUT);
     if poll(&mut [file.clone()], PollTimeout::ZERO)? > 0 {
@@ -93,7 +96,7 @@ pub fn wait_writable(file: BorrowedFd<'_>) -> io::Result<()> {
     }
 }
 
-/// The least room of a writable pipe, from pipe(7).
+/// The number of bytes that a writable pipe accepts at once and without blocking; see pipe(7).
 pub(crate) const PIPE_BUF: usize = 4096;
 
 /// Writes bytes to a standard stream. Fails if its reader does not read after a signal to

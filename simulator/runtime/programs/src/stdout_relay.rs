@@ -1,14 +1,15 @@
-//! Delays the SIGPIPE of programs whose reader has gone.
+//! Relays standard output through a pipe, so that programs do not die of SIGPIPE as soon as the
+//! reader of their output exits.
 //!
 //! Quorate makes programs write each line at once, so that a reader sees the line in time and a
-//! crash does not lose it. But `| grep -q` leaves after the first match, and the next line would
+//! crash does not lose it. But `| grep -q` exits after the first match. The next line would then
 //! kill a program that works without Quorate, where all its lines fit into one buffer.
 //!
 //! So if standard output is a pipe or a socket, the command puts a pipe of its own in front of it,
 //! and a thread passes the bytes on. Once the reader has gone, the thread discards as much as a
 //! buffer would have held, for a limited time. Then the thread closes its pipe, and the next write
-//! raises SIGPIPE. Standard error takes the same way if it has the same reader, which keeps the
-//! order of the lines.
+//! raises SIGPIPE. Standard error is relayed too if it has the same reader, which keeps the order
+//! of the lines.
 
 use std::fs::File;
 use std::io::{self, ErrorKind, Read as _, Write as _};
@@ -26,33 +27,40 @@ use rustix::time::{ClockId, Timespec, clock_gettime};
 
 use crate::signals::{self, PIPE_BUF};
 
-/// SIGPIPE comes when more bytes than this have found no reader. The C library's buffer for a pipe
-/// has this size.
+/// The most bytes that are discarded after the reader of standard output has gone, before programs
+/// get SIGPIPE. The C library's buffer for a pipe has this size.
 const MAX_DISCARDED: usize = 4096;
 
-/// SIGPIPE also comes when the reader has been gone for so long.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// The longest time for which output is discarded after its reader has gone, before programs get
+/// SIGPIPE.
+const MAX_DISCARD_TIME: Duration = Duration::from_secs(10);
 
-/// How often the relay checks whether [`PATIENCE`] is over.
+/// The interval in milliseconds at which the relay checks whether [`MAX_DISCARD_TIME`] is over.
 const CLOCK_CHECK_MS: u16 = 1000;
 
-/// After a signal or a timeout, the command gives up a reader that has taken nothing for so long.
+/// After a signal or a timeout, the command drops its remaining output if the reader has read
+/// nothing for this long.
 const STALL: Timespec = Timespec {
     tv_sec: 2,
     tv_nsec: 0,
 };
 
-/// The pipe in front of standard output.
+/// A pipe that replaces the command's standard output, with a thread that copies from the pipe to
+/// the original standard output. It delays SIGPIPE when the reader of the output exits early.
 #[derive(Debug)]
 pub struct Relay {
     original: File,
+    /// Whether standard error goes through the relay too, because it is the same file as standard
+    /// output.
     has_standard_error: bool,
-    /// The thread, and a descriptor whose closing makes the thread return its end of the pipe.
+    /// The thread that copies the output, and a descriptor that is closed to stop the thread. The
+    /// thread then returns the output that it has not copied.
     thread: Option<(JoinHandle<Option<Backlog>>, OwnedFd)>,
 }
 
 impl Relay {
-    /// Returns `None` if standard output is neither a pipe nor a socket.
+    /// Redirects standard output through a new relay. Returns `None` if standard output is neither
+    /// a pipe nor a socket, and so needs no relay.
     pub fn start() -> io::Result<Option<Self>> {
         let original = duplicate(io::stdout().as_fd())?;
         let output = original.metadata()?;
@@ -115,7 +123,8 @@ impl Relay {
         Ok(())
     }
 
-    /// Bypasses the C library, as [`real_time`] does.
+    /// Returns whether the original standard output stays full for [`STALL`]. The wait bypasses the
+    /// C library, whose timeouts are virtual if the command runs on a simulated node.
     fn has_stalled(&self) -> bool {
         use rustix::event::{PollFd, PollFlags, poll};
         poll(
@@ -127,7 +136,7 @@ impl Relay {
 
 impl Drop for Relay {
     fn drop(&mut self) {
-        // The command is reporting another error.
+        // An unfinished relay is dropped only while the command is reporting another error.
         let _ = self.finish();
     }
 }
@@ -151,7 +160,8 @@ struct Backlog {
 }
 
 impl Backlog {
-    /// Takes all that is in the pipe, and so never a part of a short write.
+    /// Reads all the bytes that are in the relay's pipe, so that a program's short write is never
+    /// split.
     fn fill(&mut self) -> io::Result<usize> {
         let len = ioctl_fionread(&self.source)?;
         (&self.source).take(len).read_to_end(&mut self.bytes)
@@ -175,8 +185,9 @@ impl Backlog {
     }
 }
 
-/// Copies bytes until `stop` is closed, and then returns the rest. Returns `None` if the reader has
-/// gone, and the time for SIGPIPE has come.
+/// Copies bytes from `source` to `destination` until `stop` is closed, and then returns the bytes
+/// that are left. If the reader of `destination` has gone, discards output for a while, and then
+/// closes `source` and returns `None`.
 fn pass_on(source: File, destination: &File, stop: &OwnedFd) -> Option<Backlog> {
     let mut backlog = Backlog {
         source,
@@ -208,10 +219,11 @@ fn pass_on(source: File, destination: &File, stop: &OwnedFd) -> Option<Backlog> 
     }
 }
 
-/// Keeps the pipe open for a while after the reader has gone. The time runs without any output too,
-/// because `tail -f` ends as soon as it sees that its pipe has no reader.
+/// Keeps the relay's pipe open for a while after the reader of standard output has gone. The time
+/// limit applies even without any output, because `tail -f` ends as soon as it sees that its pipe
+/// has no reader.
 fn discard(mut backlog: Backlog, stop: &OwnedFd) {
-    let end = real_time() + PATIENCE;
+    let end = real_time() + MAX_DISCARD_TIME;
     while backlog.bytes.len() <= MAX_DISCARDED && real_time() < end {
         let mut fds = [
             PollFd::new(stop.as_fd(), PollFlags::POLLIN),
@@ -226,7 +238,8 @@ fn discard(mut backlog: Backlog, stop: &OwnedFd) {
     }
 }
 
-/// Bypasses the C library, whose clock is virtual in a command that runs on a simulated node.
+/// Reads the monotonic clock with a direct system call, because the C library's clock is virtual in
+/// a command that runs on a simulated node.
 fn real_time() -> Duration {
     Duration::try_from(clock_gettime(ClockId::Monotonic)).unwrap_or_default()
 }

@@ -1,6 +1,7 @@
-//! `quorate sweep`: removes the directories of clusters whose command was killed.
+//! Implements `quorate sweep`, which removes the directories of clusters whose command was killed.
 //!
-//! The next cluster would remove them too. But they hold whatever programs have written, in memory.
+//! The next cluster would remove such a directory too. But until then, whatever the programs have
+//! written there occupies memory.
 
 use std::io;
 use std::os::unix::process::CommandExt as _;
@@ -13,8 +14,8 @@ use quorate_ipc::server::remove_abandoned;
 use crate::launch::SELF;
 use crate::signals;
 
-/// The removal is repeated this often, because programs may write to a directory until they have
-/// been ended.
+/// How many times the directories are removed. Once is not enough, because programs may write to a
+/// directory until they have been ended.
 const ATTEMPTS: u32 = 10;
 const INTERVAL: Duration = Duration::from_millis(100);
 

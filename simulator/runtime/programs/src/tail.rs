@@ -3,12 +3,13 @@
 use std::collections::VecDeque;
 use std::{fmt, io};
 
-/// Keeps the last bytes that are written to it. Its text begins with a mark if earlier ones were
-/// cut.
+/// A buffer that keeps only the last bytes that are written to it. If earlier bytes were dropped,
+/// its text begins with a line that says how many.
 #[derive(Debug)]
 pub struct Tail {
     bytes: VecDeque<u8>,
     limit: usize,
+    /// The number of earlier bytes that have been dropped.
     cut: u64,
 }
 

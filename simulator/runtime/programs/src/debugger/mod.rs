@@ -1,9 +1,10 @@
-//! Implements `--debug`: attaches a debugger to a node's program, and holds the run while the
+//! Implements `--debug`: attaches a debugger to a node's program, and pauses the run while the
 //! program is at a breakpoint.
 //!
-//! The debugger does not start the program. As the program's parent it would be scheduled and draw
-//! from the seed, which would change the run. So the program starts as always, and the preload
-//! library holds it until it is traced.
+//! The debugger does not start the program. As the program's parent, the debugger would be
+//! scheduled like a program and consume random numbers of the seed, which would change the run. So
+//! the program starts as always, and the preload library makes it wait until the debugger has
+//! attached.
 
 mod session;
 
@@ -55,23 +56,24 @@ impl Debugging {
         Ok(())
     }
 
-    /// Returns the oldest process that matches `--debug` and for which `is_new` holds.
+    /// Returns the oldest process that matches `--debug` and for which `is_new` holds. A name in
+    /// `--debug` is tried as the name of a program, and then as the name of an executable.
     fn choose(
         &self,
         programs: &Supervisor<'_>,
         is_new: impl Fn(&Program, u32) -> bool,
     ) -> Option<u32> {
         let own = || programs.iter().filter(|it| it.spec.node == self.node);
-        let meant = match &self.name {
+        let selected = match &self.name {
             Some(name) => own().find(|it| it.spec.name == *name),
             None => own().min_by_key(|it| it.spec.is_client),
         };
         // Skip programs that a step has stopped, because attaching would let them continue.
         own().filter(|it| !it.is_stopped()).find_map(|program| {
-            let is_wanted = |id: &u32| match meant {
-                Some(meant) => {
-                    meant.spec == program.spec
-                        && (program.connected().contains(id) || is_subject(*id))
+            let is_wanted = |id: &u32| match selected {
+                Some(selected) => {
+                    selected.spec == program.spec
+                        && (program.connected().contains(id) || is_worth_debugging(*id))
                 }
                 None => fs::read_link(format!("/proc/{id}/exe"))
                     .is_ok_and(|file| self.name.iter().any(|name| file.ends_with(name))),
@@ -87,7 +89,7 @@ impl Debugging {
 
 /// Returns whether a process is worth debugging, unlike a shell that only prepares the program: its
 /// executable is outside the system's directories, or uses corosync.
-fn is_subject(process: u32) -> bool {
+fn is_worth_debugging(process: u32) -> bool {
     let Ok(file) = fs::read_link(format!("/proc/{process}/exe")) else {
         return false;
     };
@@ -102,8 +104,9 @@ fn is_alive(process: u32) -> bool {
     !process::name(process).is_empty() && !is_zombie(process)
 }
 
+/// Says how far the debugger has come in attaching to a program.
 #[derive(Debug)]
-enum State {
+enum AttachState {
     /// The virtual time at which the debugger attaches has not come.
     Early,
     /// The time to attach has just come, so the debugger may take a process that is already
@@ -111,26 +114,29 @@ enum State {
     Due,
     /// The debugger will take the next suitable process that starts or connects to corosync.
     Seeking,
-    /// A process is chosen, and the debugger has yet to attach. A new process waits until its
-    /// connection is closed.
+    /// A process is chosen, and the debugger has yet to attach. A newly started process waits in
+    /// the preload library until `_connection` is closed.
     Offered {
         process: u32,
         _connection: Option<UnixStream>,
     },
+    /// The debugger is tracing the process with this id.
     Attached(u32),
     /// The run is over, and the debugger has not ended.
     Over,
-    /// The debugger has ended.
-    Left,
+    /// The debugger has exited or has been ended, and the run continues without it.
+    Exited,
 }
 
+/// Chooses the process to debug, starts the user's debugger, and says when the run has to wait for
+/// the debugger.
 #[derive(Debug)]
 pub(crate) struct Debugger<'a> {
     wanted: &'a Debugging,
     console: &'a dyn Console,
     listener: UnixListener,
     session: Option<Session>,
-    state: State,
+    state: AttachState,
     /// The processes to which the debugger has already attached.
     traced: BTreeSet<u32>,
 }
@@ -156,9 +162,9 @@ impl<'a> Debugger<'a> {
             .watch_fd(listener.as_fd())
             .map_err(io::Error::other)?;
         let state = if wanted.at > testbed.now() {
-            State::Early
+            AttachState::Early
         } else {
-            State::Seeking
+            AttachState::Seeking
         };
         Ok(Self {
             wanted,
@@ -175,19 +181,19 @@ impl<'a> Debugger<'a> {
         self.session.is_some()
     }
 
-    /// Announces that virtual time is about to reach `at`. Returns true if the debugger has to
-    /// attach first.
+    /// Notes that virtual time is about to reach `at`. Returns true if the debugger has to attach
+    /// first.
     pub(crate) fn approach(&mut self, at: Duration) -> bool {
-        let is_due = matches!(self.state, State::Early) && at >= self.wanted.at;
+        let is_due = matches!(self.state, AttachState::Early) && at >= self.wanted.at;
         if is_due {
-            self.state = State::Due;
+            self.state = AttachState::Due;
         }
         is_due
     }
 
-    /// Offers new processes to the debugger. Returns true while the run has to wait, because the
-    /// debugger is attaching or the program is at a breakpoint.
-    pub(crate) fn attend(
+    /// Looks for a process to which the debugger should attach. Returns true while the run has to
+    /// wait, because the debugger is attaching or the program is at a breakpoint.
+    pub(crate) fn poll(
         &mut self,
         programs: &Supervisor<'_>,
         testbed: &mut Testbed<'_>,
@@ -206,28 +212,31 @@ impl<'a> Debugger<'a> {
             }
             self.end();
         }
-        if matches!(self.state, State::Attached(process) | State::Offered { process, .. } if !is_alive(process))
+        if matches!(self.state, AttachState::Attached(process) | AttachState::Offered { process, .. } if !is_alive(process))
         {
-            self.state = State::Seeking;
+            self.state = AttachState::Seeking;
         }
+        // Each new process connects and waits. Closing the connection lets an unwanted process go
+        // on.
         while let Ok((connection, _)) = self.listener.accept() {
             let new = socket_peercred(&connection)?.pid.as_raw_pid() as u32;
-            if matches!(self.state, State::Seeking | State::Due)
+            if matches!(self.state, AttachState::Seeking | AttachState::Due)
                 && self.wanted.choose(programs, |_, id| id == new).is_some()
             {
                 self.offer(new, Some(connection), testbed)?;
             }
             testbed.note(Influence::Held);
         }
+        // Look among the running processes too, and prefer those that have connected to corosync.
         let running = match self.state {
-            State::Due => {
-                self.state = State::Seeking;
+            AttachState::Due => {
+                self.state = AttachState::Seeking;
                 let connected = self
                     .wanted
                     .choose(programs, |it, id| it.connected().contains(&id));
                 connected.or_else(|| self.wanted.choose(programs, |_, _| true))
             }
-            State::Seeking => self.wanted.choose(programs, |it, id| {
+            AttachState::Seeking => self.wanted.choose(programs, |it, id| {
                 it.connected().contains(&id) && !self.traced.contains(&id)
             }),
             _ => None,
@@ -236,20 +245,24 @@ impl<'a> Debugger<'a> {
             self.offer(process, None, testbed)?;
         }
         Ok(match self.state {
-            State::Offered { process, .. } => {
+            AttachState::Offered { process, .. } => {
                 if tracer(process, process).is_some() {
                     self.session.iter().for_each(Session::withdraw);
                     self.traced.insert(process);
-                    self.state = State::Attached(process);
+                    self.state = AttachState::Attached(process);
                 }
                 true
             }
-            State::Attached(process) => is_at_breakpoint(process),
-            State::Over => true,
-            State::Early | State::Due | State::Seeking | State::Left => false,
+            AttachState::Attached(process) => is_at_breakpoint(process),
+            AttachState::Over => true,
+            AttachState::Early | AttachState::Due | AttachState::Seeking | AttachState::Exited => {
+                false
+            }
         })
     }
 
+    /// Tells the user that a process is waiting for the debugger, and starts the debugger if it is
+    /// not running yet.
     fn offer(
         &mut self,
         process: u32,
@@ -274,7 +287,7 @@ impl<'a> Debugger<'a> {
                 testbed.directory(),
             )?);
         }
-        self.state = State::Offered {
+        self.state = AttachState::Offered {
             process,
             _connection: connection,
         };
@@ -283,7 +296,8 @@ impl<'a> Debugger<'a> {
 
     /// Ends the debugger, and lets the programs run without one.
     pub(crate) fn end(&mut self) {
-        (self.session, self.state) = (None, State::Left);
+        self.session = None;
+        self.state = AttachState::Exited;
     }
 
     /// Tells the user that the run is over, or warns that no process has matched `--debug`.
@@ -292,11 +306,11 @@ impl<'a> Debugger<'a> {
         let message = match (&self.session, &self.state, name) {
             (Some(session), ..) => {
                 session.prepare("quit")?;
-                self.state = State::Over;
+                self.state = AttachState::Over;
                 "the run is over; its result follows when the debugger ends".to_owned()
             }
-            (None, State::Left, _) => return Ok(()),
-            (None, State::Early, _) => {
+            (None, AttachState::Exited, _) => return Ok(()),
+            (None, AttachState::Early, _) => {
                 format!("warning: --debug: the run has ended at {now:?}, before {at:?}")
             }
             (None, _, Some(name)) => format!(

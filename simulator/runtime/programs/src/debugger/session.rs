@@ -13,16 +13,18 @@ use rustix::process::Signal;
 
 use crate::launch::{self, Options};
 
-/// Stands for the process id in the debugger's command.
+/// The text in the command of `--debugger` that is replaced by the id of the process to debug.
 const PLACEHOLDER: &str = "{}";
 
+/// The time that the debugger gets from SIGTERM to SIGKILL.
 const QUIT_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// A running debugger. Dropping this value ends the debugger.
 #[derive(Debug)]
 pub(super) struct Session {
     child: Child,
-    /// The file from which gdb reads what to do when its process has ended. Other debuggers have
-    /// none.
+    /// The file from which gdb reads its next command after the debugged process has ended. It is
+    /// `None` if the debugger is not gdb.
     next: Option<PathBuf>,
 }
 

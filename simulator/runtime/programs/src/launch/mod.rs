@@ -1,12 +1,15 @@
-//! `quorate launch`: runs a program, and ends every process that it leaves behind.
+//! Implements the *launcher*, `quorate launch`, which runs a program and ends every process that
+//! the program leaves behind.
 //!
-//! A daemon forks away from its parent, and quorate itself may be killed. So every program has a
-//! `quorate launch` as its parent, which adopts orphaned descendants (`PR_SET_CHILD_SUBREAPER`) and
-//! notices the death of the process that started it (`PR_SET_PDEATHSIG`). When either the program
-//! or that process has ended, the remaining processes are terminated from the top down: each
-//! receives SIGTERM once its parent has ended, so that a daemon can end its own helpers. After the
-//! time to stop, all of them are killed. [`Leftovers`] says whether a program ends with its first
-//! process.
+//! No process may outlive its run. But a daemon forks away from its parent, and quorate itself may
+//! be killed. So every program has a launcher as its parent. The launcher adopts orphaned
+//! descendants (`PR_SET_CHILD_SUBREAPER`), and notices the death of its own parent
+//! (`PR_SET_PDEATHSIG`).
+//!
+//! When either the program or the launcher's parent has ended, the remaining processes are
+//! terminated from the top down. Each process receives SIGTERM once its parent has ended, so that a
+//! daemon can end its own helpers. After [a timeout](Options::stop_timeout), all of them are
+//! killed. [`Leftovers`] says whether a program ends with its first process.
 
 mod job;
 pub(crate) mod reports;
@@ -47,7 +50,8 @@ pub(crate) const TERMINATION_TIMEOUT: Duration = Duration::from_secs(10);
 /// The signal that makes `quorate launch` kill all processes of its program at once.
 pub const KILL: Signal = Signal::SIGALRM;
 
-/// The signal by which its parent makes `quorate launch` terminate all processes of its program.
+/// The signal that makes `quorate launch` terminate all processes of its program. The launcher
+/// accepts this signal only from its parent.
 pub(crate) const END: Signal = Signal::SIGURG;
 
 /// The path of the running `quorate` executable, which works even if its file has been replaced.
@@ -240,9 +244,9 @@ pub(crate) fn supervised() -> SigSet {
     signals
 }
 
-/// Runs a program to its end and forwards signals to it; then ends the processes that it left
-/// behind. Returns the exit status of the first process, if it has ended. The program ends with
-/// the process `parent`.
+/// Runs a program to its end and forwards signals to it; then ends the processes that the program
+/// has left behind. The program is also ended if this process is no longer a child of `parent`.
+/// Returns the exit status of the program's first process, or `None` if that process has not ended.
 fn run(
     words: &[OsString],
     variables: &[OsString],
@@ -258,6 +262,8 @@ fn run(
     if orphaned() {
         return Ok(None);
     }
+    // The launcher blocks the signals that it reads from a descriptor. The program must start with
+    // those signals unblocked.
     let mut mask = SigSet::thread_get_mask()?;
     let signals = supervised() | END;
     signals.thread_block()?;
@@ -272,13 +278,15 @@ fn run(
     };
     // The leader of a process group cannot leave the group, because setsid(2) would fail.
     let leaves_group = parent.is_some() && getpgrp() != Pid::this();
-    let setup = spawn::Setup { mask, leaves_group };
+    let attrs = spawn::Attrs { mask, leaves_group };
     let program = if follow || options.repeat {
-        spawn::command(words, variables, setup)?
+        spawn::command(words, variables, attrs)?
     } else {
-        spawn::program(words, variables, setup)?
+        spawn::program(words, variables, attrs)?
     };
     let signals = SignalFd::new(&signals)?;
+    // Each pass below reaps the children that have exited, terminates the remaining children if the
+    // program is ending, and then waits for a signal.
     let mut code = None;
     let mut ending = false;
     let mut clients = BTreeSet::new();
@@ -311,6 +319,8 @@ fn run(
                 Err(_) => return Ok(code),
             }
         }
+        // The first process has succeeded. Tell the supervisor which orphans use corosync, so that
+        // it can tell daemons from helpers.
         if code == Some(0) {
             for process in children(std::process::id()) {
                 if !clients.contains(&process) && has_client_library(process) {
@@ -363,12 +373,14 @@ struct Remaining {
     /// The seconds after which the launcher's alarm(2) makes it kill the processes that have
     /// ignored SIGTERM.
     seconds: u32,
+    /// Whether the processes have been sent SIGKILL.
     killed: bool,
 }
 
 impl Remaining {
-    /// Sends SIGTERM to children that have not received it. Orphans become children when their
-    /// parent ends.
+    /// Sends SIGTERM to each child of the launcher that has not received it yet, and sets the alarm
+    /// for SIGKILL. A deeper descendant gets its signal in a later call, once its parent has ended
+    /// and the launcher has adopted it.
     fn terminate(&mut self, stop_timeout: Option<u32>) {
         if self.killed {
             return self.kill();

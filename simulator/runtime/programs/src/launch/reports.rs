@@ -1,7 +1,8 @@
-//! Tells the supervisor about the children of each launcher.
+//! Tells the supervisor about the children of each launcher (`quorate launch`).
 //!
-//! Only a launcher gets the exit status of a daemon, and only the supervisor knows what that status
-//! means. The launchers of a run write lines to one named pipe, which private nodes can reach too.
+//! Only a launcher gets the exit status of a daemon, and only the supervisor knows whether that
+//! status is a failure. So the launchers of a run write lines of JSON to one named pipe, which
+//! private nodes can reach too.
 
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Write as _};
@@ -14,14 +15,15 @@ use nix::sys::stat::Mode;
 /// A fact about a child of a launcher. Process ids are those of the launcher's PID namespace.
 #[derive(Clone, Copy, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) enum Report {
-    /// The process that the launcher has started has ended.
+    /// The program's first process, which the launcher has started, has ended with this status.
     First { code: i32 },
-    /// A process that the launcher has adopted has ended.
+    /// An orphan that the launcher has adopted has ended with this status.
     Orphan { process: u32, code: i32 },
-    /// A child has loaded a client library.
+    /// A child of the launcher has loaded one of corosync's client libraries.
     Client { process: u32 },
 }
 
+/// The named pipe through which all launchers of a run report to the supervisor.
 #[derive(Debug)]
 pub(crate) struct Pipe(pub(crate) File);
 
@@ -31,7 +33,8 @@ impl Pipe {
         Self::open(path)
     }
 
-    /// The pipe never blocks, because the supervisor does not read while it kills a program.
+    /// Opens the pipe without blocking. A launcher must never wait for the pipe, because the
+    /// supervisor does not read while it kills a program.
     pub(super) fn open(path: &Path) -> io::Result<Self> {
         let mut options = File::options();
         options
@@ -41,7 +44,8 @@ impl Pipe {
         options.open(path).map(Self)
     }
 
-    /// Writes a line in one call, so that the lines of several launchers do not mix.
+    /// Writes a report about the program with this index. The line is written in one call, so that
+    /// the lines of several launchers do not mix.
     pub(super) fn send(&self, program: usize, report: Report) -> io::Result<()> {
         let line = serde_json::to_string(&(program, report))? + "\n";
         (&self.0).write_all(line.as_bytes())

@@ -1,7 +1,14 @@
 //! Recognizes shell commands that only start a program, so that they need no shell.
 //!
-//! A search examines each invariant thousands of times, and starting `sh` costs about as much as a
-//! small program. make does the same, and some shells replace themselves with such a program.
+//! A search runs each invariant thousands of times, and starting `sh` costs about as much as a
+//! small program. make(1) has the same optimization, and some shells replace themselves with such a
+//! program.
+//!
+//! ```text
+//! ./check "$QUORATE_SHARED_DIR/log"    runs without a shell
+//! ./check $HOME                        needs a shell: the variable is unquoted, and not Quorate's
+//! test -e file                         needs a shell: the command is built in
+//! ```
 
 use std::ffi::{OsStr, OsString};
 
@@ -67,7 +74,10 @@ fn expanded<'a>(text: &str, variable: &impl Fn(&str) -> Option<&'a OsStr>) -> Op
     for part in parts {
         let end = part.find(|c: char| !c.is_ascii_alphanumeric() && c != '_');
         let (name, rest) = part.split_at(end.unwrap_or(part.len()));
-        value.push(variable(name).filter(|_| name.starts_with(OWN_VARIABLES))?);
+        if !name.starts_with(OWN_VARIABLES) {
+            return None;
+        }
+        value.push(variable(name)?);
         value.push(rest);
     }
     Some(value)

@@ -18,17 +18,17 @@ use quorate_spawn::libraries::{SEARCH_PATH, yield_to_run_path};
 
 /// The signal mask and the process group with which a launcher starts its program.
 #[derive(Clone, Copy)]
-pub(super) struct Setup {
+pub(super) struct Attrs {
     /// The program's signal mask.
     pub(super) mask: SigSet,
-    /// Whether the launcher leaves its process group to the program, and so survives a SIGKILL to
-    /// that group. The launcher must leave before the program can start a daemon. It starts a
-    /// session, because a mere new group would change whether the old group is orphaned, which
-    /// could bring a SIGHUP.
+    /// Whether the launcher leaves its process group, in which the program stays, so that the
+    /// launcher survives a SIGKILL to that group. The launcher must leave before the program can
+    /// start a daemon. It starts a new session, because a mere new group would change whether the
+    /// old group is orphaned, which could cause a SIGHUP.
     pub(super) leaves_group: bool,
 }
 
-/// A program's variables, each as NAME=VALUE.
+/// A program's environment variables, each as NAME=VALUE.
 struct Environment(Vec<OsString>);
 
 impl Environment {
@@ -56,13 +56,13 @@ impl Environment {
 }
 
 /// Starts a program with these additional environment variables.
-pub(super) fn program(words: &[OsString], variables: &[OsString], setup: Setup) -> io::Result<Pid> {
-    spawn(words, Environment::inherited().with(variables), setup)
+pub(super) fn program(words: &[OsString], variables: &[OsString], attrs: Attrs) -> io::Result<Pid> {
+    spawn(words, Environment::inherited().with(variables), attrs)
 }
 
-/// Starts `sh -c COMMAND`, without the shell if the command is simple. If that fails, the shell
-/// runs after all, and prints the reason.
-pub(super) fn command(words: &[OsString], variables: &[OsString], setup: Setup) -> io::Result<Pid> {
+/// Starts a program like [`program`], but runs `sh -c COMMAND` without the shell if the command is
+/// simple. If that fails, the shell runs after all, and prints the reason.
+pub(super) fn command(words: &[OsString], variables: &[OsString], attrs: Attrs) -> io::Result<Pid> {
     let without_shell = || {
         let command = match words {
             [shell, option, command] if shell == "sh" && option == "-c" => command.to_str()?,
@@ -78,14 +78,16 @@ pub(super) fn command(words: &[OsString], variables: &[OsString], setup: Setup) 
             environment =
                 environment.with(&[[OsStr::new("PWD"), here.as_ref()].join("=".as_ref())]);
         }
-        spawn(&words, environment, setup).ok()
+        spawn(&words, environment, attrs).ok()
     };
-    without_shell().map_or_else(|| program(words, variables, setup), Ok)
+    without_shell().map_or_else(|| program(words, variables, attrs), Ok)
 }
 
-fn spawn(words: &[OsString], mut environment: Environment, setup: Setup) -> io::Result<Pid> {
+fn spawn(words: &[OsString], mut environment: Environment, attrs: Attrs) -> io::Result<Pid> {
     let path = environment.get("PATH");
     let program = find_program(&words[0], path.unwrap_or(OsStr::new("/usr/bin:/bin")))?;
+    // `LD_LIBRARY_PATH` overrides a program's run path, so remove the stand-ins for libraries that
+    // the program brings along.
     let search_path = environment.get(SEARCH_PATH).unwrap_or_default();
     if let Some(own) = yield_to_run_path(&program, search_path) {
         environment = environment.with(&[[SEARCH_PATH.into(), own].join("=".as_ref())]);
@@ -93,7 +95,7 @@ fn spawn(words: &[OsString], mut environment: Environment, setup: Setup) -> io::
     let run_dir = environment.get(RUN_DIR);
     if let Some(cluster) = run_dir.and_then(|dir| Path::new(dir).parent()) {
         // Ignore an unreadable program here, because starting it reports the error.
-        let _ = NotPreloaded::from_now(cluster).examine(&program);
+        let _ = NotPreloaded::from_now(cluster).add_if_affected(&program);
     }
     let text = |text: OsString| CString::new(text.into_vec()).map_err(io::Error::from);
     let texts = |all: &[OsString]| {
@@ -103,16 +105,16 @@ fn spawn(words: &[OsString], mut environment: Environment, setup: Setup) -> io::
             .collect::<io::Result<Vec<_>>>()
     };
     let (mut words, variables) = (texts(words)?, texts(&environment.0)?);
-    if setup.leaves_group {
+    if attrs.leaves_group {
         let program = text(program.into())?;
-        return spawn_gated(&program, &words, &variables, &setup.mask, || _ = setsid());
+        return spawn_gated(&program, &words, &variables, &attrs.mask, || _ = setsid());
     }
 
     let mut attributes = PosixSpawnAttr::init()?;
     attributes.set_flags(
         PosixSpawnFlags::POSIX_SPAWN_SETSIGMASK | PosixSpawnFlags::POSIX_SPAWN_SETSIGDEF,
     )?;
-    attributes.set_sigmask(&setup.mask)?;
+    attributes.set_sigmask(&attrs.mask)?;
     // Restore the default action of SIGPIPE, which Rust's runtime ignores.
     attributes.set_sigdefault(&SigSet::from(Signal::SIGPIPE))?;
     let actions = PosixSpawnFileActions::init()?;

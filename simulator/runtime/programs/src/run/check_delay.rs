@@ -5,26 +5,33 @@ use std::time::Duration;
 
 use quorate_event_loop::Testbed;
 
+/// The shortest virtual time by which a check is postponed. The interval grows with the time that
+/// the check has already waited.
 const FIRST_INTERVAL: Duration = Duration::from_micros(100);
 
-/// Remembers since when a check has been waiting for runnable threads to block.
+/// Postpones the command of a check or a property while threads of the programs are runnable. The
+/// scheduler limits the delay.
 #[derive(Debug, Default)]
-pub(super) struct Lull(Option<Duration>);
+pub(super) struct CheckDelay {
+    /// The virtual time at which the postponed check became due.
+    due_since: Option<Duration>,
+}
 
-impl Lull {
+impl CheckDelay {
     /// Returns the virtual time at which to try a check again while threads are runnable, or `None`
     /// if the check can begin now.
     pub(super) fn postpone(&mut self, testbed: &mut Testbed<'_>) -> Option<Duration> {
         let now = testbed.now();
-        let due = *self.0.get_or_insert(now);
+        let due = *self.due_since.get_or_insert(now);
         let waited = now - due;
         if now < testbed.scheduler().after_turns(due) {
             return Some(now + FIRST_INTERVAL.max(waited / 4));
         }
+        // The delay is not the programs' fault, so a step that runs now must not count as late.
         if !waited.is_zero() {
             testbed.state.player.excuse(now);
         }
-        self.0 = None;
+        self.due_since = None;
         None
     }
 }

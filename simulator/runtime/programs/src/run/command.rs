@@ -19,8 +19,8 @@ use crate::node_environments::{NodeEnvironments, Role, Start};
 use crate::output::MAX_REPORTED;
 use crate::tail::Tail;
 
-/// How often a check is started again after its private node has lost power. The number is limited,
-/// because the check itself may cause the power cut.
+/// The most times that a check is started again after its private node has lost power. The number
+/// is limited, because the check itself may cause the power cut.
 const REPETITIONS: u32 = 3;
 
 /// The environment variable that marks the processes of checks and properties.
@@ -35,6 +35,7 @@ fn shell_words(command: &str) -> [OsString; 3] {
     ["sh", "-c", command].map(Into::into)
 }
 
+/// Describes the start of a check's process on a node.
 fn start_of<'a>(testbed: &Testbed<'_>, node: NodeId, words: &'a [OsString]) -> Start<'a> {
     Start {
         options: launch::Options::default(),
@@ -49,16 +50,20 @@ fn start_of<'a>(testbed: &Testbed<'_>, node: NodeId, words: &'a [OsString]) -> S
     }
 }
 
+/// The shell command of a check or a property, from its start until its result has been read.
+/// Dropping this value kills the command.
 #[derive(Debug)]
 pub(super) struct RunningCommand {
     node: NodeId,
     command: String,
+    /// How many times the command has been started again because its node has lost power.
     repetitions: u32,
     child: Child,
     output: File,
     /// The socket to a reusable `quorate launch`, which receives commands and sends back their exit
     /// statuses.
     socket: Option<UnixStream>,
+    /// The exit status that a reusable launcher has sent for the command.
     status: Option<u8>,
 }
 

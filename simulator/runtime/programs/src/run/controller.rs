@@ -10,13 +10,13 @@ use quorate_event_loop::{DriverError, EventLoop, HangDetector, Programs, Stop, T
 use quorate_scenario::{Check, Operation, Scenario, Timeliness};
 use quorate_schedule::{Influence, POLL, Pace};
 
-use super::check_delay::Lull;
+use super::check_delay::CheckDelay;
 use super::command::RunningCommand;
 use super::interrupt::Interrupt;
 use super::lifecycle::{AllPrograms, Facts, Goals, MainProgram, Moment, Part, Phase, Steps};
 use super::options::RunOptions;
 use super::properties::{Goal, Properties};
-use super::repairs::{repairs, revivals};
+use super::repairs::{program_repairs, repairs};
 use super::termination::Termination;
 use super::timeout::{Deadline, Position};
 use crate::debugger::Debugger;
@@ -26,12 +26,12 @@ use crate::supervisor::{Program, Supervisor, usage};
 
 type Result<T> = std::result::Result<T, DriverError>;
 
-/// The real time before the threads of a property's command are examined, which costs as much as
-/// running the command. Its call, sleep or exit ends that time early. The output of commands is
-/// trimmed at the same interval.
+/// The real time for which the loop waits before it inspects the threads of a property's command,
+/// because inspecting them costs as much as running the command. The wait ends early if the command
+/// calls corosync, sleeps or exits. The output of commands is trimmed at the same interval.
 const COMMAND_TIME: Duration = Duration::from_millis(20);
 
-/// The interval at which a program at a breakpoint is examined.
+/// The interval at which the run checks whether the debugger still holds the program.
 const DEBUGGER_POLL: Duration = Duration::from_millis(3);
 
 /// A run in progress, with its phase, programs, properties and timeout. The event loop calls it in
@@ -48,11 +48,13 @@ pub(super) struct Run<'a, 'b> {
     termination: Option<Termination>,
     /// The running command of a step's `check`.
     command: Option<RunningCommand>,
-    lull: Lull,
-    standstill: HangDetector,
+    check_delay: CheckDelay,
+    hang_detector: HangDetector,
     /// A failed check for each program that has misused corosync. It is `None` until the end of the
     /// scenario.
     pub(super) misuse: Option<Vec<Check>>,
+    /// The messages that the run has printed for the user, such as that a program waits in real
+    /// time.
     pub(super) notices: Vec<String>,
     /// The repairs that the run has made after the last step, with their virtual times.
     pub(super) repairs: Vec<(Duration, Operation)>,
@@ -109,8 +111,9 @@ impl Programs for Run<'_, '_> {
                 Part::Awaiting(_) => self.properties.awaited().is_some(),
                 Part::Repaired(_) | Part::Concluding | Part::Terminating => true,
             };
-            timeouts.extend(self.standstill.observe(testbed, is_bounded, report));
+            timeouts.extend(self.hang_detector.observe(testbed, is_bounded, report));
         }
+        // A step that waits for a call would wait for ever if no program is left, so fail the step.
         let has_no_caller = self.programs.have_ended() && self.programs.main().is_none();
         if has_no_caller
             && testbed.player().due() == Due::Call
@@ -180,6 +183,8 @@ impl Programs for Run<'_, '_> {
         if self.is_action_due(testbed) {
             return self.run_action(testbed).map(Some);
         }
+        // The programs have settled in a split cluster without fencing, and nothing has kept them
+        // from it.
         if is_settled && testbed.player().splits.is_pending() && !self.is_hindered(testbed) {
             testbed.state.player.splits.note(Reaction::Ignored);
         }
@@ -216,8 +221,8 @@ impl<'a, 'b> Run<'a, 'b> {
             phase: Phase::Running(Part::Steps),
             termination: None,
             command: None,
-            lull: Lull::default(),
-            standstill: HangDetector::default(),
+            check_delay: CheckDelay::default(),
+            hang_detector: HangDetector::default(),
             misuse: None,
             notices: Vec::new(),
             repairs: Vec::new(),
@@ -233,9 +238,9 @@ impl<'a, 'b> Run<'a, 'b> {
 
     /// Runs the event loop to the end of the present phase, and returns the phase to
     /// [enter](Self::enter) next.
-    pub(super) fn finish_phase(&mut self, events: &mut EventLoop<'_>) -> Result<Phase> {
-        events.run(self)?;
-        let next = self.next_phase(Moment::Pass, &events.testbed);
+    pub(super) fn finish_phase(&mut self, event_loop: &mut EventLoop<'_>) -> Result<Phase> {
+        event_loop.run(self)?;
+        let next = self.next_phase(Moment::Pass, &event_loop.testbed);
         Ok(next.expect("only the end of a phase stops the loop of a run"))
     }
 
@@ -243,6 +248,7 @@ impl<'a, 'b> Run<'a, 'b> {
         self.phase.next(moment, &self.facts(testbed))
     }
 
+    /// Collects what [`Phase::next`] needs to know about the state of the run.
     fn facts(&self, testbed: &Testbed<'_>) -> Facts {
         Facts {
             main: match self.programs.main() {
@@ -297,7 +303,7 @@ impl<'a, 'b> Run<'a, 'b> {
                 self.properties.begin_attempts(now);
             }
             Part::Awaiting(goal) => {
-                self.revive(testbed, goal)?;
+                self.repair_programs(testbed, goal)?;
                 self.properties.attempt(testbed.now());
             }
             Part::Concluding => self.properties.examine_invariants(),
@@ -327,8 +333,8 @@ impl<'a, 'b> Run<'a, 'b> {
         Ok(has_acted)
     }
 
-    /// Returns whether a program may only seem to neglect corosync, because it is waiting out the
-    /// delay before it fences a peer.
+    /// Returns whether a program that seems to misuse corosync, for example by not reading its
+    /// events, may only be waiting out the delay before it fences a peer.
     fn may_be_fencing(&self, testbed: &mut Testbed<'_>) -> bool {
         self.scenario.relies_on_fencing
             && !testbed.state.is_fencing_awaited
@@ -336,7 +342,9 @@ impl<'a, 'b> Run<'a, 'b> {
             && !usage::failures(testbed, &self.programs.all, self.scenario, true).is_empty()
     }
 
-    /// Returns whether the run ends at once, because the rest could only show consequences.
+    /// Returns whether the run ends at once: a property has failed, a search needs no further
+    /// property, or a program could not be executed. After such a failure, the rest of the run
+    /// could only show its consequences.
     pub(super) fn is_abandoned(&self) -> bool {
         self.properties.ends_run() || self.programs.has_failed_to_start()
     }
@@ -404,12 +412,13 @@ impl<'a, 'b> Run<'a, 'b> {
         Ok(())
     }
 
-    /// Returns whether steps have ended or stopped a program, or have switched a fault on.
+    /// Returns whether the programs have an excuse for not fencing: steps have ended or stopped a
+    /// program, or have switched a fault on.
     fn is_hindered(&self, testbed: &Testbed<'_>) -> bool {
         let faults = testbed.nodes().situation().faults;
         let mut faults = faults.iter().zip(&self.scenario.faults);
         faults.any(|(now, at_start)| now.on && !at_start.on)
-            || self.programs.revivals().next().is_some()
+            || self.programs.program_repairs().next().is_some()
     }
 
     fn is_debugged(&self) -> bool {
@@ -421,7 +430,7 @@ impl<'a, 'b> Run<'a, 'b> {
     pub(super) fn wait_for_debugger(&mut self, testbed: &mut Testbed<'_>) -> Result<()> {
         let mut was_debugged = self.is_debugged();
         while let Some(debugger) = &mut self.debugger {
-            if !debugger.attend(self.programs, testbed)? {
+            if !debugger.poll(self.programs, testbed)? {
                 break;
             }
             std::thread::sleep(DEBUGGER_POLL);
@@ -447,11 +456,12 @@ impl<'a, 'b> Run<'a, 'b> {
                 continue;
             };
             let is_from_terminal = info.ssi_code == signals::FROM_TERMINAL;
-            if signal == Signal::SIGINT && is_from_terminal && self.is_debugged() {
+            let is_ctrl_c = signal == Signal::SIGINT && is_from_terminal;
+            // While a debugger runs, Ctrl-C is meant for the debugger.
+            if is_ctrl_c && self.is_debugged() {
                 continue;
             }
             self.debugger.iter_mut().for_each(Debugger::end);
-            let is_ctrl_c = signal == Signal::SIGINT && is_from_terminal;
             let is_left_to_main = is_ctrl_c && self.lasts_as_long_as_main();
             let new = Interrupt::new(signal, self.unexamined(testbed));
             let interrupt = self.interrupt.get_or_insert(new);
@@ -459,7 +469,9 @@ impl<'a, 'b> Run<'a, 'b> {
             if !is_left_to_main {
                 interrupt.set_deadline();
             }
-            self.programs.begin_end(signal);
+            self.programs.begin_shutdown(signal);
+            // The programs get a terminal's signal themselves, unless `--debug` has moved them to
+            // other process groups.
             if !is_from_terminal || self.debugger.is_some() {
                 self.programs.signal(signal);
             }
@@ -469,6 +481,8 @@ impl<'a, 'b> Run<'a, 'b> {
         self.programs.collect(testbed)
     }
 
+    /// Returns whether the run waits for its main program to exit, rather than terminating it when
+    /// the scenario is over.
     fn lasts_as_long_as_main(&self) -> bool {
         !self.options.stops_at_end && self.programs.main().is_some()
     }
@@ -490,9 +504,10 @@ impl<'a, 'b> Run<'a, 'b> {
         steps.or(Some(rest.to_owned()))
     }
 
-    /// Describes what an interrupt has kept the run from examining. Only a lone main program that
-    /// outlives the signal lets the run catch up, because the signal ends the other programs and the
-    /// properties.
+    /// Describes what a signal to `quorate run` has kept the run from examining. That is normally
+    /// what was unexamined when the signal came, because the signal ends the programs and the
+    /// properties. Only if a main program runs alone and without properties can the run still
+    /// examine more afterwards.
     pub(super) fn left_unexamined(&self, testbed: &Testbed<'_>) -> Option<String> {
         let at_signal = self.interrupt.as_ref()?.unexamined.clone();
         let can_catch_up = self.lasts_as_long_as_main()
@@ -504,8 +519,8 @@ impl<'a, 'b> Run<'a, 'b> {
         at_signal
     }
 
-    /// Returns whether a step has ended the main program in a run that may start it again, or that
-    /// does not wait for its status. The run then continues.
+    /// Returns whether a step has ended the main program, and the run continues nevertheless. That
+    /// is so if the run may start the program again, or does not wait for its exit status.
     fn may_return(&self, main: &Program) -> bool {
         let acts = |operation: &Operation| {
             operation.target().is_some() || matches!(operation, Operation::PowerOn(_))
@@ -545,7 +560,7 @@ impl<'a, 'b> Run<'a, 'b> {
         self.properties.act(self.programs, testbed)?;
         let is_retried = self.properties.is_unmet() && !self.properties.is_busy();
         match self.phase.part() {
-            Part::Awaiting(goal) if is_retried => self.revive(testbed, goal)?,
+            Part::Awaiting(goal) if is_retried => self.repair_programs(testbed, goal)?,
             _ => {}
         }
         let command = self.properties.command().and_then(RunningCommand::process);
@@ -557,10 +572,14 @@ impl<'a, 'b> Run<'a, 'b> {
         })
     }
 
-    /// Restarts the programs that steps have ended. This is repeated, because a stopped or slow
-    /// program may obey a step's SIGTERM only after the first repair.
-    fn revive(&mut self, testbed: &mut Testbed<'_>, goal: Goal) -> Result<()> {
-        self.repair(testbed, revivals(goal, testbed.nodes(), self.programs))
+    /// Restarts the programs that steps have ended, and continues those that steps have stopped.
+    /// The run repeats this, because a stopped or slow program may obey a step's SIGTERM only after
+    /// the first repair.
+    fn repair_programs(&mut self, testbed: &mut Testbed<'_>, goal: Goal) -> Result<()> {
+        self.repair(
+            testbed,
+            program_repairs(goal, testbed.nodes(), self.programs),
+        )
     }
 
     fn repair(&mut self, testbed: &mut Testbed<'_>, repairs: Vec<Operation>) -> Result<()> {
@@ -591,7 +610,7 @@ impl<'a, 'b> Run<'a, 'b> {
     /// Starts the command of a step's `check` if it is due, and returns whether it has started.
     fn start_command(&mut self, testbed: &mut Testbed<'_>) -> Result<bool> {
         if testbed.player().due() == Due::Command && self.command.is_none() {
-            let later = self.lull.postpone(testbed);
+            let later = self.check_delay.postpone(testbed);
             if later.is_some() {
                 return Ok(false);
             }

@@ -1,8 +1,9 @@
 //! Decides which programs fail a run, and with which exit status.
 //!
-//! The scenario's `exit_code` is compared with the status of the main program, or without one, with
-//! the status of the first program that has failed. A program that the run itself has stopped
-//! counts as 0. Any other failure of a program fails the run.
+//! The scenario's `exit_code` is compared with the exit status of the main program. In a run
+//! without a main program, it is compared with the status of the first program that has failed. A
+//! program that the run itself has stopped counts as having exited with 0. Any other failure of a
+//! program fails the run.
 
 use std::time::Duration;
 
@@ -18,7 +19,7 @@ use crate::supervisor::{Ended, Program};
 pub(super) struct RunEnd {
     /// The virtual time at which the run has ended.
     pub(super) at: Duration,
-    /// The [exit of the main program](exit_of_main), if that has run to its end.
+    /// The [exit of the main program](exit_of_main), unless the run was cut short before that exit.
     pub(super) main_exit: Option<Ended>,
     /// Whether a timeout or a failed property has ended the run before the programs had ended.
     pub(super) is_cut_short: bool,
@@ -36,7 +37,7 @@ pub(super) struct RunEnd {
 struct JudgedExit<'a> {
     program: &'a Program,
     failure: Option<Ended>,
-    /// Says how many steps ran without the program.
+    /// A phrase for the message that says how many steps ran after the program had exited.
     missed_steps: Option<String>,
 }
 
@@ -79,8 +80,9 @@ impl RunEnd {
         }
     }
 
-    /// Fails the run for each `[[program]]` that has crashed in the cleanup, or whose sanitizer's
-    /// report has come to light there. `had_passed` says which programs had not failed before.
+    /// Fails the run for each `[[program]]` that has crashed while the run was terminating it, or
+    /// whose sanitizer's report was found only then. `had_passed` says for each program whether it
+    /// had not failed before.
     pub(super) fn judge_cleanup(
         &self,
         programs: &[Program],
@@ -119,8 +121,9 @@ impl RunEnd {
         }
     }
 
-    /// Corrects the scenario's check of `exit_code`, which knows only a status, if that status comes
-    /// from a process that the main program has left behind.
+    /// Rewrites the message of a failed `exit_code` check, if the status comes from a process that
+    /// the main program has left in the background. The scenario player knows only the status, and
+    /// so blames the program itself.
     pub(super) fn correct_subject(&self, checks: &mut [Check]) {
         let Some(subject) = self.main_exit.and_then(|ended| ended.subject()) else {
             return;
@@ -148,8 +151,8 @@ impl RunEnd {
         Some(Check::new(name, ended.at, Some(failure)))
     }
 
-    /// Returns `None` if the main program has not ended, or if its status is left to the scenario
-    /// player, which compares it with `exit_code`.
+    /// Decides whether the exit of the main program is a failure. Returns `None` if the program has
+    /// not ended, or if the scenario player judges the status by comparing it with `exit_code`.
     fn judge_main<'a>(&self, main: &'a Program) -> Option<JudgedExit<'a>> {
         let ended = self.main_exit.or(main.failure)?;
         let is_judged_here = match self.expected_code {
@@ -237,8 +240,12 @@ impl RunEnd {
     }
 }
 
+/// Collects the details of a program's failure for the verdict, such as its last line of output and
+/// its backtrace.
 fn evidence(program: &Program, ended: Ended) -> FailedProgram {
     let backtrace = program.backtrace.clone().with_names();
+    // A program that exits or aborts has usually printed the reason. After any other signal, its
+    // last line is unrelated.
     let has_said_why =
         program.report.is_none() && matches!(ended.signal(), None | Some(Signal::SIGABRT));
     FailedProgram {

@@ -11,12 +11,14 @@ use nix::sys::signal::Signal;
 use crate::launch::TERMINATION_TIMEOUT;
 use crate::supervisor::{Program, Supervisor};
 
+/// Records that `quorate run` has received SIGINT, SIGTERM or SIGHUP.
 #[derive(Debug)]
 pub(super) struct Interrupt {
     pub(super) signal: Signal,
     /// What the run had yet to examine when the first signal came, as text for the user.
     pub(super) unexamined: Option<String>,
-    /// When the programs' time to react is over; `None` if the main program has all the time.
+    /// The real time at which the run stops waiting for the programs to react to the signal. It is
+    /// `None` if the main program may take as long as it likes.
     deadline: Option<Instant>,
 }
 
@@ -29,7 +31,8 @@ impl Interrupt {
         }
     }
 
-    /// Begins the programs' time to react, unless an earlier signal has begun it.
+    /// Starts the time that the programs get to react to the signal, unless an earlier signal has
+    /// started that time.
     pub(super) fn set_deadline(&mut self) {
         self.deadline
             .get_or_insert_with(|| Instant::now() + TERMINATION_TIMEOUT);
@@ -39,8 +42,9 @@ impl Interrupt {
         self.deadline.is_some()
     }
 
-    /// Whether the run is to end now. Processes in the background are not awaited, because a
-    /// terminal's signal does not reach a daemon, and a script's helper may never end.
+    /// Returns whether the interrupted run is to end now, because the programs have exited or their
+    /// time is over. Processes in the background are not awaited, because a terminal's signal does
+    /// not reach a daemon, and a script's helper may never end.
     pub(super) fn ends_run(&self, programs: &Supervisor<'_>) -> bool {
         let is_reacting = match programs.main() {
             Some(main) => main.is_in_foreground(),

@@ -1,9 +1,11 @@
-//! Chooses the moments at which invariants are examined.
+//! Chooses the virtual times at which a run checks its invariants.
 //!
-//! Invariants run after each step, and at moments that the seed chooses: some soon after a
-//! membership change, when programs hand over their duties, and others ever more seldom while
-//! nothing changes. The moments count from the last step, so that most of them stay when
-//! `quorate search` removes other steps.
+//! Each check starts a command, so invariants cannot be checked all the time. They run after each
+//! step, and at times that the seed chooses: some soon after a membership change, when programs
+//! hand over their duties, and others ever more seldom while nothing changes.
+//!
+//! The times count from the last step, and are drawn anew from the seed and that step's operation.
+//! So most of them stay the same when `quorate search` removes other steps.
 
 use std::time::Duration;
 
@@ -11,14 +13,14 @@ use quorate_event_loop::Testbed;
 use quorate_random::Rng;
 use quorate_scenario::Scenario;
 
-/// The longest interval between two examinations of the invariants. It grows once more than this
-/// time has passed since the last step.
+/// The upper bound for the random interval between two checks of the invariants. Once more time
+/// than this has passed since the last step, the time that has passed is the bound.
 const LONGEST_INTERVAL: Duration = Duration::from_secs(10);
 const SHORTEST_INTERVAL: Duration = Duration::from_millis(1);
 
-/// This long after the last step, invariants are no longer scheduled, so that virtual time can come
-/// to rest.
-const LAST_MOMENT: Duration = Duration::from_secs(24 * 60 * 60);
+/// Once this much virtual time has passed since the last step, no further check of the invariants
+/// is scheduled, so that virtual time can come to rest.
+const HORIZON: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Upper bounds for the delay from a membership change to an examination of the invariants. Each
 /// change draws one bound.
@@ -28,20 +30,24 @@ const AFTER_CHANGE: [Duration; 3] = [
     Duration::from_secs(2),
 ];
 
+/// Draws the virtual times at which a run checks its invariants.
 #[derive(Debug)]
-pub(super) struct Moments {
+pub(super) struct InvariantTimes {
     rng: Rng,
     /// The number of steps that have run.
     steps: usize,
+    /// The virtual time of the last step, or of the run's start.
     since: Duration,
-    /// A counter of rings, by which a new membership is noticed.
+    /// The cluster's count of rings when it was last read. A different count means a new
+    /// membership.
     rings: u64,
+    /// The virtual time at which the invariants are next due.
     pub(super) next: Option<Duration>,
 }
 
-impl Moments {
+impl InvariantTimes {
     pub(super) fn new(scenario: &Scenario, testbed: &Testbed<'_>) -> Self {
-        let mut moments = Self {
+        let mut times = Self {
             rng: Rng::new(scenario.seed),
             steps: 0,
             since: testbed.now(),
@@ -49,16 +55,16 @@ impl Moments {
             next: None,
         };
         if !scenario.properties.invariants.is_empty() {
-            moments.choose(testbed.now());
+            times.choose(testbed.now());
         }
-        moments
+        times
     }
 
-    /// Draws the next moment at which the invariants are examined.
+    /// Draws the next time at which the invariants are checked.
     pub(super) fn choose(&mut self, now: Duration) {
         let passed = now.saturating_sub(self.since);
         let interval = SHORTEST_INTERVAL + self.rng.below(LONGEST_INTERVAL.max(passed));
-        self.next = (passed < LAST_MOMENT).then(|| now + interval);
+        self.next = (passed < HORIZON).then(|| now + interval);
     }
 
     /// Makes the invariants due after a new step, and with a chance of one half soon after a new

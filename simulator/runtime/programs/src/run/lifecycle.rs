@@ -13,11 +13,12 @@
 //! The first row is examined at each pass of the loop. A run moves along the second row when its
 //! programs have settled, and skips the parts for which its scenario has no property.
 //!
-//! [`Phase::next`] only decides. `run.rs` collects the [`Facts`], and carries out what the new
-//! phase requires.
+//! [`Phase::next`] only decides. `controller.rs` collects the [`Facts`], and carries out what the
+//! new phase requires.
 
 use super::properties::Goal;
 
+/// The phase of a run, which says whether the run still waits for its programs and its scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
     /// The programs are running, and each step waits for them to react.
@@ -64,6 +65,7 @@ pub(super) enum MainProgram {
     Absent,
 }
 
+/// Says whether any program of the run is still active.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum AllPrograms {
     /// A program runs, or will start without a further step.
@@ -74,6 +76,7 @@ pub(super) enum AllPrograms {
     None,
 }
 
+/// Says whether the scenario has steps left, and whether waiting for them takes real time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Steps {
     /// Steps are left, and virtual time can skip ahead to them.

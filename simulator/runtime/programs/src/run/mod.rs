@@ -1,8 +1,8 @@
 //! Takes the programs through a scenario, and puts the [`Verdict`] together.
 //!
-//! [`run()`] is a whole run. It runs the event loop once for each of the three phases in [`lifecycle`].
-//! [`exits`] decides which programs have failed. The command's `exit.rs` turns the verdict into the
-//! exit status.
+//! [`run()`] is a whole run. It runs the event loop once for each of the three phases in
+//! [`lifecycle`]. [`exits`] decides which programs have failed. The command's `exit.rs` turns the
+//! verdict into the exit status.
 
 mod check_delay;
 mod command;
@@ -40,26 +40,26 @@ pub use options::RunOptions;
 ///
 /// If the machine has refused or lacked something, so that the run says nothing about the programs.
 pub fn run<'a>(
-    events: &mut EventLoop<'a>,
+    event_loop: &mut EventLoop<'a>,
     programs: &mut Supervisor<'a>,
     options: &RunOptions,
     debugging: Option<&Debugging>,
     signals: &SignalFd,
 ) -> Result<Verdict, DriverError> {
-    let scenario = events.testbed.state.scenario;
-    events.testbed.watch_fd(signals.as_fd())?;
-    let debugger = start_programs(&mut events.testbed, programs, debugging)?;
-    let mut run = Run::new(options, programs, signals, debugger, &events.testbed);
+    let scenario = event_loop.testbed.state.scenario;
+    event_loop.testbed.watch_fd(signals.as_fd())?;
+    let debugger = start_programs(&mut event_loop.testbed, programs, debugging)?;
+    let mut run = Run::new(options, programs, signals, debugger, &event_loop.testbed);
 
     // In the first phase, the scenario runs until the programs end, a property fails, or the
     // timeout expires.
-    let remainder = run.finish_phase(events)?;
+    let remainder = run.finish_phase(event_loop)?;
     let is_cut_short = run.timed_out.is_some() || run.is_abandoned();
     if !is_cut_short {
-        events.testbed.drain()?;
+        event_loop.testbed.drain()?;
     }
     let has_stopped_programs = run.is_terminating();
-    run.judge_usage(&mut events.testbed, has_stopped_programs);
+    run.judge_usage(&mut event_loop.testbed, has_stopped_programs);
     // Take the main program's exit now, because a remaining step may start the program again.
     let main_exit = match run.programs.main() {
         Some(main) if !is_cut_short => exits::exit_of_main(main, has_stopped_programs),
@@ -67,20 +67,20 @@ pub fn run<'a>(
     };
 
     // In the second phase, the steps and properties that are left run without waiting for programs.
-    run.enter(remainder, &mut events.testbed)?;
-    let cleanup = run.finish_phase(events)?;
-    let unexamined = run.left_unexamined(&events.testbed);
+    run.enter(remainder, &mut event_loop.testbed)?;
+    let cleanup = run.finish_phase(event_loop)?;
+    let unexamined = run.left_unexamined(&event_loop.testbed);
     let interrupted = run.interrupt.as_ref().map(|it| it.signal);
     let hangs = options.times_out_only_at_standstill && run.timed_out.is_some();
     if run.is_abandoned() || hangs {
         // Kill the programs at once, so that their files stay as they were at the failure.
-        run.programs.abort(&mut events.testbed)?;
+        run.programs.abort(&mut event_loop.testbed)?;
     }
-    run.programs.wait_launched(&mut events.testbed)?;
+    run.programs.wait_launched(&mut event_loop.testbed)?;
 
     // Judge the programs' exits before the cleanup, whose signals must not count as failures.
     let end = RunEnd {
-        at: events.testbed.now(),
+        at: event_loop.testbed.now(),
         main_exit,
         is_cut_short,
         interrupted,
@@ -99,9 +99,9 @@ pub fn run<'a>(
 
     // In the third phase, the programs that still run are terminated.
     let had_passed = Vec::from_iter(run.programs.iter().map(|it| it.failure.is_none()));
-    run.enter(cleanup, &mut events.testbed)?;
-    run.finish_phase(events)?;
-    let testbed = &mut events.testbed;
+    run.enter(cleanup, &mut event_loop.testbed)?;
+    run.finish_phase(event_loop)?;
+    let testbed = &mut event_loop.testbed;
     if let Some(debugger) = &mut run.debugger {
         debugger.conclude(end.at)?;
         run.wait_for_debugger(testbed)?;
@@ -112,12 +112,13 @@ pub fn run<'a>(
     }
     judge::conclude(&mut verdict, testbed, exit_code);
     end.correct_subject(&mut verdict.checks);
-    complete(&mut verdict, run, testbed, early_exit, end.at);
-    blame_machine(&verdict, testbed, full_disk)?;
+    add_run_checks(&mut verdict, run, testbed, early_exit, end.at);
+    fail_on_shortage(&verdict, testbed, full_disk)?;
     Ok(verdict)
 }
 
-/// Starts the programs, and returns the debugger of `--debug`, which has to be ready before them.
+/// Starts the programs, and returns the debugger of `--debug`, which has to be ready before the
+/// programs start.
 fn start_programs<'a>(
     testbed: &mut Testbed<'_>,
     programs: &mut Supervisor<'_>,
@@ -141,7 +142,7 @@ fn start_programs<'a>(
 /// Adds the run's own checks to the verdict: the timeout, the use of corosync, and what was not
 /// tested. A property that has failed is already there, because it was recorded like a step's
 /// expectation.
-fn complete(
+fn add_run_checks(
     verdict: &mut Verdict,
     run: Run<'_, '_>,
     testbed: &mut Testbed<'_>,
@@ -198,7 +199,7 @@ fn complete(
 
 /// Fails if the machine has lacked memory, descriptors or disk space, so that the verdict cannot be
 /// trusted. The run then exits with 125.
-fn blame_machine(
+fn fail_on_shortage(
     verdict: &Verdict,
     testbed: &Testbed<'_>,
     full_disk: Option<Shortage>,

@@ -1,4 +1,4 @@
-//! Defines the options of `quorate run` that are no keys of a scenario.
+//! Defines the options of `quorate run` that are not keys of a scenario.
 
 use quorate_scenario::NodeId;
 
@@ -19,6 +19,7 @@ pub struct RunOptions {
     pub invariants_from: usize,
     /// Whether the run ends as soon as `progress` has held, which speeds up shrinking.
     pub ends_after_progress: bool,
-    /// Whether the timeout begins anew whenever the run advances, as it does in a search.
+    /// Whether the timeout restarts whenever the run makes progress, so that it expires only if the
+    /// run hangs. The runs of a search use this.
     pub times_out_only_at_standstill: bool,
 }

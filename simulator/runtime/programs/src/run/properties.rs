@@ -1,5 +1,8 @@
 //! Runs the commands of the properties `invariant`, `progress` and `eventually`.
 //!
+//! An invariant must hold whenever it is checked. `progress` and `eventually` are *goals*: after
+//! the last step they are retried until they hold, or until the scenario's `within` is over.
+//!
 //! A command starts while virtual time stands still and all programs are blocked, so it sees one
 //! moment of the cluster. Time passes only if the command itself waits.
 
@@ -15,15 +18,17 @@ use quorate_scenario::{
     Check, CommandResult, DaemonState, Failure, NodeId, Property, PropertyNodes, Scenario,
 };
 
-use super::check_delay::Lull;
+use super::check_delay::CheckDelay;
 use super::command::RunningCommand;
-use super::invariant_times::Moments;
+use super::invariant_times::InvariantTimes;
 use super::options::RunOptions;
 use crate::supervisor::Supervisor;
 
 /// The first interval between attempts of `progress` or `eventually`. Later intervals are longer.
 const FIRST_RETRY: Duration = Duration::from_millis(500);
-const FIRST_INTERVAL: Duration = Duration::from_millis(1);
+/// The virtual time after which a property's command that has not ended is polled again. Later
+/// intervals are longer.
+const FIRST_POLL: Duration = Duration::from_millis(1);
 
 /// A kind of property that must come to hold after the last step. A run tries the kinds in this
 /// order.
@@ -34,6 +39,7 @@ pub(super) enum Goal {
 }
 
 impl Goal {
+    /// Returns the key under which a scenario lists this kind of property.
     pub(super) fn key(self) -> &'static str {
         match self {
             Self::Progress => "progress",
@@ -52,6 +58,8 @@ struct Task<'a> {
 }
 
 impl Task<'_> {
+    /// Returns whether the property runs only on the main program's node, which is the default for
+    /// all kinds but `progress`.
     fn is_on_main_node(&self) -> bool {
         self.property.nodes == PropertyNodes::Default && self.goal != Some(Goal::Progress)
     }
@@ -84,7 +92,7 @@ impl Task<'_> {
 pub(super) struct Properties<'a> {
     scenario: &'a Scenario,
     options: RunOptions,
-    moments: Moments,
+    invariant_times: InvariantTimes,
     /// The invariants that are due now.
     due: VecDeque<Task<'a>>,
     /// The kinds of property, `progress` and `eventually`, that the run has not begun to try.
@@ -92,10 +100,10 @@ pub(super) struct Properties<'a> {
     /// The `progress` or `eventually` properties that are being tried and have not held yet.
     unmet: VecDeque<Task<'a>>,
     attempts: Attempts,
-    running: Option<Running<'a>>,
+    running: Option<RunningTask<'a>>,
     /// No command of a property starts before this virtual time.
     not_before: Duration,
-    lull: Lull,
+    check_delay: CheckDelay,
     /// The last command that has ended. Reusing its launcher is faster than starting one.
     ended: Option<RunningCommand>,
     /// For each property that has been due, by name, whether its command has run on any node.
@@ -105,18 +113,21 @@ pub(super) struct Properties<'a> {
     ends_run: bool,
 }
 
+/// The virtual times at which the run began to try `progress` or `eventually`, and at which it
+/// tries next.
 #[derive(Debug, Default)]
 struct Attempts {
     began: Duration,
     next: Duration,
 }
 
+/// A property whose command has been started, and has not ended yet.
 #[derive(Debug)]
-struct Running<'a> {
+struct RunningTask<'a> {
     task: Task<'a>,
     command: RunningCommand,
     since: Duration,
-    /// The virtual time at which the run next looks whether the command has ended.
+    /// The virtual time at which the run next checks whether the command has ended.
     poll: Duration,
 }
 
@@ -130,14 +141,14 @@ impl<'a> Properties<'a> {
         Self {
             scenario,
             options: *options,
-            moments: Moments::new(scenario, testbed),
+            invariant_times: InvariantTimes::new(scenario, testbed),
             due: VecDeque::new(),
             goals: goals.into_iter().flatten().collect(),
             unmet: VecDeque::new(),
             attempts: Attempts::default(),
             running: None,
             not_before: testbed.now(),
-            lull: Lull::default(),
+            check_delay: CheckDelay::default(),
             ended: None,
             examined: BTreeMap::new(),
             ends_run: false,
@@ -185,7 +196,7 @@ impl<'a> Properties<'a> {
     /// Schedules the invariants after new steps and memberships.
     pub(super) fn observe(&mut self, testbed: &Testbed<'_>) {
         if !self.scenario.properties.invariants.is_empty() {
-            self.moments.observe(self.scenario, testbed);
+            self.invariant_times.observe(self.scenario, testbed);
         }
     }
 
@@ -198,6 +209,7 @@ impl<'a> Properties<'a> {
         }
     }
 
+    /// Lists each property of one kind once for each of its nodes. `None` selects the invariants.
     fn tasks(&self, goal: Option<Goal>) -> VecDeque<Task<'a>> {
         let of_property = |property: &'a Property| {
             let nodes = match &property.nodes {
@@ -219,12 +231,14 @@ impl<'a> Properties<'a> {
         self.due = self.tasks(None);
     }
 
-    /// Starts the time `within` which the next of `progress` and `eventually` must hold. The first
-    /// attempt is at the end of that time, unless [`Self::attempt`] brings it forward.
+    /// Begins to try `progress` or `eventually`, whichever is next, and starts the scenario's time
+    /// limit `within`. The first attempt is at the end of that time, unless [`Self::attempt`]
+    /// brings it forward.
     pub(super) fn begin_attempts(&mut self, now: Duration) {
         if let Some(goal) = self.goals.pop_front() {
             let next = now + self.scenario.properties.within;
-            (self.unmet, self.attempts) = (self.tasks(Some(goal)), Attempts { began: now, next });
+            self.unmet = self.tasks(Some(goal));
+            self.attempts = Attempts { began: now, next };
         }
     }
 
@@ -241,7 +255,7 @@ impl<'a> Properties<'a> {
             _ if self.ends_run => return None,
             Some(running) => return Some(running.poll),
             None if !self.due.is_empty() => now,
-            None => self.moments.next.into_iter().chain(attempt).min()?,
+            None => self.invariant_times.next.into_iter().chain(attempt).min()?,
         };
         Some(next.max(self.not_before))
     }
@@ -259,7 +273,7 @@ impl<'a> Properties<'a> {
                 .command
                 .result(&mut programs.environments, testbed)?;
             if result.is_none() && now < running.since + COMMAND_TIMEOUT {
-                let next = now + FIRST_INTERVAL.max(now - running.since);
+                let next = now + FIRST_POLL.max(now - running.since);
                 running.poll = next.min(running.since + COMMAND_TIMEOUT);
                 self.running = Some(running);
                 return Ok(());
@@ -271,19 +285,21 @@ impl<'a> Properties<'a> {
             self.judge(testbed, task, result);
             return Ok(());
         }
-        if let Some(later) = self.lull.postpone(testbed) {
+        if let Some(later) = self.check_delay.postpone(testbed) {
             self.not_before = later;
             return Ok(());
         }
-        if self.due.is_empty() && self.moments.next.is_some_and(|next| next <= now) {
+        if self.due.is_empty() && self.invariant_times.next.is_some_and(|next| next <= now) {
             self.examine_invariants();
-            self.moments.choose(now);
+            self.invariant_times.choose(now);
         }
+        // Invariants go first. A `progress` or `eventually` stays in its queue until it has held.
         let task = match (self.due.pop_front(), self.unmet.front()) {
             (Some(task), _) => task,
             (None, Some(task)) if self.attempts.next <= now => *task,
             (None, _) => return Ok(()),
         };
+        // While a search shrinks a scenario, it may skip the invariants of the first steps.
         if task.goal.is_none() && testbed.player().position() < self.options.invariants_from {
             return Ok(());
         }
@@ -306,12 +322,11 @@ impl<'a> Properties<'a> {
             Some(command) => command,
             None => RunningCommand::start_repeatable(environments, testbed, node, text)?,
         };
-        let (since, poll) = (now, now);
-        self.running = Some(Running {
+        self.running = Some(RunningTask {
             task,
             command,
-            since,
-            poll,
+            since: now,
+            poll: now,
         });
         Ok(())
     }
@@ -337,6 +352,8 @@ impl<'a> Properties<'a> {
             None => Some(format!("it was still running after {COMMAND_TIMEOUT:?}")),
         };
         let Attempts { began, next } = &mut self.attempts;
+        // An invariant is recorded only if it fails. `progress` and `eventually` are retried at
+        // growing intervals, and fail only when `within` is over.
         match (task.goal, &mut failure) {
             (None, None) => return,
             (None, Some(_)) => {}
@@ -379,20 +396,7 @@ impl<'a> Properties<'a> {
                 let check = match (self.examined.get(&name), goal) {
                     _ if self.ends_run => continue,
                     (Some(true), None) => Check::new(name, now, None),
-                    (Some(false), Some(Goal::Progress)) if self.scenario.progress_while_ended => {
-                        Check::skipped(name, now, "each of its nodes lacked quorum or a program")
-                    }
-                    (Some(false), Some(Goal::Progress)) if self.scenario.progress_while_stopped => {
-                        Check::skipped(
-                            name,
-                            now,
-                            "each of its nodes lacked quorum or had a stopped program",
-                        )
-                    }
-                    (Some(false), Some(Goal::Progress)) => {
-                        Check::skipped(name, now, "none of its nodes was quorate")
-                    }
-                    (Some(false), _) => Check::skipped(name, now, "none of its nodes had power"),
+                    (Some(false), _) => Check::skipped(name, now, self.skip_reason(goal)),
                     (Some(true) | None, _) => continue,
                 };
                 let place = property.place.clone();
@@ -400,6 +404,19 @@ impl<'a> Properties<'a> {
             }
         }
         checks
+    }
+
+    /// Explains why a property of this kind could not be run on any of its nodes.
+    fn skip_reason(&self, goal: Option<Goal>) -> &'static str {
+        if goal != Some(Goal::Progress) {
+            "none of its nodes had power"
+        } else if self.scenario.progress_while_ended {
+            "each of its nodes lacked quorum or a program"
+        } else if self.scenario.progress_while_stopped {
+            "each of its nodes lacked quorum or had a stopped program"
+        } else {
+            "none of its nodes was quorate"
+        }
     }
 }
 

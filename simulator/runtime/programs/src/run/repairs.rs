@@ -1,5 +1,5 @@
-//! Repairs what the steps have broken. `progress` is examined after the repairs that change no
-//! membership, and `eventually` after all repairs.
+//! Repairs what the steps have broken, before `progress` and `eventually` are tried. `progress` is
+//! tried after the repairs that change no membership, and `eventually` after all repairs.
 
 use quorate_scenario::{DaemonState, Damage, Nodes, Operation, Scenario};
 
@@ -25,7 +25,7 @@ pub(super) fn repairs(
     // Sort the repairs, so that their order stays the same when a search removes or reorders steps.
     repairs.sort_by_cached_key(Operation::to_string);
     if goal == Goal::Progress {
-        repairs.extend(revivals(goal, cluster, programs));
+        repairs.extend(program_repairs(goal, cluster, programs));
         return repairs;
     }
     // A client of the control socket may have partitioned the network too.
@@ -42,19 +42,20 @@ pub(super) fn repairs(
             Some(DaemonState::Up | DaemonState::Leaving) | None => None,
         });
     }
-    for revival in programs.revivals() {
+    for repair in programs.program_repairs() {
         // A node that is powered on starts its programs by itself.
-        let boot = Operation::PowerOn(revival.transition().nodes);
+        let boot = Operation::PowerOn(repair.transition().nodes);
         if !repairs.contains(&boot) {
-            repairs.push(revival);
+            repairs.push(repair);
         }
     }
     repairs
 }
 
-/// Returns the operations that restart and continue programs. For `progress`, it leaves out nodes
-/// whose corosync is down or whose programs are meant to stay absent.
-pub(super) fn revivals(
+/// Returns the operations that restart ended programs and continue stopped programs. For
+/// `progress`, the result leaves out nodes whose corosync is down or whose programs are meant to
+/// stay absent.
+pub(super) fn program_repairs(
     goal: Goal,
     cluster: &dyn Nodes,
     programs: &Supervisor<'_>,
@@ -67,5 +68,5 @@ pub(super) fn revivals(
     };
     let is_due =
         |it: &Operation| goal == Goal::Eventually || it.target().is_some_and(|it| runs(it.node));
-    programs.revivals().filter(is_due).collect()
+    programs.program_repairs().filter(is_due).collect()
 }

@@ -1,5 +1,7 @@
-//! Ends the programs of a run: SIGTERM for one process after another, so that their last requests
-//! have the same order in every run, and SIGKILL for those that outlast it.
+//! Ends the programs of a run.
+//!
+//! One process after another gets SIGTERM, so that the last requests of the programs have the same
+//! order in every run. A program that has not exited after its time to stop gets SIGKILL.
 
 use std::time::{Duration, Instant};
 
@@ -13,6 +15,7 @@ use crate::supervisor::{Supervisor, Timestamp};
 /// to be deterministic.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// Times the signals with which a run ends its programs.
 #[derive(Debug)]
 pub(super) struct Termination {
     began: Timestamp,
@@ -22,9 +25,9 @@ pub(super) struct Termination {
 }
 
 impl Termination {
-    /// Begins the end of the run, after which no program is started or restarted.
+    /// Begins to end the run. From now on, no program is started or restarted.
     pub(super) fn begin(programs: &mut Supervisor<'_>, now: Duration) -> Self {
-        programs.begin_end(Signal::SIGTERM);
+        programs.begin_shutdown(Signal::SIGTERM);
         Self {
             began: Timestamp::at(now),
             clock: Timestamp::at(now),
@@ -42,8 +45,8 @@ impl Termination {
         programs.terminate_next(testbed)
     }
 
-    /// Sends the next SIGTERM although the programs have not settled, if the previous signal was
-    /// long enough ago.
+    /// Sends the next SIGTERM although the programs have not settled, unless the previous signal
+    /// was sent less than [`BUSY_TIMEOUT`] ago.
     pub(super) fn hasten(&mut self, programs: &mut Supervisor<'_>, testbed: &Testbed<'_>) {
         if self
             .last_signal
@@ -53,8 +56,9 @@ impl Termination {
         }
     }
 
-    /// Kills the programs whose time to stop has passed in real time. They are spared while virtual
-    /// time advances and is not over, because on a busy machine it can pass more slowly.
+    /// Kills the programs whose time to stop has passed in real time. A program is spared while
+    /// virtual time is still advancing and has not reached the limit, because on a busy machine
+    /// virtual time can pass more slowly than real time.
     pub(super) fn kill_late_programs(&mut self, programs: &mut Supervisor<'_>, now: Duration) {
         if now != self.clock.virtual_time {
             self.clock = Timestamp::at(now);

@@ -1,19 +1,21 @@
 //! Decides when a run has exceeded `--timeout`.
 //!
 //! For `quorate run`, the timeout limits the whole run. A search must tell a hang from a slow
-//! machine, so its runs get the whole timeout again whenever they advance. A run advances when it
-//! reaches its next step, and with each second of virtual time until that time is ample.
+//! machine, so its runs get the whole timeout again whenever they make progress. Reaching the next
+//! step is progress. So is each further second of virtual time, but only until the run has waited
+//! for [`ENDLESS_AFTER`] at one step: a program that polls for ever also lets virtual time advance.
 
 use std::time::{Duration, Instant};
 
 use super::lifecycle::Part;
 use crate::launch::TERMINATION_TIMEOUT;
 
-const LEAST_ADVANCE: Duration = Duration::from_secs(1);
+/// The virtual time that must pass before the timeout is restarted at the same step.
+const MIN_ADVANCE: Duration = Duration::from_secs(1);
 
 /// A run that stays at one step for this much virtual time, in addition to `settle`, is taken to be
 /// endless.
-const AMPLE_TIME: Duration = Duration::from_secs(120);
+const ENDLESS_AFTER: Duration = Duration::from_secs(120);
 
 /// Programs are deadlocked if they stay blocked after SIGTERM for this many passes of the loop.
 /// Unlike real time, passes do not add up while the machine gives the run no processor.
@@ -33,18 +35,22 @@ pub(super) struct Position {
     pub(super) are_programs_blocked: bool,
 }
 
+/// The real time at which `--timeout` expires, with the record of the run's progress that can
+/// postpone it.
 #[derive(Debug)]
 pub(super) struct Deadline {
     timeout: Duration,
     end: Instant,
-    ample_time: Duration,
+    /// The virtual time at one step after which the run is taken to be endless.
+    endless_after: Duration,
     step: usize,
     part: Part,
     /// The virtual time since which the run has waited at its present step without a time limit.
     waiting_since: Duration,
     /// The virtual time at which the timeout was last restarted.
     advanced_at: Duration,
-    has_waited_amply: bool,
+    has_waited_too_long: bool,
+    /// For how many passes of the event loop in a row all programs have been blocked after SIGTERM.
     blocked_passes: u32,
 }
 
@@ -53,12 +59,12 @@ impl Deadline {
         Self {
             timeout,
             end: Instant::now() + timeout,
-            ample_time: AMPLE_TIME.saturating_add(settle),
+            endless_after: ENDLESS_AFTER.saturating_add(settle),
             step: 0,
             part: Part::Steps,
             waiting_since: Duration::ZERO,
             advanced_at: Duration::ZERO,
-            has_waited_amply: false,
+            has_waited_too_long: false,
             blocked_passes: 0,
         }
     }
@@ -75,8 +81,9 @@ impl Deadline {
         self.end = Instant::now() + self.timeout;
     }
 
-    /// Restarts the timeout if the run has reached a new step, or has gained a second of virtual
-    /// time and is not overdue.
+    /// Restarts the timeout if the run has reached a new step. Another second of virtual time
+    /// restarts the timeout too, unless the run has already waited too long at its step or for its
+    /// programs to exit.
     pub(super) fn extend_on_advance(&mut self, position: Position) {
         let now = position.virtual_time.unwrap_or_default();
         let is_new_step = position.step != self.step || position.part != self.part;
@@ -86,7 +93,7 @@ impl Deadline {
             self.waiting_since = now;
         }
         let waited = now.saturating_sub(self.waiting_since);
-        self.has_waited_amply = waited >= self.ample_time;
+        self.has_waited_too_long = waited >= self.endless_after;
 
         let is_terminating = position.part == Part::Terminating;
         if is_terminating && position.are_programs_blocked {
@@ -95,8 +102,9 @@ impl Deadline {
             self.blocked_passes = 0;
         }
 
-        let is_overdue = self.has_waited_amply || (is_terminating && waited > TERMINATION_TIMEOUT);
-        if is_new_step || (now >= self.advanced_at + LEAST_ADVANCE && !is_overdue) {
+        let is_overdue =
+            self.has_waited_too_long || (is_terminating && waited > TERMINATION_TIMEOUT);
+        if is_new_step || (now >= self.advanced_at + MIN_ADVANCE && !is_overdue) {
             self.advanced_at = now;
             self.restart();
         }
@@ -104,7 +112,7 @@ impl Deadline {
 
     /// Returns whether a run that has timed out would not have ended on a faster machine either.
     pub(super) fn is_run_endless(&self) -> bool {
-        self.has_waited_amply || self.blocked_passes >= DEADLOCK_PASSES
+        self.has_waited_too_long || self.blocked_passes >= DEADLOCK_PASSES
     }
 }
 

@@ -1,15 +1,17 @@
-//! Decides which programs stay absent while `progress` is examined on the other nodes.
+//! Decides which stopped or ended programs stay absent while `progress` is tried on the other
+//! nodes.
 //!
 //! A program that returns joins its group again, and that change of the membership cures most
-//! hangs. `progress_while_stopped` and `progress_while_ended` postpone the return, so that the
-//! other programs have to cope by themselves.
+//! hangs. The scenario's keys `progress_while_stopped` and `progress_while_ended` postpone the
+//! return, so that the other programs have to cope by themselves.
 
 use quorate_scenario::{NodeId, Nodes};
 
 use super::{Program, Supervisor};
 
 impl Supervisor<'_> {
-    /// Returns whether a node is left out of `progress`, and its programs are left as they are.
+    /// Returns whether a node's stopped or ended programs are left as they are while `progress` is
+    /// tried. `progress` is then not required on that node.
     pub(crate) fn stays_absent(&self, node: NodeId, cluster: &dyn Nodes) -> bool {
         self.stays_stopped(node) || (self.may_stay_ended(node) && self.can_spare(node, cluster))
     }
@@ -26,12 +28,12 @@ impl Supervisor<'_> {
 
     fn stays_stopped(&self, node: NodeId) -> bool {
         let is_stopped = |it: &Program| it.child.is_some() && it.is_stopped();
-        self.scenario.progress_while_stopped && self.on(node).any(is_stopped)
+        self.scenario.progress_while_stopped && self.programs_on(node).any(is_stopped)
     }
 
     fn may_stay_ended(&self, node: NodeId) -> bool {
         let has_ended = |it: &Program| !it.spec.is_client && it.was_ended_by_step();
-        self.scenario.progress_while_ended && self.on(node).any(has_ended)
+        self.scenario.progress_while_ended && self.programs_on(node).any(has_ended)
     }
 
     /// Returns whether `progress` can do without a node: either its partition is not examined for
@@ -46,13 +48,13 @@ impl Supervisor<'_> {
             if self.may_stay_ended(member) || self.stays_stopped(member) {
                 votes = votes.saturating_sub(cluster.votequorum(member).map_or(0, |it| it.votes));
             } else {
-                has_successor |= self.on(member).any(|it| !it.spec.is_client);
+                has_successor |= self.programs_on(member).any(|it| !it.spec.is_client);
             }
         }
         has_successor && votes >= status.quorum
     }
 
-    fn on(&self, node: NodeId) -> impl Iterator<Item = &Program> {
+    fn programs_on(&self, node: NodeId) -> impl Iterator<Item = &Program> {
         self.all.iter().filter(move |it| it.spec.node == node)
     }
 }

@@ -1,8 +1,16 @@
-//! Judges the processes that outlive their parents: daemons, their workers, and helpers.
+//! Decides whether the exit of a process in the background counts as the exit of its program.
 //!
-//! A helper such as `tail -f log &` must not make a script look alive, nor change the script's
-//! status. So a process of a program of the command line counts only if it uses corosync. A
-//! `[[program]]` need not use corosync, so all its processes count.
+//! A program's first process may exit and leave daemons, workers and helpers behind. A daemon's
+//! failure must fail the run. But a helper such as `tail -f log &` must not make a script look
+//! alive, nor change the script's status. So for a program of the command line, a process in the
+//! background counts only if it uses corosync. A `[[program]]` need not use corosync, so all its
+//! processes count.
+//!
+//! ```text
+//! the first process forks a daemon, and exits with 0    the program runs on
+//! the daemon connects to corosync, and exits with 3     the program has failed with 3
+//! a script's helper exits with 3 after the script       only a warning
+//! ```
 
 use std::collections::BTreeSet;
 
@@ -18,18 +26,23 @@ use crate::launch::Leftovers;
 use crate::launch::reports::{Pipe, Report};
 use crate::node_environments::Role;
 
-/// What is known about the processes of one life. Their ids are those that the launcher sees.
+/// What is known about a program's processes since its last start. The process ids are those of the
+/// launcher's PID namespace.
 #[derive(Debug, Default)]
 pub(super) struct Background {
-    /// The exit status of the first process, once it has ended.
-    first: Option<i32>,
-    /// The exit status of a daemon that has not succeeded, which replaces that of the launcher.
+    /// The exit status of the program's first process, once that process has ended.
+    first_status: Option<i32>,
+    /// The exit status of a daemon that has failed. It replaces the launcher's status as the status
+    /// of the program.
     pub(super) status: Option<i32>,
-    /// A successful exit after which no process has used corosync, so that only helpers are left.
+    /// A successful exit that is presumed to be the end of the program, because no process has used
+    /// corosync since, so that only helpers seem to be left.
     pub(super) last_exit: Option<Ended>,
-    /// The processes that have a client library, or that have connected, with their ancestors.
+    /// The processes that have loaded a client library, and the processes that have connected to
+    /// corosync together with their ancestors.
     pub(super) clients: BTreeSet<u32>,
-    /// The launcher's children when the program was told to end. It starts no daemon afterwards.
+    /// The launcher's children at the time when the program was sent SIGTERM. A process that is
+    /// orphaned later is not a new daemon.
     before_sigterm: Option<BTreeSet<u32>>,
     has_warned: bool,
 }
@@ -39,39 +52,44 @@ fn ids_on_node(processes: Vec<u32>) -> impl Iterator<Item = u32> {
 }
 
 impl Background {
-    /// Records a connection, given the process and its ancestors.
+    /// Records that a process has connected to corosync. `lineage` is the process followed by its
+    /// ancestors.
     pub(super) fn add_client(&mut self, lineage: Vec<u32>) {
         self.clients.extend(ids_on_node(lineage));
         self.last_exit = None;
     }
 
-    pub(super) fn expect_sigterm(&mut self, launch: u32) {
+    /// Records the launcher's children just before the program is first sent SIGTERM.
+    pub(super) fn expect_sigterm(&mut self, launcher: u32) {
         self.before_sigterm
-            .get_or_insert_with(|| ids_on_node(children(launch)).collect());
+            .get_or_insert_with(|| ids_on_node(children(launcher)).collect());
     }
 }
 
 impl Program {
-    /// Returns whether the program runs, and has not only left processes in the background.
+    /// Returns whether the program is running, unless its first process has succeeded and only
+    /// processes in the background are left.
     pub(crate) fn is_in_foreground(&self) -> bool {
         let is_followed = self.spec.leftovers == Leftovers::Follow;
-        self.child.is_some() && !(is_followed && self.life.background.first == Some(0))
+        self.child.is_some() && !(is_followed && self.life.background.first_status == Some(0))
     }
 
-    /// Takes a successful exit for the program's end, until a process shows that it uses corosync.
+    /// Presumes that a successful exit is the end of a program of the command line, until another
+    /// of its processes turns out to use corosync.
     fn presume_end(&mut self, ended: Ended) {
         let background = &mut self.life.background;
         if self.spec.role == Role::Foreground
             && !self.life.connected.is_empty()
-            && background.first == Some(0)
+            && background.first_status == Some(0)
             && background.before_sigterm.is_none()
         {
             background.last_exit.get_or_insert(ended);
         }
     }
 
-    /// Returns whether the end of an adopted process is the unsuccessful end of the program.
-    /// `awaits_client` says that the program has yet to connect, so any process may be its daemon.
+    /// Returns whether the exit of an orphan that the launcher has adopted ends the program as a
+    /// failure. Warns of some exits that are ignored. `awaits_client` says that the program has yet
+    /// to connect to corosync, so that any orphan may be its daemon.
     fn judge_orphan(
         &mut self,
         testbed: &mut Testbed<'_>,
@@ -80,7 +98,8 @@ impl Program {
         awaits_client: bool,
     ) -> bool {
         let background = &self.life.background;
-        if background.status.is_some() || background.first.is_some_and(|code| code != 0) {
+        // Only the program's first failure counts.
+        if background.status.is_some() || background.first_status.is_some_and(|code| code != 0) {
             return false;
         }
         let is_client = awaits_client || background.clients.contains(&process);
@@ -93,9 +112,11 @@ impl Program {
         if is_followed && ended.signal().is_some_and(is_crash) {
             return true;
         }
+        // A signal that is no crash is an error only if the run has killed the program for not
+        // stopping.
         let is_error =
             ended.code != 0 && (ended.signal().is_none() || self.life.has_outlasted_stop);
-        if background.first.is_none() {
+        if background.first_status.is_none() {
             if is_error && background.clients.contains(&process) {
                 self.warn(
                     testbed,
@@ -137,7 +158,8 @@ impl Program {
         counts
     }
 
-    /// Warns of the first process whose end is not judged.
+    /// Warns that the exit of a process in the background is ignored, at most once for each start
+    /// of the program.
     fn warn(&mut self, testbed: &mut Testbed<'_>, ended: Ended, reason: &str) {
         if !self.life.background.has_warned {
             self.life.background.has_warned = true;
@@ -158,7 +180,7 @@ impl Supervisor<'_> {
             match report {
                 Report::Client { process } => _ = program.life.background.clients.insert(process),
                 Report::First { code } => {
-                    program.life.background.first = Some(code);
+                    program.life.background.first_status = Some(code);
                     program.presume_end(Ended::now(code, testbed));
                 }
                 Report::Orphan { process, code } => {
@@ -174,7 +196,8 @@ impl Supervisor<'_> {
         }
     }
 
-    /// Looks which programs live on in the background. Call it while the programs are blocked.
+    /// Withdraws the presumed end of each program that still has a living client of corosync in the
+    /// background. Call this while the programs are blocked.
     pub(crate) fn follow_background(&mut self, testbed: &mut Testbed<'_>) {
         self.read_reports(testbed);
         for program in &mut self.all {

@@ -37,11 +37,13 @@ impl Supervisor<'_> {
         testbed.program_ended(program.spec.node, code);
         program.child = None;
         let circumstances = Circumstances {
-            told: program.life.told,
-            ending: &self.ending,
+            step_signal: program.life.step_signal,
+            shutdown_signals: &self.shutdown_signals,
             may_exit: may_exit(testbed, program),
         };
         let background = &program.life.background;
+        // If only helpers were left, the program has already ended with its last process that
+        // counts.
         let ended = match (background.status, background.last_exit) {
             (None, Some(exit)) => exit,
             (status, _) => Ended {
@@ -66,6 +68,7 @@ impl Supervisor<'_> {
         }
 
         let program = &mut self.all[index];
+        // Schedule the restart, unless the program keeps failing right after its start.
         let is_unexpected = has_failed && self.scenario.exit_code != Some(code);
         if is_unexpected && ended.at < program.life.began_at + START_TIME {
             program.failures_in_a_row += 1;
@@ -73,7 +76,7 @@ impl Supervisor<'_> {
             program.failures_in_a_row = 0;
         }
         program.restart_at = None;
-        if self.ending.is_empty() {
+        if self.shutdown_signals.is_empty() {
             program.first_end.get_or_insert(ended);
             if kind.permits_restart() && program.failures_in_a_row < MAX_FAILURES {
                 program.restart_at = program.spec.restart_after.map(|after| ended.at + after);

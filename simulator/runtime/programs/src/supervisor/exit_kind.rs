@@ -11,10 +11,10 @@ pub(super) const NOT_EXECUTED: [i32; 2] = [126, 127];
 /// permits.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Circumstances<'a> {
-    /// The signal by which a step has told the program to end.
-    pub(super) told: Option<Signal>,
+    /// The signal with which a step of the scenario has ended the program, or has asked it to end.
+    pub(super) step_signal: Option<Signal>,
     /// The signals that have been used to end the whole run.
-    pub(super) ending: &'a [Signal],
+    pub(super) shutdown_signals: &'a [Signal],
     /// Whether the program may exit with an error because it will be restarted, like a service that
     /// leaves reconnecting to systemd.
     pub(super) may_exit: bool,
@@ -23,9 +23,11 @@ pub(super) struct Circumstances<'a> {
 /// Says whether a program's exit fails the run, and whether a restart follows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ExitKind {
-    /// The program has succeeded, or has ended as it was told to.
+    /// The program has succeeded, or has ended because of a step's SIGTERM or the end of the run.
+    /// It is not restarted.
     Finished,
-    /// The program has not failed, and is restarted if it has `restart_after`.
+    /// A step has killed the program, or the program has exited with an error that is excused. It
+    /// has not failed, and is restarted if it has `restart_after`.
     Interrupted,
     /// The program has failed, and is restarted if it has `restart_after`.
     Failed,
@@ -37,13 +39,13 @@ impl ExitKind {
     pub(super) fn of(ended: Ended, circumstances: Circumstances<'_>) -> Self {
         use Signal::{SIGKILL, SIGTERM};
         let Circumstances {
-            told,
-            ending,
+            step_signal,
+            shutdown_signals,
             may_exit,
         } = circumstances;
-        match (ended.code, ended.signal(), told) {
+        match (ended.code, ended.signal(), step_signal) {
             (0, ..) => Self::Finished,
-            (_, Some(signal), _) if ending.contains(&signal) => Self::Finished,
+            (_, Some(signal), _) if shutdown_signals.contains(&signal) => Self::Finished,
             (_, _, Some(SIGKILL)) => Self::Interrupted,
             (_, None | Some(SIGTERM), Some(SIGTERM)) => Self::Finished,
             (code, ..) if NOT_EXECUTED.contains(&code) => Self::FailedForGood,
@@ -80,15 +82,15 @@ mod tests {
                 ..plain
             },
             Circumstances {
-                told: Some(SIGTERM),
+                step_signal: Some(SIGTERM),
                 ..plain
             },
             Circumstances {
-                told: Some(SIGKILL),
+                step_signal: Some(SIGKILL),
                 ..plain
             },
             Circumstances {
-                ending: &[SIGTERM],
+                shutdown_signals: &[SIGTERM],
                 ..plain
             },
         ];

@@ -1,5 +1,8 @@
 //! Starts, signals, kills and restarts the programs of a cluster, as a service manager would.
 //!
+//! Each program runs under a [launcher](crate::launch), which is the supervisor's child. A program
+//! is identified by its index in the supervisor's list.
+//!
 //! With a seeded schedule, each start or signal that makes a program run waits in a queue until all
 //! programs are blocked. Programs therefore start, and handle signals, one after another.
 
@@ -26,7 +29,7 @@ use anyhow::Context as _;
 use nix::sys::signal::Signal;
 use processes::{kill_descendants, send};
 pub use program::Spec;
-pub(crate) use program::{Ended, Program};
+pub(crate) use program::{Ended, Program, Timestamp};
 use quorate_event_loop::evidence::{crash_of, is_sanitizer_summary};
 use quorate_event_loop::{NodeProgram, Testbed, findings};
 use quorate_preload_protocol::programs::BACKTRACE;
@@ -45,17 +48,18 @@ use crate::output::ProgramOutput;
 use crate::syslog::{Syslog, label_syslog};
 use exit_kind::NOT_EXECUTED;
 use program::Life;
-pub(crate) use stopping::Timestamp;
 
 /// An action that makes a program run, and so has to wait until the other programs are blocked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Wake {
     Start,
-    /// The signal of a step that ran while the program's start was still queued.
+    /// Delivers the signal of a step that ran while the program's start was still queued.
     AfterStart(scenario::Signal),
+    /// Sends the SIGTERM of a step.
     Terminate,
+    /// Sends the SIGCONT of a step.
     Continue,
-    /// Terminates the processes that a failed daemon has left.
+    /// Terminates the processes that are left after a program's daemon has failed.
     End,
 }
 
@@ -68,20 +72,23 @@ pub struct Supervisor<'a> {
     pub(crate) output: Rc<RefCell<ProgramOutput>>,
     /// All programs, with the main program first.
     pub(crate) all: Vec<Program>,
+    /// The starts and signals that have yet to be carried out, each with the index of its program.
     queue: VecDeque<(usize, Wake)>,
-    /// Where the launchers report, once the programs have begun.
+    /// The pipe through which the launchers report exits. [`Self::begin`] creates the pipe.
     pipe: Option<Pipe>,
     powered_off: BTreeSet<NodeId>,
-    /// The signals that have been used to end the run. No program starts once there is one.
-    ending: Vec<Signal>,
-    /// When the connections to real daemons are next looked up.
+    /// The signals that have been used to end the run. Once there is such a signal, no program
+    /// starts.
+    shutdown_signals: Vec<Signal>,
+    /// The virtual time at which the connections to real daemons are next looked up.
     next_lookup: Duration,
-    /// Whether the operation of a step has run during the life of a program that has ended since.
+    /// Whether a step has run an operation while a program under test was running, which shows that
+    /// the run has tested something. This is updated when a program exits.
     pub(crate) has_met_operation: bool,
 }
 
-/// Lists all programs of a run: first the given programs of the command line, then the scenario's,
-/// once for each node.
+/// Lists all programs of a run: first `specs`, which are the programs of the command line, and then
+/// each `[[program]]` of the scenario, once for each of its nodes.
 ///
 /// # Errors
 ///
@@ -119,8 +126,8 @@ impl<'a> Supervisor<'a> {
     ) -> Self {
         let mut order: Vec<_> = (0..specs.len()).collect();
         if scenario.schedule.is_seeded() {
-            order.sort_by_key(|&at| {
-                Rng::new(scenario.seed ^ u64::from(specs[at].node.0) << 32).next_u64()
+            order.sort_by_key(|&index| {
+                Rng::new(scenario.seed ^ u64::from(specs[index].node.0) << 32).next_u64()
             });
         }
         Self {
@@ -128,10 +135,13 @@ impl<'a> Supervisor<'a> {
             environments,
             output,
             all: specs.iter().cloned().map(Program::new).collect(),
-            queue: order.into_iter().map(|at| (at, Wake::Start)).collect(),
+            queue: order
+                .into_iter()
+                .map(|index| (index, Wake::Start))
+                .collect(),
             pipe: None,
             powered_off: BTreeSet::new(),
-            ending: Vec::new(),
+            shutdown_signals: Vec::new(),
             next_lookup: Duration::ZERO,
             has_met_operation: false,
         }
@@ -144,7 +154,8 @@ impl<'a> Supervisor<'a> {
         let is_absent = |spec: &Spec| {
             spec.role == Role::Service && testbed.nodes().config().node(spec.node).is_none()
         };
-        self.queue.retain(|(at, _)| !is_absent(&self.all[*at].spec));
+        self.queue
+            .retain(|(index, _)| !is_absent(&self.all[*index].spec));
         let absent = self
             .all
             .iter()
@@ -187,8 +198,8 @@ impl<'a> Supervisor<'a> {
         self.running().next().is_some()
     }
 
-    /// Returns whether something outside the run keeps a process of a program from running, which
-    /// could explain a timeout.
+    /// Returns whether a process of a program is stopped, frozen or waiting for a device. Such an
+    /// outside cause could explain a timeout.
     pub(crate) fn is_any_held(&self) -> bool {
         with_descendants(self.running()).into_iter().any(is_held)
     }
@@ -215,9 +226,9 @@ impl<'a> Supervisor<'a> {
     /// Returns the position of the first queued action that need not wait. A start waits until a
     /// starting corosync accepts connections or has ended, as with systemd's `After=`.
     fn first_ready(&self, testbed: &Testbed<'_>) -> Option<usize> {
-        self.queue.iter().position(|&(at, wake)| {
+        self.queue.iter().position(|&(index, wake)| {
             !matches!(wake, Wake::Start | Wake::AfterStart(_))
-                || !testbed.backend.is_starting(self.all[at].spec.node)
+                || !testbed.backend.is_starting(self.all[index].spec.node)
         })
     }
 
@@ -226,15 +237,15 @@ impl<'a> Supervisor<'a> {
         self.forward(testbed);
         Syslog::receive_all(&mut self.environments.syslogs);
         self.read_reports(testbed);
-        for at in 0..self.all.len() {
-            let child = self.all[at].child.as_mut();
+        for index in 0..self.all.len() {
+            let child = self.all[index].child.as_mut();
             if let Some(status) = child.map_or(Ok(None), |child| child.try_wait())? {
-                let node = self.all[at].spec.node;
+                let node = self.all[index].spec.node;
                 match self.environments.take_reset(node)? {
                     Some(restarts) => self.reset(testbed, node, restarts)?,
                     None => {
-                        let code = self.exit_code(testbed, at, status);
-                        self.record_exit(testbed, at, code);
+                        let code = self.exit_code(testbed, index, status);
+                        self.record_exit(testbed, index, code);
                     }
                 }
             }
@@ -243,10 +254,10 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Returns the exit status of a program whose launcher has ended with this status.
-    fn exit_code(&mut self, testbed: &mut Testbed<'_>, at: usize, status: ExitStatus) -> i32 {
+    fn exit_code(&mut self, testbed: &mut Testbed<'_>, index: usize, status: ExitStatus) -> i32 {
         self.read_reports(testbed);
-        self.queue.retain(|queued| *queued != (at, Wake::End));
-        self.all[at]
+        self.queue.retain(|queued| *queued != (index, Wake::End));
+        self.all[index]
             .life
             .background
             .status
@@ -293,6 +304,8 @@ impl<'a> Supervisor<'a> {
         Ok(())
     }
 
+    /// Applies a step's signal, start, power cut or new corosync.conf to a node and to the programs
+    /// that `target` selects.
     fn act_on(
         &mut self,
         testbed: &mut Testbed<'_>,
@@ -320,10 +333,10 @@ impl<'a> Supervisor<'a> {
             }
             self.environments.power_off(testbed, target.node)?;
         }
-        for at in 0..self.all.len() {
-            let spec = &self.all[at].spec;
+        for index in 0..self.all.len() {
+            let spec = &self.all[index].spec;
             if target.includes(spec.node, &spec.name) {
-                self.act(testbed, at, action)?;
+                self.act(testbed, index, action)?;
             }
         }
         Ok(())
@@ -334,25 +347,25 @@ impl<'a> Supervisor<'a> {
     fn act(
         &mut self,
         testbed: &mut Testbed<'_>,
-        at: usize,
+        index: usize,
         action: ProgramAction,
     ) -> io::Result<()> {
-        let program = &mut self.all[at];
+        let program = &mut self.all[index];
         let signal = match action {
             ProgramAction::Start => {
-                self.queue.push_back((at, Wake::Start));
+                self.queue.push_back((index, Wake::Start));
                 return Ok(());
             }
             ProgramAction::PowerOff => {
-                self.queue.retain(|(queued, _)| *queued != at);
-                self.kill(testbed, at)?;
-                self.all[at].restart_at = None;
+                self.queue.retain(|(queued, _)| *queued != index);
+                self.kill(testbed, index)?;
+                self.all[index].restart_at = None;
                 return Ok(());
             }
             ProgramAction::Configure => return Ok(()),
             ProgramAction::Signal(signal) if program.child.is_none() => {
-                if self.queue.contains(&(at, Wake::Start)) {
-                    self.queue.push_back((at, Wake::AfterStart(signal)));
+                if self.queue.contains(&(index, Wake::Start)) {
+                    self.queue.push_back((index, Wake::AfterStart(signal)));
                 }
                 return Ok(());
             }
@@ -365,15 +378,17 @@ impl<'a> Supervisor<'a> {
         testbed.log_event(program.spec.node, event);
         program.life.is_stopped |= signal == scenario::Signal::Stop;
         match signal {
-            scenario::Signal::Kill => self.kill(testbed, at)?,
-            scenario::Signal::Term => self.queue.push_back((at, Wake::Terminate)),
-            scenario::Signal::Cont => self.queue.push_back((at, Wake::Continue)),
-            scenario::Signal::Stop => self.queue.retain(|queued| *queued != (at, Wake::Continue)),
+            scenario::Signal::Kill => self.kill(testbed, index)?,
+            scenario::Signal::Term => self.queue.push_back((index, Wake::Terminate)),
+            scenario::Signal::Cont => self.queue.push_back((index, Wake::Continue)),
+            scenario::Signal::Stop => self
+                .queue
+                .retain(|queued| *queued != (index, Wake::Continue)),
         }
         Ok(())
     }
 
-    /// Starts or wakes one program, if one is due; returns whether one was.
+    /// Starts, signals or kills one program, if that is due. Returns whether anything was due.
     pub(crate) fn wake_next(&mut self, testbed: &mut Testbed<'_>) -> io::Result<bool> {
         let now = testbed.now();
         if self.next_stop_deadline().is_some_and(|at| at <= now) {
@@ -386,59 +401,61 @@ impl<'a> Supervisor<'a> {
             .position(|program| program.restart_at.is_some_and(|at| at <= now));
         let position = self.first_ready(testbed);
         let queued = position.and_then(|position| self.queue.remove(position));
-        if let (Some((at, Wake::Start)), Some(daemons)) = (queued, testbed.backend.daemons()) {
-            daemons.slow_starts.end(self.all[at].spec.node);
+        if let (Some((index, Wake::Start)), Some(daemons)) = (queued, testbed.backend.daemons()) {
+            daemons.slow_starts.end(self.all[index].spec.node);
         }
-        let Some((at, wake)) = queued.or(restart.map(|at| (at, Wake::Start))) else {
+        let Some((index, wake)) = queued.or(restart.map(|index| (index, Wake::Start))) else {
             return Ok(false);
         };
         if wake == Wake::Terminate {
             self.look_up_real_connections(testbed);
         }
-        let program = &mut self.all[at];
+        let program = &mut self.all[index];
         match (wake, program.process()) {
-            (Wake::Start, None) if self.ending.is_empty() => self.spawn(testbed, at)?,
-            (Wake::Terminate, Some(launch)) => {
-                let processes = processes::to_terminate(launch, &program.life.connected);
+            (Wake::Start, None) if self.shutdown_signals.is_empty() => {
+                self.spawn(testbed, index)?
+            }
+            (Wake::Terminate, Some(launcher)) => {
+                let processes = processes::to_terminate(launcher, &program.life.connected);
                 if !processes.iter().all(|id| processes::ignores_sigterm(*id)) {
-                    program.life.told = Some(Signal::SIGTERM);
-                    program.life.background.expect_sigterm(launch);
+                    program.life.step_signal = Some(Signal::SIGTERM);
+                    program.life.background.expect_sigterm(launcher);
                 }
                 processes
                     .into_iter()
                     .for_each(|process| send(process, Signal::SIGTERM));
             }
-            (Wake::AfterStart(signal), Some(launch)) => {
+            (Wake::AfterStart(signal), Some(launcher)) => {
                 if let scenario::Signal::Kill | scenario::Signal::Stop = signal {
-                    quorate_schedule::process::freeze(launch);
+                    quorate_schedule::process::freeze(launcher);
                 }
-                self.act(testbed, at, ProgramAction::Signal(signal))?;
+                self.act(testbed, index, ProgramAction::Signal(signal))?;
             }
-            (Wake::End, Some(launch)) => send(launch, launch::END),
+            (Wake::End, Some(launcher)) => send(launcher, launch::END),
             (Wake::Continue, Some(_)) => program.resume(),
             (Wake::Start, _) | (_, None) => {}
         }
         Ok(true)
     }
 
-    fn spawn(&mut self, testbed: &mut Testbed<'_>, at: usize) -> io::Result<()> {
-        let program = &mut self.all[at];
+    fn spawn(&mut self, testbed: &mut Testbed<'_>, index: usize) -> io::Result<()> {
+        let program = &mut self.all[index];
         let Spec { node, role, .. } = program.spec;
-        let mut variables = sanitizers::variables(&sanitizer_log(testbed, at));
+        let mut variables = sanitizers::variables(&sanitizer_log(testbed, index));
         variables.push((
             BACKTRACE.to_str().unwrap_or_default(),
-            backtrace_file(testbed, at).into(),
+            backtrace_file(testbed, index).into(),
         ));
         let output = self
             .output
             .borrow_mut()
-            .add(at, (node, &program.spec.name), testbed)?;
+            .add(index, (node, &program.spec.name), testbed)?;
         let start = Start {
             repeat: None,
             options: launch::Options {
                 leftovers: program.spec.leftovers,
                 pipe: Some(pipe_path(testbed)),
-                index: at,
+                index,
                 stop_timeout: program
                     .spec
                     .stop_timeout
@@ -450,7 +467,7 @@ impl<'a> Supervisor<'a> {
             words: &program.spec.words,
             output,
             role,
-            program_key: at as u64,
+            program_key: index as u64,
             start_key: program.starts,
         };
         let launched = SystemTime::now();
@@ -473,8 +490,8 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Kills a program with its descendants, and waits for their end.
-    fn kill(&mut self, testbed: &mut Testbed<'_>, at: usize) -> io::Result<()> {
-        let program = &mut self.all[at];
+    fn kill(&mut self, testbed: &mut Testbed<'_>, index: usize) -> io::Result<()> {
+        let program = &mut self.all[index];
         let Some(child) = &mut program.child else {
             return Ok(());
         };
@@ -486,19 +503,20 @@ impl<'a> Supervisor<'a> {
         // The program may have failed before the kill, while its last processes were still ending.
         // An error status proves that only if the program cannot have run since the step.
         let status = child.wait()?;
-        let code = self.exit_code(testbed, at, status);
+        let code = self.exit_code(testbed, index, status);
         let is_exact = self.scenario.schedule.is_seeded() && testbed.scheduler().can_skip();
         let has_crashed = crash_of(code).is_some();
         let has_exited = (1..=125).contains(&code) || NOT_EXECUTED.contains(&code);
         if has_crashed || (is_exact && has_exited) {
-            self.record_exit(testbed, at, code);
+            self.record_exit(testbed, index, code);
         } else {
-            self.all[at].life.told = Some(Signal::SIGKILL);
-            self.record_exit(testbed, at, 128 + Signal::SIGKILL as i32);
+            self.all[index].life.step_signal = Some(Signal::SIGKILL);
+            self.record_exit(testbed, index, 128 + Signal::SIGKILL as i32);
         }
         Ok(())
     }
 
+    /// Tells the event loop which programs exist, and which of them are running.
     fn register(&self, testbed: &mut Testbed<'_>) {
         let programs = self.all.iter().map(|program| NodeProgram {
             node: program.spec.node,
@@ -508,6 +526,8 @@ impl<'a> Supervisor<'a> {
         testbed.state.programs.all = programs.collect();
     }
 
+    /// Prints and logs the programs' new output, and records when a sanitizer's report has
+    /// appeared.
     fn forward(&mut self, testbed: &mut Testbed<'_>) {
         // Take the lines in a statement of their own, because writing the log borrows the output
         // again.
@@ -535,7 +555,8 @@ impl<'a> Supervisor<'a> {
             if !messages.is_empty() && node != NodeId(0) {
                 syslog.taken_at = testbed.now();
                 let lines = label_syslog(testbed.now(), node, messages);
-                // The syslog of a test's own programs is for its report, which reads the log.
+                // The messages of programs that a test has started are only logged. The test's
+                // report shows them from the log.
                 if self.all.iter().any(|program| program.spec.node == node)
                     || self.environments.has_real_daemons
                 {
@@ -598,10 +619,10 @@ impl<'a> Supervisor<'a> {
         seen?.into_iter().max()
     }
 
-    /// Records that the run ends by this signal: dying of it is no failure, and no program starts
-    /// any more.
-    pub(crate) fn begin_end(&mut self, signal: Signal) {
-        self.ending.push(signal);
+    /// Records that the run is ending its programs with this signal. From now on, dying of the
+    /// signal is no failure, and no program starts.
+    pub(crate) fn begin_shutdown(&mut self, signal: Signal) {
+        self.shutdown_signals.push(signal);
         self.queue.clear();
         self.all
             .iter_mut()
@@ -610,12 +631,12 @@ impl<'a> Supervisor<'a> {
 
     /// Sends a signal to all running programs.
     pub(crate) fn signal(&self, signal: Signal) {
-        self.running().for_each(|launch| send(launch, signal));
+        self.running().for_each(|launcher| send(launcher, signal));
     }
 
     /// Returns the operations that restart the programs which steps have ended, and continue the
     /// programs which steps have stopped.
-    pub(crate) fn revivals(&self) -> impl Iterator<Item = Operation> {
+    pub(crate) fn program_repairs(&self) -> impl Iterator<Item = Operation> {
         self.all.iter().filter_map(|program| {
             let (node, name) = (program.spec.node, Some(program.spec.name.clone()));
             if program.life.is_stopped && program.child.is_some() {
@@ -643,15 +664,15 @@ impl<'a> Supervisor<'a> {
     /// Kills all programs at one instant, without counting that as their failure.
     pub(crate) fn abort(&mut self, testbed: &mut Testbed<'_>) -> io::Result<()> {
         self.running().for_each(quorate_schedule::process::freeze);
-        self.begin_end(Signal::SIGKILL);
-        (0..self.all.len()).try_for_each(|at| self.kill(testbed, at))
+        self.begin_shutdown(Signal::SIGKILL);
+        (0..self.all.len()).try_for_each(|index| self.kill(testbed, index))
     }
 
     /// Waits until each launcher has executed its program or has failed to, so that a missing
     /// program is noticed.
     pub(crate) fn wait_launched(&mut self, testbed: &mut Testbed<'_>) -> io::Result<()> {
-        for at in 0..self.all.len() {
-            while self.all[at]
+        for index in 0..self.all.len() {
+            while self.all[index]
                 .process()
                 .map_or(Ok(false), processes::is_launching)?
             {
@@ -667,7 +688,8 @@ fn pipe_path(testbed: &Testbed<'_>) -> PathBuf {
     testbed.directory().join("launchers")
 }
 
-/// Returns a file in which a sanitizer or the preload library tells something about a program.
+/// Returns the path of a file in which a sanitizer or the preload library leaves the details of a
+/// program's failure. `subject` begins the file's name.
 fn file_of(testbed: &Testbed<'_>, program: usize, subject: &str) -> PathBuf {
     testbed
         .directory()

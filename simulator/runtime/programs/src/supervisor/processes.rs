@@ -27,15 +27,15 @@ pub(super) fn continue_descendants(process: u32) {
     signal_descendants(process, rustix::process::Signal::CONT);
 }
 
-/// Returns the processes of a program that get SIGTERM: those that have `connected` to corosync, or
-/// else the process that was started. They end their helpers themselves. A wrapper script gets its
-/// signal after they have ended.
-pub(super) fn to_terminate(launch: u32, connected: &BTreeSet<u32>) -> Vec<u32> {
-    let started = children(launch);
+/// Returns the processes of a program that get SIGTERM: the processes that have `connected` to
+/// corosync, or else the launcher's children. These processes are expected to end their helpers
+/// themselves. A wrapper script gets its signal after they have ended.
+pub(super) fn to_terminate(launcher: u32, connected: &BTreeSet<u32>) -> Vec<u32> {
+    let started = children(launcher);
     let (mut found, mut next) = (Vec::new(), started.clone());
     while let Some(process) = next.pop() {
         if connected.contains(&process) && !is_zombie(process) {
-            found.push(first_of_program(process, launch));
+            found.push(first_of_program(process, launcher));
         } else {
             next.extend(children(process));
         }
@@ -53,17 +53,17 @@ pub(super) fn ignores_sigterm(process: u32) -> bool {
 
 /// Returns the topmost ancestor below the launcher that runs the same executable as this process. A
 /// daemon may connect to corosync in a child, but expects SIGTERM in its parent.
-fn first_of_program(process: u32, launch: u32) -> u32 {
+fn first_of_program(process: u32, launcher: u32) -> u32 {
     let executable = |id: u32| std::fs::read_link(format!("/proc/{id}/exe")).ok();
     let own: Option<PathBuf> = executable(process);
     let ancestors = ancestors_in_run(process).into_iter();
-    let ancestors = ancestors.take_while(|&id| id != launch);
+    let ancestors = ancestors.take_while(|&id| id != launcher);
     let same = ancestors.take_while(|&id| own.is_some() && executable(id) == own);
     same.last().unwrap_or(process)
 }
 
 /// Returns whether a launcher is still on its way to executing its program.
-pub(super) fn is_launching(program: u32) -> io::Result<bool> {
+pub(super) fn is_launching(launcher: u32) -> io::Result<bool> {
     let launch = format!("{SELF}\0{LAUNCH}\0");
     let own = std::fs::metadata(SELF)?;
     let launches = |pid: u32| match std::fs::metadata(format!("/proc/{pid}/exe")) {
@@ -76,6 +76,6 @@ pub(super) fn is_launching(program: u32) -> io::Result<bool> {
         // A process that is exiting has no executable.
         Err(error) => error.kind() == io::ErrorKind::NotFound,
     };
-    let children = children(program);
+    let children = children(launcher);
     Ok(children.is_empty() || children.into_iter().any(launches))
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use nix::sys::signal::Signal;
 use quorate_event_loop::Testbed;
@@ -14,7 +14,6 @@ use quorate_scenario::{Check, Failure, ProgramEnd};
 use super::background::Background;
 use super::processes::continue_descendants;
 use super::sanitizers::SanitizerReport;
-use super::stopping::Timestamp;
 use crate::launch::Leftovers;
 use crate::node_environments::Role;
 
@@ -23,11 +22,14 @@ use crate::node_environments::Role;
 pub struct Spec {
     pub(crate) node: NodeId,
     pub(crate) name: String,
+    /// The program's executable and its arguments.
     pub words: Vec<OsString>,
     pub(crate) role: Role,
     pub leftovers: Leftovers,
     pub(crate) restart_after: Option<Duration>,
     pub(crate) stop_timeout: Option<Duration>,
+    /// Whether the program has `client = true`, and so is a tool of the test and not under test
+    /// itself.
     pub(crate) is_client: bool,
 }
 
@@ -48,15 +50,18 @@ impl Spec {
     }
 }
 
+/// One program on one node, as the supervisor tracks it through all its restarts.
 #[derive(Debug)]
 pub(crate) struct Program {
     pub(crate) spec: Spec,
     /// The program's launcher, while the program runs.
     pub(super) child: Option<Child>,
+    /// How many times the program has been started.
     pub(super) starts: u64,
     /// What has happened to the program since its last start.
     pub(super) life: Life,
     pub(super) has_ever_connected: bool,
+    /// The virtual time at which the program will be restarted automatically.
     pub(super) restart_at: Option<Duration>,
     /// The first exit of the program that fails the run.
     pub(crate) failure: Option<Ended>,
@@ -79,7 +84,7 @@ pub(crate) struct Program {
 /// The state of a program between one start and the following exit.
 #[derive(Debug, Default)]
 pub(super) struct Life {
-    /// The processes that have connected to corosync.
+    /// The program's processes that have connected to corosync.
     pub(super) connected: BTreeSet<u32>,
     /// The processes that have received SIGTERM at the end of the run.
     pub(super) terminated: BTreeSet<u32>,
@@ -96,9 +101,25 @@ pub(super) struct Life {
     pub(super) began_without_corosync: bool,
     /// Whether a step has stopped the program with SIGSTOP.
     pub(super) is_stopped: bool,
-    /// The signal by which a step has told the program to end.
-    pub(super) told: Option<Signal>,
+    /// The signal with which a step of the scenario has ended the program, or has asked it to end.
+    pub(super) step_signal: Option<Signal>,
     pub(super) ended: Option<Ended>,
+}
+
+/// One moment of a run, in both virtual and real time.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Timestamp {
+    pub(crate) virtual_time: Duration,
+    pub(crate) real: Instant,
+}
+
+impl Timestamp {
+    pub(crate) fn at(virtual_time: Duration) -> Self {
+        Self {
+            virtual_time,
+            real: Instant::now(),
+        }
+    }
 }
 
 /// The status and the moment of a program's exit.
@@ -110,9 +131,10 @@ pub(crate) struct Ended {
     pub(crate) at: Duration,
     /// The number of steps that had run before the exit.
     pub(crate) steps: usize,
-    /// The number of tables `[[step]]` that had yet to run.
+    /// The number of the scenario's `[[step]]` tables that had yet to run at the exit.
     pub(crate) steps_left: usize,
-    /// Whether the status is that of a process in the background, and not of the started process.
+    /// Whether the status comes from a process in the background, and not from the program's first
+    /// process.
     pub(crate) is_of_orphan: bool,
 }
 
@@ -132,7 +154,8 @@ impl Ended {
         Signal::try_from(self.code - 128).ok()
     }
 
-    /// Names the process that has ended, unless it is the one that was started.
+    /// Returns the words by which a message names the exited process, if that is not the program's
+    /// first process.
     pub(crate) fn subject(self) -> Option<&'static str> {
         self.is_of_orphan.then_some("a process in its background")
     }
@@ -199,10 +222,10 @@ impl Program {
 
     /// Returns whether the program has ended because a step has signalled it or cut its power.
     pub(crate) fn was_ended_by_step(&self) -> bool {
-        let (Some(ended), Some(told)) = (self.life.ended, self.life.told) else {
+        let (Some(ended), Some(step_signal)) = (self.life.ended, self.life.step_signal) else {
             return false;
         };
-        ended.signal().is_none_or(|signal| signal == told) || told == Signal::SIGKILL
+        ended.signal().is_none_or(|signal| signal == step_signal) || step_signal == Signal::SIGKILL
     }
 
     /// Returns whether a step has ended the program, and its automatic restart is still to come.

@@ -1,9 +1,10 @@
 //! Finds out whether a sanitizer has made a report about a program.
 //!
-//! The exit status does not tell: a step may kill the program first, and one that has lost corosync
-//! may exit with an error. The preload library records reports in a file, but of a runtime that is
-//! linked statically it sees only those that end the process. So the first report does that, unless
-//! the user's options say otherwise.
+//! The exit status does not tell: a step may kill the program first, and a program that has lost
+//! corosync may exit with an error anyway. So the preload library records reports in a file. But if
+//! the sanitizer's runtime is linked statically, the library sees only the reports that end the
+//! process. Sanitizers are therefore told to halt at their first report, unless the user's options
+//! say otherwise.
 
 use std::path::Path;
 use std::{env, fs};
@@ -26,6 +27,7 @@ pub(crate) struct SanitizerReport {
 /// Returns the environment variables that make sanitizers halt at their first report, and record it
 /// in the file `log`.
 pub(super) fn variables(log: &Path) -> Vec<Variable> {
+    // The user's own options come last, and so take precedence.
     let before_own = |name, options: &str| {
         (
             name,

@@ -1,11 +1,12 @@
 //! Stops programs as systemd does: SIGTERM for the main process, and SIGKILL for all processes once
-//! the program's time to stop is over.
+//! the program's *time to stop* is over.
 //!
-//! A `stop_timeout` is exact in virtual time. Without that key, a program is killed only when the
-//! default has passed in real time too, because released scenarios may rely on that.
+//! The time to stop is the program's `stop_timeout`, which is exact in virtual time. Without that
+//! key, a program is killed only when the default has passed in real time too, because scenarios
+//! for earlier releases may rely on that.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use quorate_event_loop::Testbed;
@@ -13,35 +14,21 @@ use quorate_scenario::{Check, DaemonState};
 use quorate_schedule::process::{ancestors_in_run, with_descendants};
 
 use super::processes::{self, send};
-use super::{Program, Supervisor};
+use super::{Program, Supervisor, Timestamp};
 use crate::launch::{self, TERMINATION_TIMEOUT};
 use crate::node_environments::Role;
 
 /// The interval at which the connections to real daemons are looked up.
 const LOOKUP_INTERVAL: Duration = Duration::from_millis(500);
 
-/// One moment of a run, in both virtual and real time.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Timestamp {
-    pub(crate) virtual_time: Duration,
-    pub(crate) real: Instant,
-}
-
-impl Timestamp {
-    pub(crate) fn at(virtual_time: Duration) -> Self {
-        Self {
-            virtual_time,
-            real: Instant::now(),
-        }
-    }
-}
-
 impl Program {
+    /// Returns the time that the program gets from SIGTERM to SIGKILL.
     pub(crate) fn time_to_stop(&self) -> Duration {
         self.spec.stop_timeout.unwrap_or(TERMINATION_TIMEOUT)
     }
 
-    /// The virtual time at which the program's own `stop_timeout` is over.
+    /// Returns the virtual time at which the program's `stop_timeout` is over. Returns `None`
+    /// unless the program has that key and is stopping.
     fn stop_deadline(&self) -> Option<Duration> {
         if self.child.is_none() || self.life.has_outlasted_stop {
             return None;
@@ -49,10 +36,11 @@ impl Program {
         Some(self.life.stopping_since?.virtual_time + self.spec.stop_timeout?)
     }
 
+    /// Kills the program, and records that it has not exited in time after SIGTERM.
     fn kill_as_late(&mut self) {
-        if let (Some(launch), false) = (self.process(), self.life.has_outlasted_stop) {
+        if let (Some(launcher), false) = (self.process(), self.life.has_outlasted_stop) {
             self.life.has_outlasted_stop = true;
-            send(launch, launch::KILL);
+            send(launcher, launch::KILL);
         }
     }
 
@@ -92,7 +80,7 @@ impl Program {
 
 impl Supervisor<'_> {
     /// Records which processes are connected to real daemons, which do not announce their clients.
-    /// A process that has connected is its program's main process.
+    /// A process that has connected counts as its program's main process, and so gets the SIGTERM.
     pub(super) fn look_up_real_connections(&mut self, testbed: &Testbed<'_>) {
         if !self.environments.has_real_daemons || !self.has_running() {
             return;
@@ -126,17 +114,17 @@ impl Supervisor<'_> {
             self.look_up_real_connections(testbed);
         }
         for program in &mut self.all {
-            let Some(launch) = program.process() else {
+            let Some(launcher) = program.process() else {
                 continue;
             };
-            let mut found = processes::to_terminate(launch, &program.life.connected).into_iter();
+            let mut found = processes::to_terminate(launcher, &program.life.connected).into_iter();
             if let Some(process) = found.find(|id| !program.life.terminated.contains(id)) {
                 program.life.terminated.insert(process);
                 program
                     .life
                     .stopping_since
                     .get_or_insert(Timestamp::at(testbed.now()));
-                program.life.background.expect_sigterm(launch);
+                program.life.background.expect_sigterm(launcher);
                 send(process, Signal::SIGTERM);
                 program.resume();
                 return true;

@@ -21,7 +21,7 @@ pub(super) fn lacks_corosync(testbed: &mut Testbed<'_>, program: &Program) -> bo
         let since = testbed.backend.serves_since(program.spec.node);
         return since.is_none_or(|since| testbed.now() < since + testbed.state.scenario.settle);
     };
-    let own = own(&all, program);
+    let own = processes_of(&all, program);
     let serves_since = testbed.backend.serves_since(program.spec.node);
     let has_lost = match own.iter().map(|process| process.connected).max() {
         // A program that connects for each request has had no connection to lose.
@@ -31,13 +31,15 @@ pub(super) fn lacks_corosync(testbed: &mut Testbed<'_>, program: &Program) -> bo
     has_lost || !has_corosync(testbed, program.spec.node)
 }
 
-/// Whether a node's corosync runs and accepts connections, which it does not right after its start.
+/// Returns whether a node's corosync is running and accepts connections. Right after its start,
+/// corosync accepts none.
 pub(super) fn has_corosync(testbed: &Testbed<'_>, node: NodeId) -> bool {
     testbed.nodes().daemon_state(node) == Some(DaemonState::Up)
         && testbed.backend.serves_since(node).is_some()
 }
 
-fn own<'a>(all: &'a [ClientProcess], program: &Program) -> Vec<&'a ClientProcess> {
+/// Selects the records of the processes that belong to a program since its last start.
+fn processes_of<'a>(all: &'a [ClientProcess], program: &Program) -> Vec<&'a ClientProcess> {
     let own = all
         .iter()
         .filter(|process| program.life.connected.contains(&process.id));
@@ -66,7 +68,7 @@ pub(crate) fn failures(
         if is_exempt {
             continue;
         }
-        let Some((misuse, at)) = first_misuse(&own(&all, program), is_running) else {
+        let Some((misuse, at)) = first_misuse(&processes_of(&all, program), is_running) else {
             continue;
         };
         let allowed = misuse.allowed_by();
