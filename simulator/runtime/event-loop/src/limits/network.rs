@@ -193,10 +193,8 @@ impl ProgramNetwork {
             // A UDP socket also receives at the port that the kernel has given it for sending.
             let receives = socket.peer.is_none() || socket.own.protocol == Protocol::Udp;
             let inode = socket.own.inode;
-            if let (Some(node), true) = (
-                self.senders.get(&inode).or(unreported.get(&inode)),
-                receives,
-            ) {
+            let owner = self.senders.get(&inode).or(unreported.get(&inode));
+            if let (Some(node), true) = (owner, receives) {
                 self.add_listener(*node, socket.own);
             }
         }
