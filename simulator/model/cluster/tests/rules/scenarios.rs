@@ -649,7 +649,7 @@ fn errors_for_wrong_types_name_no_rust_types() {
 fn number_beyond_byte_is_refused_without_name_of_type() {
     let error =
         parse("cluster.nodes = 3\n[[step]]\nlink_down = { node = 1, link = 300 }").unwrap_err();
-    assert_eq!(error.reason(), "link: expected a number from 0 to 255");
+    assert_eq!(error.reason(), "expected a number from 0 to 255");
 }
 
 #[test]
