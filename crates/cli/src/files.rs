@@ -67,7 +67,7 @@ pub(crate) fn read_recording(path: &Path) -> anyhow::Result<Vec<LogLine>> {
 /// Opens a file for writing, or standard output for `-`. An existing regular file is an error
 /// unless `replace` is true. A FIFO or a device may always exist.
 pub(crate) fn create(path: &Path, replace: bool) -> io::Result<File> {
-    if input::is_standard(path) {
+    if input::is_stdio(path) {
         return Ok(io::stdout().as_fd().try_clone_to_owned()?.into());
     }
     if replace || path.metadata().is_ok_and(|meta| !meta.is_file()) {
@@ -155,7 +155,7 @@ fn has_user_content(path: &Path) -> bool {
 /// name.
 pub(crate) fn validate_outputs(outputs: &[Output<'_>], inputs: &[PathBuf]) -> anyhow::Result<()> {
     let input = |path: &PathBuf| {
-        let file = if input::is_standard(path) {
+        let file = if input::is_stdio(path) {
             Path::new("/dev/stdin")
         } else {
             path
@@ -167,7 +167,7 @@ pub(crate) fn validate_outputs(outputs: &[Output<'_>], inputs: &[PathBuf]) -> an
     };
     let mut taken: Vec<_> = inputs.iter().filter_map(input).collect();
     for (option, path) in outputs {
-        let Some(path) = path.as_ref().filter(|path| !input::is_standard(path)) else {
+        let Some(path) = path.as_ref().filter(|path| !input::is_stdio(path)) else {
             continue;
         };
         let Some(own) = FileIdentity::of(path) else {
@@ -186,7 +186,7 @@ pub(crate) fn validate_outputs(outputs: &[Output<'_>], inputs: &[PathBuf]) -> an
 /// no new file behind.
 pub(crate) fn ensure_writable(path: &Path) -> io::Result<()> {
     match path.metadata() {
-        _ if input::is_standard(path) => Ok(()),
+        _ if input::is_stdio(path) => Ok(()),
         Ok(meta) if meta.is_file() || meta.is_dir() => {
             OpenOptions::new().write(true).open(path).map(drop)
         }
@@ -216,7 +216,7 @@ pub(crate) fn change_directory<const N: usize>(
 ) -> anyhow::Result<()> {
     let name = || directory.display().to_string();
     let paths = options.into_iter().flatten();
-    for path in paths.filter(|path| !input::is_standard(path)) {
+    for path in paths.filter(|path| !input::is_stdio(path)) {
         *path = std::path::absolute(&*path).with_context(name)?;
     }
     output::report(format_args!("the programs run in {}", directory.display()));

@@ -85,7 +85,7 @@ impl<'a> Node<'a> {
         set_node_variables(command, &run_dir, cluster)?;
         // Libraries that only stand in for missing ones must not hide those in the program's own
         // run path.
-        libraries::yield_in(command);
+        libraries::prefer_run_path(command);
         if let Some(warning) = libraries::optimization_warning(command, cluster) {
             warn_once(warning);
         }
@@ -154,7 +154,7 @@ fn read_from_start(mut file: File) -> io::Result<Vec<u8>> {
 /// corosync runs on this machine, also blocks the program's access to it, or warns if that is
 /// impossible. The preload library cannot do this for static and set-user-ID programs.
 fn spawn_confined(command: &mut Command) -> io::Result<Child> {
-    privileges::drop_for_machine()?;
+    privileges::drop_clock_and_reboot()?;
     let Some(sockets) = confinement::corosync() else {
         return command.spawn();
     };

@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, anyhow};
 use quorate_programs::exec::{NodeEntry, is_private, open_namespaces};
 use quorate_programs::{NotPreloaded, real};
-use quorate_scenario::{Libraries, NodeNames, OriginalUses};
+use quorate_scenario::{CorosyncLibraryUsers, Libraries, NodeNames};
 use quorate_spawn::{environment, libraries, preload};
 
 use super::{ClusterSelection, NO_EVENTS, cluster_directory, is_run};
@@ -111,14 +111,14 @@ pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
         .libraries
         .unwrap_or_else(|| libraries::chosen(cluster))
     {
-        Libraries::Quorate => OriginalUses::record_from_now(cluster).ok(),
+        Libraries::Quorate => CorosyncLibraryUsers::record_from_now(cluster).ok(),
         Libraries::Installed => None,
     };
     output::relayed(|| {
         let code = entry.run(&arguments.words, &Terminal);
         originals
             .iter()
-            .flat_map(OriginalUses::warnings)
+            .flat_map(CorosyncLibraryUsers::warnings)
             .for_each(output::warn);
         not_preloaded.iter().for_each(|file| file.report(&Terminal));
         code.map(Exit::Program)

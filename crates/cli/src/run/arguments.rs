@@ -254,7 +254,7 @@ impl Arguments {
                 has_second_run: self.check_determinism,
                 invariants_from: self.invariants_from,
                 ends_after_progress: self.ends_after_progress,
-                times_out_only_at_standstill: self.in_search
+                restarts_timeout_on_progress: self.in_search
                     || (scenario.found_by.is_some() && self.timeout.is_none()),
             },
             debugging: self.debug.debugging(&names, &programs)?,

@@ -41,7 +41,7 @@ impl EventLog {
             let name = path.display().to_string();
             let file = crate::files::create(path, true).with_context(|| name.clone())?;
             // Leave standard output blocking, because the programs share its flags.
-            if !quorate_conf::input::is_standard(path) {
+            if !quorate_conf::input::is_stdio(path) {
                 fcntl(&file, FcntlArg::F_SETFL(OFlag::O_NONBLOCK)).with_context(|| name.clone())?;
             }
             anyhow::Ok(LogFile {

@@ -7,7 +7,7 @@ use std::os::fd::AsFd as _;
 use std::path::PathBuf;
 
 use anyhow::Context as _;
-use quorate_conf::input::is_standard;
+use quorate_conf::input::is_stdio;
 use quorate_programs::signals;
 use quorate_scenario::Verdict;
 
@@ -63,7 +63,7 @@ impl<'a> Reports<'a> {
     /// written.
     pub(super) fn open(arguments: &'a Arguments) -> io::Result<Self> {
         let mut files = arguments.tap.iter().chain(&arguments.junit);
-        let is_reserved = files.any(|file| is_standard(file));
+        let is_reserved = files.any(|file| is_stdio(file));
         let standard_output = is_reserved.then(take_standard_output).transpose()?;
         Ok(Self {
             arguments,
@@ -77,7 +77,7 @@ impl<'a> Reports<'a> {
         let write = |file: &Option<PathBuf>, text: String| {
             let Some(file) = file else { return Ok(()) };
             signals::unblocked(|| match self.standard_output.as_ref() {
-                Some(mut output) if is_standard(file) => {
+                Some(mut output) if is_stdio(file) => {
                     output.write_all(text.as_bytes()).context("-")
                 }
                 _ => files::write(file, &text),

@@ -103,7 +103,7 @@ impl Observer for Printer<'_> {
                     failure(format_args!("these steps fail: {}", found.failure));
                     show_cause(found);
                 }
-                report(find_text::whereabouts(self.options, &find.scenario()));
+                report(find_text::replay_hint(self.options, &find.scenario()));
             }
         }
     }

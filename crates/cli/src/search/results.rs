@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::anyhow;
-use quorate_conf::input::is_standard;
+use quorate_conf::input::is_stdio;
 use quorate_scenario::{Check, Verdict};
 use quorate_search::histories::History;
 use quorate_search::runner::LongRuns;
@@ -45,7 +45,7 @@ pub(super) fn save_early(arguments: &Arguments, options: &Options, found: &Faile
 
 /// Returns whether an output is a file that can be written twice, unlike a pipe or `/dev/stdout`.
 fn is_regular(file: &&Path) -> bool {
-    !is_standard(file) && file.symlink_metadata().map_or(true, |meta| meta.is_file())
+    !is_stdio(file) && file.symlink_metadata().map_or(true, |meta| meta.is_file())
 }
 
 /// Writes all results at the end of a search, and prints its warnings. `error_text` describes the
@@ -57,10 +57,7 @@ pub(super) fn write_results(
     search: &Search<'_>,
     error_text: Option<&str>,
 ) -> anyhow::Result<()> {
-    let file = arguments
-        .output
-        .as_deref()
-        .filter(|file| !is_standard(file));
+    let file = arguments.output.as_deref().filter(|file| !is_stdio(file));
     let text = |file| Some(find_text::of_failure(options, search.found.as_ref()?, file));
     let scenario = text(file);
     let written = match (&scenario, file) {
@@ -72,7 +69,7 @@ pub(super) fn write_results(
             output::print(scenario)
         }
         (Some(scenario), Some(file)) => write(file, scenario)
-            .map(|()| output::report(find_text::whereabouts(options, file)))
+            .map(|()| output::report(find_text::replay_hint(options, file)))
             .or_else(|error| {
                 output::print(text(None).unwrap_or_default())?;
                 Err(anyhow!("{error:#}; the scenario was printed instead"))

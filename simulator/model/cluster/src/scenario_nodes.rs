@@ -102,7 +102,7 @@ impl Nodes for Cluster {
 
     /// Applies a change of a link that another change follows at the same instant. The state in
     /// between is not checked, so it may be one that the simulation does not model.
-    fn apply_passing(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
+    fn apply_transient(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
         let (Operation::LinkDown(link) | Operation::LinkUp(link)) = operation else {
             return self.apply(operation);
         };

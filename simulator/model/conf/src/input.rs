@@ -26,7 +26,7 @@ const COMPRESSED: [(&[u8], &str); 5] = [
 
 /// Returns whether a path is `-`, which stands for standard input or standard output.
 #[must_use]
-pub fn is_standard(path: &Path) -> bool {
+pub fn is_stdio(path: &Path) -> bool {
     path == Path::new("-")
 }
 
@@ -35,7 +35,7 @@ pub fn is_standard(path: &Path) -> bool {
 #[must_use]
 pub fn directory_of(path: &Path) -> &Path {
     let is_file =
-        !is_standard(path) && !path.starts_with("/dev/fd") && path != Path::new("/dev/stdin");
+        !is_stdio(path) && !path.starts_with("/dev/fd") && path != Path::new("/dev/stdin");
     match path.parent() {
         Some(directory) if is_file && path.is_file() => directory,
         _ => Path::new(""),
@@ -45,7 +45,7 @@ pub fn directory_of(path: &Path) -> &Path {
 /// Opens a file or standard input, and refuses a compressed file. Returns up to eight bytes from
 /// the start of the file, and a reader for the whole file including these bytes.
 fn open(path: &Path) -> io::Result<(Vec<u8>, impl BufRead + use<>)> {
-    let mut file: Box<dyn io::Read> = if is_standard(path) {
+    let mut file: Box<dyn io::Read> = if is_stdio(path) {
         Box::new(io::stdin())
     } else {
         Box::new(File::open(path)?)

@@ -92,14 +92,14 @@ impl fmt::Display for Vendor {
 /// The record is a file in the cluster's directory, with one program name in each line. That way
 /// `quorate exec` can warn about these programs as well as the cluster's server can.
 #[derive(Debug)]
-pub struct OriginalUses {
+pub struct CorosyncLibraryUsers {
     file: PathBuf,
     /// The offset in the file at which reports begin. The lines before it belong to earlier
     /// commands.
     start: usize,
 }
 
-impl OriginalUses {
+impl CorosyncLibraryUsers {
     /// Refers to the whole record of the cluster with this directory. This does not turn recording
     /// on.
     #[must_use]

@@ -81,7 +81,7 @@ pub trait Nodes {
     /// Applies a change of a link that another change of a link follows at the same instant. Unlike
     /// [`Self::apply`], this accepts a state of the links that the simulation cannot model, because
     /// that state does not last.
-    fn apply_passing(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
+    fn apply_transient(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
         self.apply(operation)
     }
     /// Writes a warning about a node to the event log.

@@ -18,7 +18,7 @@ use crate::{DaemonState, Device, DeviceAction, DiskError, Errno, Link, Operation
 /// The faults of the network, the disks, the quorum devices and the programs' requests that
 /// operations have caused and not yet undone.
 #[derive(Clone, Debug, Default)]
-pub struct Damage {
+pub struct OutstandingFaults {
     /// The names of the `[[fault]]` tables that steps have switched on, the oldest first.
     pub faults: Vec<String>,
     /// The nodes that have had a `disk_error`. Its duration is not tracked, so the disk may still
@@ -37,7 +37,7 @@ pub struct Damage {
     pub loses_packets: bool,
 }
 
-impl Damage {
+impl OutstandingFaults {
     /// Records the fault that an operation causes, or forgets the fault that it repairs.
     pub fn follow(&mut self, operation: &Operation) {
         match operation {

@@ -17,7 +17,7 @@
 //! | `--timeout` expires | `run/mod.rs` |
 //! | the main program exits with 0 before the steps are over | `run/exits.rs` |
 //! | a program does not connect, reconnect, or read its events | `supervisor/usage.rs` |
-//! | two threads multicast on one handle at once | `event-loop/src/examine.rs` |
+//! | two threads multicast on one handle at once | `event-loop/src/program_state.rs` |
 //! | `--replay` or `--check-determinism` shows a difference | `cli/src/run/mod.rs` |
 //!
 //! The other checks are about the [exits](Check::is_of_exit) of programs. A skipped check never

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use quorate_ipc::server::ClientInfo;
 use quorate_ipc::server::read_proc_file;
-use quorate_scenario::{OriginalUses, Vendor};
+use quorate_scenario::{CorosyncLibraryUsers, Vendor};
 
 /// The number of cached results for processes above which that cache is emptied.
 const MAX_CACHED: usize = 1000;
@@ -18,7 +18,7 @@ const MAX_CACHED: usize = 1000;
 #[derive(Debug)]
 pub struct ClientLibraries {
     /// The cluster's list of the programs that have used corosync's original libraries.
-    originals: OriginalUses,
+    originals: CorosyncLibraryUsers,
     /// The vendor of each library file that was inspected, by path.
     by_file: BTreeMap<String, Option<Vendor>>,
     /// The vendors of the clients that the last poll has admitted, by process id and service. They
@@ -34,7 +34,7 @@ impl ClientLibraries {
     #[must_use]
     pub fn new(cluster: &Path) -> Self {
         Self {
-            originals: OriginalUses::of(cluster),
+            originals: CorosyncLibraryUsers::of(cluster),
             by_file: BTreeMap::new(),
             admitted: BTreeMap::new(),
             by_process: BTreeMap::new(),
@@ -54,7 +54,7 @@ impl ClientLibraries {
 
     /// Returns whose library a process uses for a service, or `None` if that cannot be told.
     /// `process` is the process's directory in `/proc`. A process that uses corosync's library is
-    /// added to the cluster's [`OriginalUses`].
+    /// added to the cluster's [`CorosyncLibraryUsers`].
     pub fn identify(&mut self, process: &Path, service: &str) -> Option<Vendor> {
         let key = (identity(process)?, service.to_owned());
         if let Some(known) = self.by_process.get(&key) {

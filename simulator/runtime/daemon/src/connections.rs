@@ -155,7 +155,7 @@ impl SimDaemons {
     /// Sets whether the daemons delay the requests of busy-looping clients, which repeat a refused
     /// request or a query without a pause. The delay blocks such a client, so that virtual time can
     /// advance.
-    pub fn delay_retries(&mut self, on: bool) {
+    pub fn throttle_busy_loops(&mut self, on: bool) {
         self.retries.are_delayed = on;
     }
 

@@ -110,7 +110,7 @@ impl HardwareFaults {
                 if let Losses::Only(files) = losses {
                     self.unmatched.extend(files.iter().cloned());
                 }
-                hardware.set_losing(*losses != Losses::All(false));
+                hardware.set_lose_writes(*losses != Losses::All(false));
             }
             Operation::PowerOff(nodes) if self.losses != Losses::All(false) => {
                 for &node in nodes {

@@ -64,7 +64,7 @@ fn poll_threads(
     if scheduler.is_in_lockstep() && commands.is_empty() {
         scheduler.note(Influence::ChecksEnded);
     }
-    backend.delay_retries(scheduler.is_skipping(agenda));
+    backend.throttle_busy_loops(scheduler.is_skipping(agenda));
     Ok(scheduler.examine(agenda, &|| {
         let mut processes = backend.processes();
         processes.supervisors = state.programs.processes().collect();

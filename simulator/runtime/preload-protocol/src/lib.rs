@@ -74,7 +74,7 @@ pub struct ClockPage {
     pub sync_time: AtomicU64,
     /// An entry for each node whose date or disk the scenario has changed, followed by unused
     /// entries.
-    pub machines: [MachinePage; 2048],
+    pub machines: [NodePage; 2048],
     /// Whether virtual time advances only when a control client asks for that.
     pub is_manual: AtomicBool,
 }
@@ -83,7 +83,7 @@ impl ClockPage {
     /// Returns the entry of `machines` for a node. If the node has no entry, returns the first
     /// unused entry.
     #[must_use]
-    pub fn machine(&self, node: u32) -> Option<&MachinePage> {
+    pub fn machine(&self, node: u32) -> Option<&NodePage> {
         let mut all = self.machines.iter();
         all.find(|machine| [node, 0].contains(&machine.node.load(Acquire)))
     }
@@ -92,7 +92,7 @@ impl ClockPage {
 /// The part of the [`ClockPage`] with the clock skew and the disk error of one node.
 #[derive(Debug)]
 #[repr(C)]
-pub struct MachinePage {
+pub struct NodePage {
     /// The node's id. In an unused entry, this field and all others are 0.
     pub node: AtomicU32,
     /// The `errno` with which calls on the node's disk fail until `error_end`.

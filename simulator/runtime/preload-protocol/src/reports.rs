@@ -96,7 +96,7 @@ pub struct Ending<'a> {
     /// The [id of the program](crate::programs::program_id) to which the process belongs.
     pub program: u32,
     /// How the process is related to the first process of its program.
-    pub kinship: Kinship,
+    pub kinship: ProcessRole,
     /// Whether the process was linked with a client library of corosync.
     pub is_linked: bool,
     /// The name by which the process was started.
@@ -107,7 +107,7 @@ pub struct Ending<'a> {
 /// How a process is related to the process that Quorate has started for a program. The names of the
 /// variants appear in the lines of [`REPORTS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kinship {
+pub enum ProcessRole {
     /// The process is the very process that Quorate has started.
     First,
     /// The process was forked and has left its session, as a daemon does.
@@ -145,9 +145,9 @@ impl<'a> Ending<'a> {
             parent: parent.parse().ok()?,
             program: program.parse().ok()?,
             kinship: match kinship {
-                "First" => Kinship::First,
-                "Detached" => Kinship::Detached,
-                _ => Kinship::Child,
+                "First" => ProcessRole::First,
+                "Detached" => ProcessRole::Detached,
+                _ => ProcessRole::Child,
             },
             is_linked: is_linked.parse().ok()?,
             name,
@@ -337,15 +337,15 @@ mod tests {
             ),
             (
                 "3 ends 4 5 6 First true a exit 1",
-                ends(Kinship::First, Cause::Exit(1)),
+                ends(ProcessRole::First, Cause::Exit(1)),
             ),
             (
                 "3 ends 4 5 6 Detached true a crash 11",
-                ends(Kinship::Detached, Cause::Crash(11)),
+                ends(ProcessRole::Detached, Cause::Crash(11)),
             ),
             (
                 "3 ends 4 5 6 Child true a sanitizer b c",
-                ends(Kinship::Child, Cause::Sanitizer("b c")),
+                ends(ProcessRole::Child, Cause::Sanitizer("b c")),
             ),
         ] {
             let report = Report { node: 3, fact };

@@ -57,8 +57,8 @@ impl NodeEntry {
             .arg0(name)
             .args(&words[1..])
             .envs(self.variables.clone());
-        quorate_spawn::libraries::yield_in(&mut command);
-        quorate_spawn::privileges::drop_for_machine()?;
+        quorate_spawn::libraries::prefer_run_path(&mut command);
+        quorate_spawn::privileges::drop_clock_and_reboot()?;
         Err(command.exec())
     }
 

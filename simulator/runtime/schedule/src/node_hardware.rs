@@ -51,11 +51,11 @@ impl<'a> NodeHardware<'a> {
     }
 
     /// Sets whether power cuts lose unsynced writes from now on.
-    pub fn set_losing(&mut self, is_losing: bool) {
+    pub fn set_lose_writes(&mut self, is_losing: bool) {
         let disks = &mut self.0.disks;
         let time = SYNC_TIME.start + Rng::new(disks.seed).below(SYNC_TIME.end - SYNC_TIME.start);
         self.0.page.set_sync_time(is_losing.then_some(time));
-        disks.set_losing(is_losing);
+        disks.set_lose_writes(is_losing);
     }
 
     /// Simulates a [power cut](Disks::cut_power), in which a node loses unsynced writes to the

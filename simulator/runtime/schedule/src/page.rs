@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::atomic::Ordering::Release;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use quorate_preload_protocol::{ANY_TURN, ClockPage, MachinePage, NO_TURNS, PAGE};
+use quorate_preload_protocol::{ANY_TURN, ClockPage, NO_TURNS, NodePage, PAGE};
 use quorate_random::Rng;
 use rustix::time::{ClockId, clock_gettime};
 
@@ -124,7 +124,7 @@ impl Page {
     }
 
     /// Returns the shared record of a node's date offset and disk errors, allocating it if needed.
-    pub(crate) fn machine(&self, node: u32) -> io::Result<&MachinePage> {
+    pub(crate) fn machine(&self, node: u32) -> io::Result<&NodePage> {
         let too_many = || io::Error::other("too many nodes have dates or disk errors of their own");
         let machine = self.mapped.machine(node).ok_or_else(too_many)?;
         machine.node.store(node, Release);

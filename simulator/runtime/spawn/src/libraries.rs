@@ -20,7 +20,7 @@ use std::process::Command;
 use std::sync::{LazyLock, Mutex, PoisonError};
 use std::{fs, io};
 
-use quorate_scenario::{Libraries, OriginalUses};
+use quorate_scenario::{CorosyncLibraryUsers, Libraries};
 
 use crate::dynamic_section::DynamicSection;
 use crate::error::LibraryError;
@@ -64,7 +64,7 @@ pub fn choose(cluster: &Path, libraries: Libraries) -> io::Result<()> {
     match libraries {
         Libraries::Installed => Ok(()),
         Libraries::Quorate => {
-            OriginalUses::record_from_now(cluster)?;
+            CorosyncLibraryUsers::record_from_now(cluster)?;
             fs::write(cluster.join(MARKER_FILE), "")
         }
     }
@@ -142,7 +142,7 @@ pub fn yield_to_run_path(program: &Path, search_path: &OsStr) -> Option<OsString
 
 /// Applies [`yield_to_run_path`] to a command, so that its program prefers the libraries in its own
 /// run path. The command's `PATH` and [`SEARCH_PATH`] must already be set.
-pub fn yield_in(command: &mut Command) {
+pub fn prefer_run_path(command: &mut Command) {
     let search_path =
         || yield_to_run_path(&program_of(command)?, variable_of(command, SEARCH_PATH)?);
     if let Some(search_path) = search_path() {

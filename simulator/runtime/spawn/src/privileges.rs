@@ -20,7 +20,7 @@ fn are_held() -> bool {
 
 /// Drops `CAP_SYS_TIME` and `CAP_SYS_BOOT` for this thread and its future children, so that they
 /// can neither set the machine's clock nor reboot it.
-pub fn drop_for_machine() -> io::Result<()> {
+pub fn drop_clock_and_reboot() -> io::Result<()> {
     if !are_held() {
         return Ok(());
     }

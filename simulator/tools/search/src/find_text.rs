@@ -92,7 +92,7 @@ fn report_comment(found: &FailedRun) -> String {
 }
 
 /// Names the file of a find, and the command that replays it.
-pub fn whereabouts(options: &Options, file: &Path) -> String {
+pub fn replay_hint(options: &Options, file: &Path) -> String {
     let name = quoted(&file.into());
     format!(
         "the find is in {name}; replay it with:\n  {}",

@@ -161,5 +161,5 @@ pub trait Backend {
     /// Tells the daemons whether virtual time is skipping ahead. If so, the daemons delay their
     /// reply to a program that repeats a refused request in a tight loop. That program would
     /// otherwise never block, and so keep time from advancing.
-    fn delay_retries(&mut self, _is_skipping: bool) {}
+    fn throttle_busy_loops(&mut self, _is_skipping: bool) {}
 }

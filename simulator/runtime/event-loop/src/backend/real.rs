@@ -12,7 +12,7 @@ use quorate_proto::CsError;
 use quorate_real::{Machine, RealCluster};
 use quorate_scenario::message::{Connection, Refusal};
 use quorate_scenario::{
-    DaemonState, KNET_BACKOFF, NodeId, Nodes, Operation, OriginalUses, Scenario,
+    CorosyncLibraryUsers, DaemonState, KNET_BACKOFF, NodeId, Nodes, Operation, Scenario,
 };
 use quorate_schedule::{Pace, Scheduler};
 
@@ -63,7 +63,7 @@ impl Real {
     /// meanwhile.
     fn poll(&mut self, run: &mut RunState<'_>) -> Result<()> {
         self.cluster.poll(self.created.elapsed())?;
-        if OriginalUses::of(self.server.runtime_dir()).are_recorded() {
+        if CorosyncLibraryUsers::of(self.server.runtime_dir()).are_recorded() {
             for connection in self.connections() {
                 if let Some(process) = self.cluster.process_directory(&connection) {
                     self.libraries.identify(&process, &connection.service);

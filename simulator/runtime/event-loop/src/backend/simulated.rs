@@ -261,7 +261,7 @@ impl Backend for Simulated {
         self.0.take_activity()
     }
 
-    fn delay_retries(&mut self, is_skipping: bool) {
-        self.0.delay_retries(is_skipping);
+    fn throttle_busy_loops(&mut self, is_skipping: bool) {
+        self.0.throttle_busy_loops(is_skipping);
     }
 }

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use quorate_preload_protocol::programs::BacktraceFile;
-use quorate_preload_protocol::reports::Kinship;
+use quorate_preload_protocol::reports::ProcessRole;
 use quorate_scenario::{Allowed, Check, Failure, NodeId, ProgramEnd, Verdict};
 use quorate_schedule::process::{self, parent_of, zombie_status};
 
@@ -205,7 +205,7 @@ fn subjects(testbed: &mut Testbed<'_>) -> Vec<Subject> {
         // The status of a program is that of its first process, but a sanitizer's report in any of
         // its processes counts for the program.
         let is_of_program =
-            end.kinship == Kinship::First || matches!(end.cause, EndCause::Sanitizer(_));
+            end.kinship == ProcessRole::First || matches!(end.cause, EndCause::Sanitizer(_));
         let subject = match programs.get_mut(&end.program) {
             Some(program) if is_of_program => program,
             _ => others
@@ -294,7 +294,7 @@ fn of_attached(testbed: &Testbed<'_>, id: u32, spawned: &Spawned, lost: &[u32]) 
     let is_client = !clients.is_empty() || ends().any(|end| end.is_client);
     // Only the preload library's report tells when the process has ended, and so whether corosync
     // was running then.
-    let has_reported = ends().any(|end| end.kinship == Kinship::First);
+    let has_reported = ends().any(|end| end.kinship == ProcessRole::First);
     let has_lost_corosync = clients.iter().any(|(id, _)| lost.contains(id));
     let (status, report) = if is_uncollected {
         (
@@ -334,7 +334,7 @@ fn collection_of(testbed: &Testbed<'_>, end: &ReportedEnd, is_attached: bool) ->
     };
     let is_running = matches!(end.cause, EndCause::Sanitizer(_))
         && NodeProcesses::of(&testbed.run_dir(end.node)).is_alive(end.process);
-    let is_adopted = end.kinship == Kinship::Detached
+    let is_adopted = end.kinship == ProcessRole::Detached
         || adopters.contains(&end.parent)
         || (is_attached && testbed.attached.is_adopter(end.node, end.parent));
     if is_running || is_adopted {

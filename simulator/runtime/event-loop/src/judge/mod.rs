@@ -14,7 +14,9 @@ mod usage;
 
 use quorate_control_protocol::Summary;
 use quorate_daemon::SimDaemons;
-use quorate_scenario::{Check, Failure, Libraries, OriginalUses, ProgramEnd, Scenario, Verdict};
+use quorate_scenario::{
+    Check, CorosyncLibraryUsers, Failure, Libraries, ProgramEnd, Scenario, Verdict,
+};
 
 use crate::evidence::crash_of;
 use crate::findings;
@@ -39,7 +41,7 @@ pub fn conclude(verdict: &mut Verdict, testbed: &mut Testbed<'_>, exit_code: Opt
     checks.extend(state.hardware_faults.unexamined(now, &mut state.scheduler));
     checks.extend(findings::unsimulated(testbed));
     if testbed.state.scenario.libraries == Libraries::Quorate {
-        for warning in OriginalUses::of(testbed.directory()).warnings() {
+        for warning in CorosyncLibraryUsers::of(testbed.directory()).warnings() {
             checks.push(Check::skipped("Quorate's libraries", now, warning));
         }
     }

@@ -14,7 +14,7 @@ use std::time::{Duration, SystemTime};
 use quorate_preload_protocol::programs::{
     ATTACHED, FIRST_PROCESS, LIBRARY, ONLY_CONNECTING, program_id,
 };
-use quorate_preload_protocol::reports::{Cause, Ending, Kinship};
+use quorate_preload_protocol::reports::{Cause, Ending, ProcessRole};
 use quorate_scenario::{Check, DaemonState, NodeId};
 use quorate_schedule::process::{self, ancestors, has_client_library, run_dir_of, variable};
 
@@ -84,7 +84,7 @@ pub(super) struct ReportedEnd {
     pub(super) process: u32,
     pub(super) parent: u32,
     pub(super) program: u32,
-    pub(super) kinship: Kinship,
+    pub(super) kinship: ProcessRole,
     pub(super) name: String,
     pub(super) cause: EndCause,
     /// Whether the process uses corosync, and is not one of corosync's own tools.
@@ -208,7 +208,7 @@ impl Testbed<'_> {
         let is_client = (ending.is_linked || has_connected) && !is_tool(ending.name);
         let cause = match ending.cause {
             // Scripts run many commands that fail, such as `grep`.
-            Cause::Exit(_) if !is_client && ending.kinship != Kinship::First => return,
+            Cause::Exit(_) if !is_client && ending.kinship != ProcessRole::First => return,
             Cause::Exit(status) => EndCause::Status(status),
             Cause::Crash(signal) => EndCause::Status(128 + signal),
             Cause::Sanitizer(line) => EndCause::Sanitizer(line.to_owned()),

@@ -10,7 +10,7 @@ use std::os::unix::process::parent_id;
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering::Relaxed};
 
 use quorate_preload_protocol::programs::{ATTACHED, BACKTRACE, CLIENT_LIBRARIES, program_id};
-use quorate_preload_protocol::reports::{Cause, Ending, Fact, Kinship};
+use quorate_preload_protocol::reports::{Cause, Ending, Fact, ProcessRole};
 
 use super::report::{own_name, report};
 use crate::processes::environment::{FIRST_PROCESS, any_run_dir, is_check, variable};
@@ -95,15 +95,15 @@ pub(crate) fn of_self(cause: Cause<'_>) {
 }
 
 /// Returns how this process is related to the process that Quorate has started for its program.
-fn kinship() -> Kinship {
+fn kinship() -> ProcessRole {
     // SAFETY: `getpid` and `getsid` take no pointers.
     let (process, session) = unsafe { (libc::getpid(), libc::getsid(0)) };
     if process != LOADER.load(Relaxed) && session != SESSION.load(Relaxed) {
-        Kinship::Detached
+        ProcessRole::Detached
     } else if FIRST_PROCESS.get().is_some() && !first_process::is_descendant() {
-        Kinship::First
+        ProcessRole::First
     } else {
-        Kinship::Child
+        ProcessRole::Child
     }
 }
 

@@ -9,7 +9,7 @@ use std::ffi::CStr;
 use std::sync::atomic::{AtomicPtr, AtomicU64, Ordering};
 
 use libc::{c_int, clockid_t, timespec, timeval};
-use quorate_preload_protocol::{ClockPage, MachinePage, NEVER, PAGE};
+use quorate_preload_protocol::{ClockPage, NEVER, NodePage, PAGE};
 
 use crate::processes::environment;
 use crate::scheduling::turns;
@@ -140,7 +140,7 @@ impl Clock {
     }
 
     /// Returns this node's clock skew and disk error, or `None` if the scenario has set neither.
-    pub(crate) fn machine(self) -> Option<&'static MachinePage> {
+    pub(crate) fn machine(self) -> Option<&'static NodePage> {
         if self.0.machines[0].node.load(Ordering::Acquire) == 0 {
             return None;
         }

@@ -194,7 +194,7 @@ pub fn launch(arguments: &Launch, console: &dyn Console) -> io::Result<u8> {
         open_files::set(*limit);
     }
     if *parent != PARENT_OF_PRIVATE_NODE {
-        privileges::drop_for_machine()?;
+        privileges::drop_clock_and_reboot()?;
     }
     if options.same_addresses {
         // Ignore a failure, because containers often forbid turning off address randomization.

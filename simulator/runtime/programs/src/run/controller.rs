@@ -358,7 +358,7 @@ impl<'a, 'b> Run<'a, 'b> {
         let (Some(deadline), None) = (&mut self.deadline, &self.timed_out) else {
             return;
         };
-        if self.options.times_out_only_at_standstill {
+        if self.options.restarts_timeout_on_progress {
             let scheduler = testbed.scheduler();
             let is_virtual = !scheduler.follows_wall_clock();
             deadline.extend_on_advance(Position {

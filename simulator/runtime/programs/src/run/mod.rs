@@ -71,7 +71,7 @@ pub fn run<'a>(
     let cleanup = run.finish_phase(event_loop)?;
     let unexamined = run.left_unexamined(&event_loop.testbed);
     let interrupted = run.interrupt.as_ref().map(|it| it.signal);
-    let hangs = options.times_out_only_at_standstill && run.timed_out.is_some();
+    let hangs = options.restarts_timeout_on_progress && run.timed_out.is_some();
     if run.is_abandoned() || hangs {
         // Kill the programs at once, so that their files stay as they were at the failure.
         run.programs.abort(&mut event_loop.testbed)?;

@@ -21,5 +21,5 @@ pub struct RunOptions {
     pub ends_after_progress: bool,
     /// Whether the timeout restarts whenever the run makes progress, so that it expires only if the
     /// run hangs. The runs of a search use this.
-    pub times_out_only_at_standstill: bool,
+    pub restarts_timeout_on_progress: bool,
 }

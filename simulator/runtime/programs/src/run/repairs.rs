@@ -1,7 +1,7 @@
 //! Repairs what the steps have broken, before `progress` and `eventually` are tried. `progress` is
 //! tried after the repairs that change no membership, and `eventually` after all repairs.
 
-use quorate_scenario::{DaemonState, Damage, Nodes, Operation, Scenario};
+use quorate_scenario::{DaemonState, Nodes, Operation, OutstandingFaults, Scenario};
 
 use super::properties::Goal;
 use crate::supervisor::Supervisor;
@@ -14,7 +14,7 @@ pub(super) fn repairs(
     cluster: &dyn Nodes,
     programs: &Supervisor<'_>,
 ) -> Vec<Operation> {
-    let mut damage = Damage::default();
+    let mut damage = OutstandingFaults::default();
     scenario
         .operations()
         .for_each(|operation| damage.follow(operation));

@@ -68,7 +68,7 @@ pub struct Disks {
 
 impl Disks {
     /// Creates the disks of the cluster that has this directory. Power cuts lose nothing until
-    /// [`Self::set_losing`] is called.
+    /// [`Self::set_lose_writes`] is called.
     #[must_use]
     pub fn new(cluster: &Path) -> Self {
         Self {
@@ -79,7 +79,7 @@ impl Disks {
 
     /// Sets whether power cuts lose unsynced writes from now on. When losing is turned on,
     /// everything written so far counts as durable.
-    pub fn set_losing(&mut self, is_losing: bool) {
+    pub fn set_lose_writes(&mut self, is_losing: bool) {
         if is_losing != self.tracked.is_some() {
             self.tracked = is_losing.then(BTreeMap::new);
             self.with_each_disk(|disk| disk.sync_all(0));

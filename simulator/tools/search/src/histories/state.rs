@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_conf::ClusterConfig;
 use quorate_engine::NodeId;
 use quorate_scenario::{
-    DaemonState, Damage, DeviceAction, Operation, Program, Scenario, Signal, Signalling, Target,
-    Transition,
+    DaemonState, DeviceAction, Operation, OutstandingFaults, Program, Scenario, Signal, Signalling,
+    Target, Transition,
 };
 
 use super::faults::as_late_reader;
@@ -27,7 +27,7 @@ pub(super) struct PredictedState {
     /// The nodes on which a program was sent SIGTERM, after which there is no automatic restart.
     pub(super) terminated: BTreeSet<NodeId>,
     /// The network failures and injected faults that no step has repaired yet.
-    pub(super) damage: Damage,
+    pub(super) damage: OutstandingFaults,
     /// The nodes whose quorum device was killed. A device restarts with its node's corosync.
     killed_devices: BTreeSet<NodeId>,
     /// The node that a reload of corosync.conf can still add to the cluster.

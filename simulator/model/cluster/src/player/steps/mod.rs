@@ -499,7 +499,7 @@ impl<'a> ScenarioPlayer<'a> {
                 .and_then(|next| next.operation.as_ref())
                 .is_some_and(is_link);
             let result = if is_link(operation) && is_followed && step.expect.is_empty() {
-                cluster.apply_passing(operation)
+                cluster.apply_transient(operation)
             } else if self.is_lenient {
                 cluster.apply_where_possible(operation)
             } else {
