@@ -23,8 +23,8 @@
  *     cc test.c $(pkg-config --cflags --libs quorate)
  *
  * A cluster is a separate process, 'quorate serve'. The library uses the command in
- * QUORATE_COMMAND, beside itself, or in PATH. The cluster inherits no descriptors and stops when
- * the process that started it exits.
+ * QUORATE_COMMAND, beside itself, or in PATH. The cluster stops when the process that started it
+ * exits. Since Linux 5.11, it inherits no descriptors.
  *
  * Time is virtual. It advances in quorate_step(), quorate_advance_ms(), quorate_wait_idle()
  * and quorate_wait_connected(), so that every run is the same. Advance it before you wait for an
@@ -54,7 +54,7 @@
  */
 
 /**
- * Error codes. quorate_error_text() returns a message.
+ * The result of a function of libquorate. After an error, quorate_error_text() returns a message.
  */
 enum quorate_error {
     /**
@@ -62,15 +62,16 @@ enum quorate_error {
      */
     QUORATE_OK = 0,
     /**
-     * An argument is invalid: NULL, or an unknown node.
+     * An argument is invalid, for example a NULL pointer or an unknown node.
      */
     QUORATE_ERR_INVALID = 1,
     /**
-     * The cluster's state does not permit it: the node is down; or votequorum refused it.
+     * The cluster's state does not permit the operation, for example because the node is down, or
+     * votequorum has refused the operation.
      */
     QUORATE_ERR_STATE = 2,
     /**
-     * Not a cluster, or it was stopped.
+     * The quorate_t pointer does not denote a cluster, or the cluster was stopped.
      */
     QUORATE_ERR_HANDLE = 3,
     /**
@@ -78,7 +79,7 @@ enum quorate_error {
      */
     QUORATE_ERR_TIMEOUT = 4,
     /**
-     * The cluster could not be started, has ended, or the system failed.
+     * The cluster could not be started, its process has ended, or a system call has failed.
      */
     QUORATE_ERR_SYSTEM = 5,
 };
@@ -88,114 +89,116 @@ enum quorate_error {
  */
 enum quorate_running {
     /**
-     * Not running.
+     * Corosync is not running on the node.
      */
     QUORATE_DOWN = 0,
     /**
-     * Running.
+     * Corosync is running on the node.
      */
     QUORATE_UP = 1,
     /**
-     * Shutting down.
+     * Corosync is shutting down cleanly, as after quorate_leave().
      */
     QUORATE_LEAVING = 2,
     /**
-     * Suspended.
+     * Corosync is suspended, as after quorate_pause().
      */
     QUORATE_PAUSED = 3,
 };
 
 /**
- * A cluster, an opaque type. Pointers are not reused: functions reject that of a stopped cluster.
+ * A simulated cluster, as an opaque type. No two clusters ever have the same address, so the
+ * functions can reject the pointer of a cluster that was stopped.
  */
 struct quorate;
 
 /**
- * A cluster.
+ * A simulated cluster, which quorate_start() creates and quorate_stop() ends.
  */
 typedef struct quorate quorate_t;
 
 /**
- * Error codes.
+ * The result of a function of libquorate: QUORATE_OK or an error code.
  */
 typedef enum quorate_error quorate_error_t;
 
 /**
- * The state of corosync on a node.
+ * The state of corosync on a node: down, up, leaving or paused.
  */
 typedef enum quorate_running quorate_running_t;
 
 /**
- * The id of a ring, as in votequorum_ring_id_t.
+ * The id of a ring, which is one membership of the cluster, as in votequorum_ring_id_t.
  */
 struct quorate_ring_id {
     /**
-     * The ring's representative.
+     * The node that represents the ring, normally the member with the lowest id.
      */
     uint32_t nodeid;
     /**
-     * The sequence number.
+     * The ring's sequence number, which grows with every membership change.
      */
     uint64_t seq;
 };
 
 /**
- * The id of a ring.
+ * The id of a ring, which is one membership of the cluster.
  */
 typedef struct quorate_ring_id quorate_ring_id_t;
 
 /**
- * The state of a node as it sees itself, like votequorum_getinfo() on that node.
+ * A node's own view of its membership and votes, like the result of votequorum_getinfo() on that
+ * node.
  */
 struct quorate_node {
     /**
-     * The node id.
+     * The id of the node that this structure describes.
      */
     uint32_t node_id;
     /**
-     * The state of corosync. The following members are 0 if it is down.
+     * The state of corosync on the node. If corosync is down, the following fields are 0.
      */
     quorate_running_t running;
     /**
-     * 1 if its partition is quorate, otherwise 0.
+     * 1 if the node's partition is quorate, otherwise 0.
      */
     uint32_t is_quorate;
     /**
-     * The number of members in its ring.
+     * The number of nodes in this node's ring. quorate_get_members() returns their ids.
      */
     uint32_t members;
     /**
-     * The id of its ring.
+     * The id of the ring that the node is a member of.
      */
     quorate_ring_id_t ring_id;
     /**
-     * The node's votes.
+     * The number of votes that the node has.
      */
     uint32_t node_votes;
     /**
-     * The node's expected votes.
+     * The total number of votes that the node expects the whole cluster to have.
      */
     uint32_t node_expected_votes;
     /**
-     * The highest expected votes of all members.
+     * The highest expected votes of any member of the node's ring.
      */
     uint32_t highest_expected;
     /**
-     * The votes present.
+     * The sum of the votes that are present in the node's partition.
      */
     uint32_t total_votes;
     /**
-     * The votes required for quorum.
+     * The number of votes that a partition needs to be quorate.
      */
     uint32_t quorum;
     /**
-     * VOTEQUORUM_INFO_ bits.
+     * A combination of the VOTEQUORUM_INFO_ flags of corosync/votequorum.h.
      */
     uint32_t flags;
 };
 
 /**
- * The state of a node as it sees itself.
+ * A node's own view of its membership and votes, which quorate_get_node() returns.
  */
 typedef struct quorate_node quorate_node_t;
 
@@ -204,24 +207,25 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Returns the message of the calling thread's last error, which names function, argument and node, or an
- * empty string. Valid until the thread's next error.
+ * Returns the message of the calling thread's last error, or an empty string if there was no
+ * error. The message names the function, and the argument or node concerned. It is valid until the
+ * thread's next error.
  */
 const char *quorate_error_text(void);
 
 /**
- * Starts a cluster of nodes 1, 2, … with one vote each. When it returns, all of them are up and
- * quorate.
+ * Starts a simulated cluster of the nodes 1, 2, … with one vote each. When the function returns,
+ * all nodes are up and quorate.
  *
- * @param nodes from 1 to 2000
+ * @param nodes the number of nodes, from 1 to 2000
  *
  * @return the cluster, or NULL on error: see quorate_error_text()
  */
 quorate_t *quorate_start(uint32_t nodes);
 
 /**
- * Starts a cluster with options of the command 'quorate serve': --config, --scenario, --seed,
- * --compat, --log, --pace, --speed.
+ * Starts a simulated cluster with options of the command 'quorate serve': --config, --scenario,
+ * --seed, --compat, --log, --pace and --speed. The default pace is manual.
  *
  * @param arguments the options, terminated by NULL
  *
@@ -234,62 +238,69 @@ quorate_t *quorate_start(uint32_t nodes);
 quorate_t *quorate_start_with(const char *const *arguments);
 
 /**
- * Stops a cluster, closes all connections to its nodes and removes its files. The pointer is invalid
- * afterwards, except after QUORATE_ERR_TIMEOUT and QUORATE_ERR_INVALID. Prints the cluster's verdict
- * on standard error, such as a crash of a child or an expectation that did not hold. The verdict does
- * not change the result.
+ * Stops a cluster, closes all connections to its nodes and removes its files. The pointer is
+ * invalid afterwards, except after QUORATE_ERR_TIMEOUT and QUORATE_ERR_INVALID.
  *
- * @return QUORATE_OK; QUORATE_ERR_HANDLE; QUORATE_ERR_SYSTEM: it has ended;
- * QUORATE_ERR_TIMEOUT: it does not reply; QUORATE_ERR_INVALID: QUORATE_TIMEOUT_MS is not a number
+ * Prints the cluster's failures and warnings on standard error, such as the crash of a child
+ * process or an expectation that did not hold. They do not change the function's result.
+ *
+ * @return QUORATE_OK; QUORATE_ERR_HANDLE; QUORATE_ERR_SYSTEM: the cluster has already ended;
+ * QUORATE_ERR_TIMEOUT: the cluster does not reply; QUORATE_ERR_INVALID: QUORATE_TIMEOUT_MS is not
+ * a number
  */
 quorate_error_t quorate_stop(quorate_t *cluster);
 
 /**
- * Starts corosync on a node. It forms a ring of its own immediately, and joins reachable nodes when
- * virtual time advances.
+ * Starts corosync on a node. The node immediately forms a ring (a membership) of its own, and
+ * joins the reachable nodes when virtual time advances.
  *
- * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is up
+ * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is already up
  */
 quorate_error_t quorate_up(quorate_t *cluster, uint32_t node);
 
 /**
- * Kills corosync on a node (SIGKILL). Its connections are closed; the other nodes notice after the
- * token timeout.
+ * Kills corosync on a node, as SIGKILL does. The connections of the node's programs are closed,
+ * and the other nodes notice the failure after the token timeout.
  *
- * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is down
+ * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is down
  */
 quorate_error_t quorate_kill(quorate_t *cluster, uint32_t node);
 
 /**
- * Shuts corosync down on a node: it announces that it leaves, and is down two milliseconds later.
+ * Shuts corosync down cleanly on a node. The node tells the other nodes that it leaves, and is
+ * down after two milliseconds of virtual time.
  *
- * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is down or paused
+ * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is down or
+ * paused
  */
 quorate_error_t quorate_leave(quorate_t *cluster, uint32_t node);
 
 /**
- * Kills and restarts corosync on a node before the other nodes notice.
+ * Kills corosync on a node, and starts it again before the other nodes notice the failure.
  *
- * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is down
+ * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is down
  */
 quorate_error_t quorate_restart(quorate_t *cluster, uint32_t node);
 
 /**
- * Kills corosync and the scenario's programs on a node at one instant.
+ * Cuts a node's power: kills corosync and the scenario's programs on the node at the same instant.
  *
  * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node
  */
 quorate_error_t quorate_power_off(quorate_t *cluster, uint32_t node);
 
 /**
- * Starts corosync and the scenario's programs on a node.
+ * Restores a node's power: starts corosync and the scenario's programs on the node.
  *
- * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is not down
+ * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is not down
  */
 quorate_error_t quorate_power_on(quorate_t *cluster, uint32_t node);
 
 /**
- * Sends SIGKILL, SIGTERM, SIGSTOP or SIGCONT to a program of the scenario, or with NULL to all of the node's.
+ * Sends a signal to a program that the cluster's scenario has started on a node.
+ *
+ * @param program the program's name in the scenario, or NULL for all programs of the node
+ * @param signal SIGKILL, SIGTERM, SIGSTOP or SIGCONT
  *
  * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node or program, or another signal
  *
@@ -297,13 +308,13 @@ quorate_error_t quorate_power_on(quorate_t *cluster, uint32_t node);
  *
  * `program` is NULL or a string.
  */
-quorate_error_t quorate_signal(quorate_t *cluster,
-                               uint32_t node,
-                               const char *program,
-                               int signal);
+quorate_error_t quorate_signal(quorate_t *cluster, uint32_t node, const char *program, int signal);
 
 /**
- * Starts a program of the scenario again, or with NULL all of the node's. One that runs is left alone.
+ * Starts a program of the cluster's scenario again on a node. A program that is still running is
+ * left alone.
+ *
+ * @param program the program's name in the scenario, or NULL for all programs of the node
  *
  * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node or program
  *
@@ -311,41 +322,39 @@ quorate_error_t quorate_signal(quorate_t *cluster,
  *
  * `program` is NULL or a string.
  */
-quorate_error_t quorate_start_program(quorate_t *cluster,
-                                      uint32_t node,
-                                      const char *program);
+quorate_error_t quorate_start_program(quorate_t *cluster, uint32_t node, const char *program);
 
 /**
- * Suspends corosync on a node (SIGSTOP): requests wait, connections stay open. The other nodes
- * continue without it after the token timeout.
+ * Suspends corosync on a node, as SIGSTOP does. Connections to the node stay open, but requests
+ * get no reply. The other nodes continue without the node after the token timeout.
  *
- * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is not up
+ * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is not up
  */
 quorate_error_t quorate_pause(quorate_t *cluster, uint32_t node);
 
 /**
- * Resumes a suspended node.
+ * Lets corosync continue on a node after quorate_pause(), as SIGCONT does.
  *
- * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is not paused
+ * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is not paused
  */
 quorate_error_t quorate_resume(quorate_t *cluster, uint32_t node);
 
 /**
- * Turns on a node's flow control, as a full send queue does: cpg_mcast_joined() returns CS_ERR_TRY_AGAIN, and
- * other calls on existing connections, except those of libvotequorum, wait until it ends.
+ * Turns on a node's flow control for some time, as a full send queue does. Meanwhile
+ * cpg_mcast_joined() returns CS_ERR_TRY_AGAIN. Other calls on existing connections wait until flow
+ * control ends, except the calls of libvotequorum.
  *
- * @param ms milliseconds of virtual time
+ * @param ms how long flow control lasts, in milliseconds of virtual time
  *
- * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is down
+ * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is down
  */
-quorate_error_t quorate_flow_control(quorate_t *cluster,
-                                     uint32_t node,
-                                     uint32_t ms);
+quorate_error_t quorate_flow_control(quorate_t *cluster, uint32_t node, uint32_t ms);
 
 /**
- * Partitions the network into groups of nodes. Nodes that are not named form one more group.
+ * Splits the network into groups of nodes that cannot reach each other. The nodes that are not
+ * named form one more group.
  *
- * @param groups lists of node ids, as in "1,2 3"
+ * @param groups node ids, with commas within a group and spaces between groups, as in "1,2 3"
  *
  * @return QUORATE_OK; QUORATE_ERR_INVALID: malformed groups, no such node, or a node named twice
  *
@@ -364,27 +373,28 @@ quorate_error_t quorate_heal(quorate_t *cluster);
 
 /**
  * Changes the votes of a node, like 'corosync-quorumtool -n NODE -v VOTES' on that node. The other
- * nodes learn of it when virtual time advances.
+ * nodes learn of the change when virtual time advances.
  *
- * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is not up, or
- * votequorum refuses
+ * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is not up, or
+ * votequorum refuses the change
  */
 quorate_error_t quorate_set_votes(quorate_t *cluster, uint32_t node, uint32_t votes);
 
 /**
- * Changes the expected votes, like 'corosync-quorumtool -e VOTES' on a node.
+ * Changes the cluster's expected votes, like 'corosync-quorumtool -e VOTES' on the given node.
  *
- * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is not up, or
- * votequorum refuses
+ * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is not up, or
+ * votequorum refuses the change
  */
 quorate_error_t quorate_set_expected(quorate_t *cluster, uint32_t node, uint32_t votes);
 
 /**
- * Makes the simulated quorum device of a node vote or abstain; starts it if necessary.
+ * Makes the simulated quorum device of a node vote or abstain. Starts the device if it is not
+ * running.
  *
- * @param vote 0 to abstain, otherwise the device votes
+ * @param vote 0 makes the device abstain, and any other value makes it vote
  *
- * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is not up
+ * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is not up
  */
 quorate_error_t quorate_qdevice_vote(quorate_t *cluster, uint32_t node, int vote);
 
@@ -396,34 +406,35 @@ quorate_error_t quorate_qdevice_vote(quorate_t *cluster, uint32_t node, int vote
 quorate_error_t quorate_qdevice_stop(quorate_t *cluster, uint32_t node);
 
 /**
- * Unregisters and terminates the simulated quorum device of a node. Programs that track with
- * libvotequorum before 8.1 then receive CS_ERR_LIBRARY, as from a newer corosync, unless the cluster
- * was started with --compat no-extra-info.
+ * Unregisters and terminates the simulated quorum device of a node.
+ *
+ * Programs that track events with a libvotequorum older than 8.1 then receive CS_ERR_LIBRARY, as
+ * they would from a newer corosync. To avoid this, start the cluster with --compat no-extra-info.
  *
  * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: no device is running
  */
-quorate_error_t quorate_qdevice_unregister(quorate_t *cluster,
-                                           uint32_t node);
+quorate_error_t quorate_qdevice_unregister(quorate_t *cluster, uint32_t node);
 
 /**
- * Installs a new corosync.conf on all nodes, and reloads it in the ring of the first running node.
+ * Installs a new corosync.conf on all nodes. The first running node, and the other nodes of its
+ * ring, then reload the file.
  *
- * @param file its path
+ * @param file the path of the new corosync.conf
  *
- * @return QUORATE_OK; QUORATE_ERR_INVALID: the file cannot be read or is invalid; QUORATE_ERR_STATE: no
- * node is up
+ * @return QUORATE_OK; QUORATE_ERR_INVALID: the file cannot be read or is invalid;
+ * QUORATE_ERR_STATE: no node is up
  *
  * # Safety
  *
  * `file` is NULL or a string.
  */
-quorate_error_t quorate_reload(quorate_t *cluster,
-                               const char *file);
+quorate_error_t quorate_reload(quorate_t *cluster, const char *file);
 
 /**
- * Sets a cmap key on a node, like 'corosync-cmapctl -s'.
+ * Sets or deletes a cmap key on a node, like 'corosync-cmapctl -s'.
  *
- * @param value a number if it can be parsed as one; NULL deletes the key
+ * @param value the new value, which is stored as a number if it can be parsed as one, and
+ * otherwise as a string; NULL deletes the key
  *
  * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node, or an invalid key name;
  * QUORATE_ERR_STATE: the node is not up, or the key is read-only
@@ -438,11 +449,13 @@ quorate_error_t quorate_set_key(quorate_t *cluster,
                                 const char *value);
 
 /**
- * Runs one step in the syntax of scenarios, as in "fault_on = \"busy\"": see quorate-scenario(5).
+ * Runs one operation that is written as a step of a scenario, as in "fault_on = \"busy\"". See
+ * quorate-scenario(5) for the operations.
  *
- * @param step without at, after, pace and expect
+ * @param step the text of the step, which must not have the keys at, after, pace or expect
  *
- * @return QUORATE_OK; QUORATE_ERR_INVALID: an invalid step; QUORATE_ERR_STATE
+ * @return QUORATE_OK; QUORATE_ERR_INVALID: the step is invalid; QUORATE_ERR_STATE: the cluster's
+ * state does not permit the operation
  *
  * # Safety
  *
@@ -451,43 +464,46 @@ quorate_error_t quorate_set_key(quorate_t *cluster,
 quorate_error_t quorate_do(quorate_t *cluster, const char *step);
 
 /**
- * Advances to the next scheduled event.
+ * Advances virtual time to the cluster's next scheduled event, and runs that event.
  *
- * @return QUORATE_OK; QUORATE_ERR_STATE: there is none
+ * @return QUORATE_OK; QUORATE_ERR_STATE: no event is scheduled
  */
 quorate_error_t quorate_step(quorate_t *cluster);
 
 /**
- * Advances virtual time and runs all events that are due.
+ * Advances virtual time, and runs all events of the cluster that become due.
  *
- * @param ms milliseconds, at most a day
+ * @param ms the time to advance in milliseconds, at most a day
  *
  * @return QUORATE_OK; QUORATE_ERR_INVALID: more than a day
  */
 quorate_error_t quorate_advance_ms(quorate_t *cluster, uint64_t ms);
 
 /**
- * Advances virtual time until the cluster is idle: failed or partitioned nodes have been noticed, and
- * restarted or reconnected nodes have joined. Other connected programs handle each event before the
- * next one, and are idle when this returns. This process and its ancestors are ignored.
+ * Advances virtual time until the cluster is idle: failed or partitioned nodes have been noticed,
+ * and restarted or reconnected nodes have joined. Other connected programs handle each event
+ * before the next event happens, and are idle when the function returns. The function does not
+ * wait for the calling process and its ancestors.
  *
- * All events for this process can be dispatched afterwards. Its epoch callbacks have run, or are ready
- * for ncs_dispatch().
+ * Afterwards, all events for the calling process are ready to be dispatched. If the process uses
+ * libncssdk, its epoch callbacks have run, or are ready for ncs_dispatch().
  *
  * @param limit_ms the timeout in milliseconds of real time
  *
  * @return QUORATE_OK; QUORATE_ERR_TIMEOUT: another program is not idle
  */
-quorate_error_t quorate_wait_idle(quorate_t *cluster,
-                                  uint64_t limit_ms);
+quorate_error_t quorate_wait_idle(quorate_t *cluster, uint64_t limit_ms);
 
 /**
- * Waits until programs have a number of connections to a node, then as quorate_wait_idle(). This process
- * and its ancestors are not counted.
+ * Waits until programs have a number of connections to a node, and then waits as
+ * quorate_wait_idle() does. The connections of the calling process and its ancestors are not
+ * counted.
  *
- * Use it after starting a program: no other function waits for its first connection.
+ * Call this function after you start a program, because no other function waits for a program's
+ * first connection.
  *
- * @param connections the minimum; votequorum, quorum, cmap, cfg and cpg count one each
+ * @param connections the minimum number of connections; a program has a separate connection for
+ * each service that it uses (votequorum, quorum, cmap, cfg and cpg)
  * @param limit_ms the timeout in milliseconds of real time
  *
  * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_TIMEOUT: there are not enough
@@ -499,14 +515,14 @@ quorate_error_t quorate_wait_connected(quorate_t *cluster,
                                        uint64_t limit_ms);
 
 /**
- * Whether a node's partition is quorate, as the node sees it.
+ * Returns whether a node's partition is quorate, as the node itself sees it.
  *
- * @return 1; 0, also if the node is down; -1 on error
+ * @return 1 if the partition is quorate; 0 if it is not, or the node is down; -1 on error
  */
 int quorate_is_quorate(const quorate_t *cluster, uint32_t node);
 
 /**
- * Returns the state of a node as it sees itself.
+ * Stores a node's own view of its membership and votes in `state`.
  *
  * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node, or `state` is NULL
  *
@@ -517,11 +533,12 @@ int quorate_is_quorate(const quorate_t *cluster, uint32_t node);
 quorate_error_t quorate_get_node(const quorate_t *cluster, uint32_t node, quorate_node_t *state);
 
 /**
- * Returns the members of a node's ring, ascending.
+ * Returns the ids of the nodes that are in a node's ring (its current membership), in ascending
+ * order.
  *
- * @param members receives the ids; those that do not fit are omitted
- * @param room the capacity of `members`
- * @param count receives the number of members
+ * @param members receives the ids; ids that do not fit are omitted
+ * @param room the number of ids for which `members` has room
+ * @param count receives the number of members, which may exceed `room`
  *
  * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node, or a pointer is NULL
  *
@@ -536,9 +553,9 @@ quorate_error_t quorate_get_members(const quorate_t *cluster,
                                     size_t *count);
 
 /**
- * Returns the virtual time since the cluster was created.
+ * Returns the virtual time that has passed since the cluster was created.
  *
- * @param us receives microseconds
+ * @param us receives the time in microseconds
  *
  * @return QUORATE_OK; QUORATE_ERR_INVALID: `us` is NULL
  *
@@ -549,10 +566,11 @@ quorate_error_t quorate_get_members(const quorate_t *cluster,
 quorate_error_t quorate_get_time_us(const quorate_t *cluster, uint64_t *us);
 
 /**
- * Returns the directory of a node's sockets, the value of QUORATE_RUN_DIR for programs on that node.
+ * Returns the directory of a node's sockets. A program connects to the node if this directory is
+ * the value of QUORATE_RUN_DIR in its environment.
  *
- * @param buffer receives the path
- * @param size the size of `buffer`
+ * @param buffer receives the path, terminated by a NUL
+ * @param size the size of `buffer` in bytes
  *
  * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node, `buffer` is NULL or too small
  *
@@ -560,22 +578,20 @@ quorate_error_t quorate_get_time_us(const quorate_t *cluster, uint64_t *us);
  *
  * `buffer` is NULL or has room for `size` bytes.
  */
-quorate_error_t quorate_run_dir(const quorate_t *cluster,
-                                uint32_t node,
-                                char *buffer,
-                                size_t size);
+quorate_error_t quorate_run_dir(const quorate_t *cluster, uint32_t node, char *buffer, size_t size);
 
 /**
- * Selects the node of this process and its future children, with Quorate's client libraries and with
- * corosync's: sets QUORATE_RUN_DIR and LD_PRELOAD in the environment. Like setenv(), it is not safe while
- * other threads use the environment. Existing connections are not affected. It can be called again for
- * other nodes and clusters.
+ * Selects the node to which this process and its future children connect, both with Quorate's
+ * client libraries and with corosync's. Existing connections are not affected. You can call the
+ * function again to select another node or cluster.
  *
- * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_SYSTEM: corosync's libraries cannot be
- * redirected, and would reach the machine's corosync
+ * The function sets QUORATE_RUN_DIR and LD_PRELOAD in the environment. Like setenv(), it is not
+ * safe while other threads use the environment.
+ *
+ * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_SYSTEM: corosync's libraries
+ * cannot be redirected, and would reach the machine's corosync
  */
-quorate_error_t quorate_use_node(const quorate_t *cluster,
-                                 uint32_t node);
+quorate_error_t quorate_use_node(const quorate_t *cluster, uint32_t node);
 
 #ifdef __cplusplus
 }  // extern "C"

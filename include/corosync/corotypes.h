@@ -60,17 +60,17 @@ static inline uint64_t cs_timestamp_get(void)
 
 
 /**
- * Notify once of the current state.
+ * A flag for the trackstart functions: report the current state once.
  */
 #define CS_TRACK_CURRENT 1
 
 /**
- * Notify of the current state and of every change.
+ * A flag for the trackstart functions: report the current state, and then every change.
  */
 #define CS_TRACK_CHANGES 2
 
 /**
- * Notify of every change.
+ * A flag for the trackstart functions: report every change, but not the current state.
  */
 #define CS_TRACK_CHANGES_ONLY 4
 

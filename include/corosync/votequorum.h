@@ -17,7 +17,7 @@ typedef enum votequorum_model {
 
 
 /**
- * The cluster runs with two_node.
+ * The option two_node of votequorum(5) is in effect on the local node.
  */
 #define VOTEQUORUM_INFO_TWONODE 1
 
@@ -27,47 +27,48 @@ typedef enum votequorum_model {
 #define VOTEQUORUM_INFO_QUORATE 2
 
 /**
- * The cluster runs with wait_for_all.
+ * The option wait_for_all of votequorum(5) is in effect on the local node.
  */
 #define VOTEQUORUM_INFO_WAIT_FOR_ALL 4
 
 /**
- * The cluster runs with last_man_standing.
+ * The option last_man_standing of votequorum(5) is in effect on the local node.
  */
 #define VOTEQUORUM_INFO_LAST_MAN_STANDING 8
 
 /**
- * The cluster runs with auto_tie_breaker.
+ * The option auto_tie_breaker of votequorum(5) is in effect on the local node.
  */
 #define VOTEQUORUM_INFO_AUTO_TIE_BREAKER 16
 
 /**
- * The cluster runs with allow_downscale.
+ * The option allow_downscale of votequorum(5) is in effect on the local node.
  */
 #define VOTEQUORUM_INFO_ALLOW_DOWNSCALE 32
 
 /**
- * The node has a quorum device registered.
+ * A quorum device is registered on the queried node.
  */
 #define VOTEQUORUM_INFO_QDEVICE_REGISTERED 64
 
 /**
- * The node's quorum device is polling in time.
+ * The queried node's quorum device has called votequorum_qdevice_poll() within its timeout.
  */
 #define VOTEQUORUM_INFO_QDEVICE_ALIVE 128
 
 /**
- * The node's quorum device casts its votes.
+ * The queried node's quorum device casts its votes for that node.
  */
 #define VOTEQUORUM_INFO_QDEVICE_CAST_VOTE 256
 
 /**
- * The node's quorum device lets the partition with its vote win.
+ * The queried node's quorum device is in master-wins mode: its vote alone makes a partition
+ * quorate.
  */
 #define VOTEQUORUM_INFO_QDEVICE_MASTER_WINS 512
 
 /**
- * The node's quorum device has extra information attached (since 8.1.0).
+ * The queried node's quorum device has published extra information (since 8.1.0).
  */
 #define VOTEQUORUM_INFO_QDEVICE_HAS_EXTRA_INFO 1024
 
@@ -182,7 +183,8 @@ typedef struct votequorum_ring_id votequorum_ring_id_t;
  * members in ascending order, and is valid until the callback returns.
  *
  * Corosync's manual page votequorum_initialize(3) omits `ring_id`. A callback without that
- * parameter reads the wrong arguments and crashes, with corosync's library too.
+ * parameter reads the wrong arguments, with corosync's library too. It then crashes, or silently
+ * takes the id of the ring's first node, usually 1, for the number of nodes.
  */
 typedef void (*votequorum_nodelist_notification_fn_t)(votequorum_handle_t handle,
                                                       uint64_t context,
