@@ -1,8 +1,20 @@
-//! Records *points*: the calls and events after each change of the cluster, at which a search can
-//! insert a failure.
+//! Records *points*: the calls and events of a run at which a search can insert a failure.
 //!
-//! Points are counted exactly as a step's [trigger](super::trigger) counts calls and events. A
-//! seeded run repeats up to the inserted step, so that step runs at exactly the recorded point.
+//! Cluster software tends to break when a failure interrupts its reaction to an earlier *change*,
+//! which is a step of the scenario, a new ring, or a program that connects. A run makes thousands
+//! of calls, so only the first few after each change are recorded. Traffic without a pause of 20 ms
+//! forms one *round*. For example, node 1 may see this after a step has killed node 3:
+//!
+//! ```text
+//! 0.500 s  cpg_mcast_joined   nth 1, rank 1
+//! 6.600 s  a new ring         a change: ranks and rounds start again
+//! 6.601 s  cpg_mcast_joined   nth 2, rank 1, round 0
+//! 6.900 s  cpg_mcast_joined   nth 3, rank 2, round 1
+//! ```
+//!
+//! `nth` counts since the last step, exactly as a step's [trigger](super::trigger) does. A seeded
+//! run repeats up to the inserted step, so that step runs at exactly the recorded point. `rank`
+//! counts since the last change, and tells the search how early in a reaction the point is.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -52,7 +64,7 @@ pub(super) struct Points {
     connecting: BTreeSet<NodeId>,
     /// Whether a program has made a call since the last change, apart from calls that set up a
     /// connection.
-    is_round_open: bool,
+    has_reacted: bool,
 }
 
 impl Points {
@@ -65,7 +77,9 @@ impl Points {
     /// Restarts the rounds and the counts since the last change, because the cluster has changed.
     fn change(&mut self) {
         self.since_change.clear();
-        (self.round, self.last, self.is_round_open) = (0, None, false);
+        self.round = 0;
+        self.last = None;
+        self.has_reacted = false;
     }
 
     /// Counts a program's call, and records it as a point if `position` says that a step could run
@@ -76,6 +90,7 @@ impl Points {
             self.change();
             self.connecting.insert(call.node);
         }
+        // A program that has just connected first asks questions, which are no reaction yet.
         let is_setup = call.function.has_reply() && self.connecting.contains(&call.node);
         let kind = PointKind::Call(call.function.name.to_owned());
         self.count(now, (call.node, kind), is_setup, position);
@@ -126,20 +141,21 @@ impl Points {
         is_setup: bool,
         position: Option<Position>,
     ) {
-        let [nth, rank] = [&mut self.since_step, &mut self.since_change].map(|counts| {
-            let count = counts.entry(key.clone()).or_default();
-            *count += 1;
-            *count
-        });
-        let is_work = matches!(key.1, PointKind::Call(_)) && !is_setup;
-        let opens_round = is_work && !std::mem::replace(&mut self.is_round_open, true);
-        let is_wanted = self.round <= LAST_ROUND && rank <= LAST_RANK && (!is_setup || rank == 1);
-        if let (Some(position), true) = (position, is_wanted && self.all.len() < MAX_POINTS) {
+        let nth = increment(&mut self.since_step, &key);
+        let rank = increment(&mut self.since_change, &key);
+        let (node, kind) = key;
+        let is_reaction = matches!(kind, PointKind::Call(_)) && !is_setup;
+        let opens_round = is_reaction && !self.has_reacted;
+        self.has_reacted |= is_reaction;
+        // Of the calls that set up a connection, the first of each function is enough.
+        let is_early = self.round <= LAST_ROUND && rank <= LAST_RANK && (!is_setup || rank == 1);
+        let Some(position) = position else { return };
+        if is_early && self.all.len() < MAX_POINTS {
             self.all.push(Point {
                 steps: position.steps,
                 wait: now - position.previous,
-                node: key.0.0,
-                kind: key.1,
+                node: node.0,
+                kind,
                 nth,
                 rank,
                 round: self.round,
@@ -148,4 +164,11 @@ impl Points {
             });
         }
     }
+}
+
+/// Adds one to the count of a node's kind of call or event, and returns the new count.
+fn increment(counts: &mut BTreeMap<(NodeId, PointKind), u64>, key: &(NodeId, PointKind)) -> u64 {
+    let count = counts.entry(key.clone()).or_default();
+    *count += 1;
+    *count
 }
