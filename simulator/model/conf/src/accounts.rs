@@ -24,6 +24,7 @@ fn account_id(file: &str, name: &str) -> Option<u32> {
 fn find_account(table: &str, name: &str) -> Option<u32> {
     table.lines().find_map(|line| {
         let mut fields = line.split(':');
+        // The name has been consumed, so `nth(1)` is the third field of `name:x:1000:…`.
         (fields.next()? == name)
             .then(|| fields.nth(1))?
             .and_then(|number| number.parse().ok())

@@ -52,9 +52,9 @@ pub(super) fn is_host_only(address: IpAddr) -> bool {
 }
 
 impl Addresses {
-    /// Returns whether two addresses of a node use the same network interface. This is true for any
-    /// two IPv6 link-local addresses, because corosync 3.1.7 sends from all of them through the
-    /// interface with the index 2 (`totemip.c`).
+    /// Returns whether two addresses of a node use the same network interface, so that their links
+    /// fail together. This is true for any two IPv6 link-local addresses, because corosync 3.1.7
+    /// sends from all of them through the interface with the index 2 (`totemip.c`).
     #[must_use]
     pub fn share_interface(one: IpAddr, other: IpAddr) -> bool {
         one == other || (is_link_local(one) && is_link_local(other))

@@ -31,7 +31,9 @@ pub struct Advice {
 }
 
 impl Advice {
-    /// Creates advice on `key` that has texts for the user, but no applicable fix yet.
+    /// Creates advice on `key` that says what can go wrong (`reason`) and what to do about it
+    /// (`change`). It has no edit that `ClusterConfig::fixed` could apply until `sets` or `removes`
+    /// adds one.
     pub fn new(key: &str, reason: impl Into<String>, change: impl Into<String>) -> Self {
         Advice {
             key: key.to_owned(),
@@ -41,14 +43,16 @@ impl Advice {
         }
     }
 
-    /// Extends the advice's fix so that it sets `key` to `value`.
+    /// Extends the advice's fix, which is the edit of corosync.conf that it suggests, so that it
+    /// sets `key` to `value`.
     #[must_use]
     pub fn sets(mut self, key: &str, value: impl ToString) -> Self {
         self.fix.insert(key.to_owned(), Some(value.to_string()));
         self
     }
 
-    /// Extends the advice's fix so that it removes the key or section `key`.
+    /// Extends the advice's fix, which is the edit of corosync.conf that it suggests, so that it
+    /// removes the key or section `key`.
     #[must_use]
     pub fn removes(mut self, key: &str) -> Self {
         self.fix.insert(key.to_owned(), None);
@@ -70,7 +74,8 @@ impl Advice {
 }
 
 impl ClusterConfig {
-    /// Returns the configuration that results from applying the fix of `advice`.
+    /// Returns a copy of this configuration in which the keys are set and removed as `advice`
+    /// suggests.
     ///
     /// # Errors
     ///

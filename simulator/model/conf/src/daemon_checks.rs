@@ -33,8 +33,9 @@ pub(super) fn check_state_dir(keys: &Keys, machine: &Machine) -> Result<(), Reje
         })
 }
 
-/// Makes the checks that the starting daemon makes after those of `corosync -t`, and appends the
-/// errors to `rejections`.
+/// Checks `system.priority`, the quorum provider with its options, and `totem.window_size`, and
+/// appends the errors to `rejections`. corosync checks these when it starts, but `corosync -t` does
+/// not.
 pub(super) fn check_daemon(keys: &Keys, totem: &Totem, rejections: &mut Vec<Rejection>) {
     let was_valid = rejections.is_empty();
     let mut fail = |problem, key: &str, values: &[String]| {

@@ -15,8 +15,8 @@ use crate::{ClusterConfig, Transport};
 
 /// The highest quorum that corosync 3.1 can store, because it uses 8 bits.
 const QUORUM_MAX: u64 = 255;
-/// The number of different sums of votes up to which [`closest_to_half`] is exact. The limit bounds
-/// the time for clusters with many unequal votes.
+/// The number of different sums of votes up to which [`closest_to_half`] is sure to find the most
+/// even split of the nodes. The limit bounds the time for clusters with many unequal votes.
 const SUMS_MAX: usize = 4096;
 
 const TWO_NODE: &str = "quorum.two_node";
@@ -48,11 +48,13 @@ pub fn closest_to_half(votes: &[u32]) -> Vec<usize> {
         let higher = sums.keys().map(|sum| sum + u64::from(more));
         let higher = Vec::from_iter(higher.filter(|sum| *sum <= half));
         for sum in higher.into_iter().rev() {
+            // Once the map is full, a sum is added only if it is the highest so far.
             if sums.len() < SUMS_MAX || sums.keys().next_back() < Some(&sum) {
                 sums.entry(sum).or_insert(Some(index));
             }
         }
     }
+    // Walk back from the highest sum, and collect the votes that it consists of.
     let mut sum = sums.keys().next_back().copied().unwrap_or(0);
     let mut indices = Vec::new();
     while let Some(index) = sums[&sum] {
@@ -167,6 +169,7 @@ impl ClusterConfig {
                           parts are quorate in both";
             advice.push(Advice::removal(EXPECTED, reason, change));
         }
+        // The configured value gives a higher quorum than the votes that really exist would.
         if expected.is_some_and(|expected| expected / 2 > all / 2) {
             let reason =
                 "higher than the sum of all votes: quorum requires votes that do not exist";
@@ -174,6 +177,7 @@ impl ClusterConfig {
         }
         let reason = "corosync 3.1 keeps quorum in 8 bits: above 255 it starts again from 0, and \
                       several parts are quorate at once";
+        // Quorum can follow from each of these totals. Blame the key of the first that overflows.
         let too_high = [
             (sum, "nodelist.node.quorum_votes"),
             (all, "quorum.device.votes"),
@@ -192,6 +196,8 @@ impl ClusterConfig {
     /// neither half quorate. The fix adds a quorum device if the other options permit a device.
     fn advise_on_ties(&self, quorum: &QuorumConfig, options: &VoteOptions) -> Option<Advice> {
         let nodes = self.nodes.len();
+        // A quorum device is suggested only if it needs no other change: every node has one vote,
+        // the cluster has a name, and no option that conflicts with a device is set.
         let suits_device = self.has_single_votes()
             && self.cluster_name().is_some()
             && !(quorum.last_man_standing || quorum.auto_tie_breaker || quorum.allow_downscale)
@@ -209,6 +215,7 @@ impl ClusterConfig {
                 None => advice,
             }
         };
+        // With two_node, both sides of a split can be quorate.
         if options.two_node && nodes > 2 {
             let reason = format!(
                 "the cluster has {nodes} nodes, and with this key any 1 or 2 of them are quorate \
@@ -227,6 +234,8 @@ impl ClusterConfig {
             }
             return Some(advice);
         }
+        // Without two_node, the danger is a tie: two sides with exactly half of the votes each, so
+        // that neither is quorate.
         let votes = Vec::from_iter(self.nodes.iter().map(|node| self.votes(node)));
         let half = closest_to_half(&votes)
             .into_iter()
@@ -278,7 +287,8 @@ impl ClusterConfig {
         Some(Advice::new(WAIT_FOR_ALL, reason, change).sets(WAIT_FOR_ALL, 1))
     }
 
-    /// Starts a votequorum engine on the first node, to learn which options stay in effect.
+    /// Starts a votequorum engine on the first node, to learn which options of the section `quorum`
+    /// stay in effect, because votequorum disables those that conflict.
     fn effective_options(&self, quorum: &QuorumConfig) -> VoteOptions {
         let node = self.nodes.first().map_or(NodeId(1), |node| node.id);
         let (engine, effects) = Engine::start(node, quorum.clone(), Compat::COROSYNC_3_1, 0)

@@ -27,17 +27,19 @@ pub struct ConfigError {
     /// The file's further errors. corosync would report each only after the previous error is
     /// corrected.
     pub others: Vec<ConfigError>,
+    /// Whether `corosync -t` overlooks this error, which only the starting daemon finds.
     passes_test: bool,
 }
 
 impl ConfigError {
-    /// Returns the message templates of all errors that corosync reports, as in the field `rule`.
+    /// Returns corosync's message for every kind of error in corosync.conf, with `{0}`, `{1}`, … in
+    /// place of values. The field `rule` of an error is one of these.
     pub fn rules() -> impl Iterator<Item = &'static str> {
         Problem::all().map(Problem::message)
     }
 
-    /// Returns the first error, with the remaining errors in its field `others`. Returns `None` for
-    /// an empty list.
+    /// Combines the errors of a file into one value for an `Err`: the first error, with the
+    /// remaining errors in its field `others`. Returns `None` for an empty list.
     pub(super) fn join(errors: Vec<ConfigError>) -> Option<Self> {
         let mut errors = errors.into_iter();
         let first = errors.next()?;
@@ -104,8 +106,8 @@ impl Rejection {
         }
     }
 
-    /// Returns the first rejection, with the remaining rejections attached. Returns `None` for an
-    /// empty list.
+    /// Combines the errors of a configuration into one value for an `Err`: the first rejection,
+    /// with the remaining ones in its field `others`. Returns `None` for an empty list.
     pub(super) fn join(rejections: Vec<Rejection>) -> Option<Self> {
         let mut rejections = rejections.into_iter();
         let first = rejections.next()?;

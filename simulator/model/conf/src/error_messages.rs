@@ -2,7 +2,15 @@
 //! corosync's checks.
 //!
 //! Each error has two texts. The first is corosync's own message, word for word. The second is
-//! Quorate's explanation, which also says how to correct the file.
+//! Quorate's explanation, which also says how to correct the file. A row of `problems!` declares a
+//! variant of `Problem` with both texts:
+//!
+//! ```text
+//! Variant: "corosync's message", "Quorate's explanation";
+//! ```
+//!
+//! In both texts, `{0}`, `{1}`, … stand for the values that the check passes to `Rejection::new`.
+//! The two texts share one list of values, and each may use only some of them.
 
 use quorate_engine::ConfigError as QuorumError;
 
@@ -46,6 +54,9 @@ macro_rules! problems {
 }
 
 problems! {
+    // Each row is `Variant: "corosync's message", "Quorate's explanation";`. The headings name the
+    // source file of corosync that reports the errors below them.
+    //
     // coroparse.c: lines and sections
     Unreadable: "Can't read file {0}: {1}", "{1}; expected a corosync.conf";
     LineTooLong: "Line too long", "longer than 510 bytes; shorten the line, comments included";
@@ -269,8 +280,8 @@ impl Problem {
         )
     }
 
-    /// Returns whether this error leaves an address or a node id unknown, so that later checks see
-    /// incomplete links.
+    /// Returns whether this error leaves an address or a node id unknown, so that a node may be
+    /// missing from a link. Checks that compare the links' nodes are skipped after such an error.
     pub(super) fn loses_member(self) -> bool {
         matches!(
             self,

@@ -43,7 +43,8 @@ pub fn directory_of(path: &Path) -> &Path {
 }
 
 /// Opens a file or standard input, and refuses a compressed file. Returns up to eight bytes from
-/// the start of the file, and a reader for the whole file including these bytes.
+/// the start of the file, by which the caller can detect its encoding, and a reader for the whole
+/// file including these bytes.
 fn open(path: &Path) -> io::Result<(Vec<u8>, impl BufRead + use<>)> {
     let mut file: Box<dyn io::Read> = if is_stdio(path) {
         Box::new(io::stdin())

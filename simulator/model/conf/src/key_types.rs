@@ -51,7 +51,9 @@ const SECTIONS: [(&str, Section); 16] = [
 ];
 
 impl Section {
-    /// Returns the section that the parser is in after it opens `path` inside the section `self`.
+    /// Returns the kind of section whose rules apply after the parser has opened the section with
+    /// the full name `path`, such as `totem.interface`, inside `self`. For an unknown `path` that
+    /// is still `self`.
     pub(super) fn enter(self, path: &str) -> Self {
         let found = SECTIONS.iter().find(|(other, _)| *other == path);
         found.map_or(self, |(_, section)| *section)
@@ -66,7 +68,8 @@ pub(super) enum KeyType {
     I32,
     U32,
     U64,
-    /// A string that must be one of the listed words. Any other text is the given error.
+    /// A string that must be one of the listed words. Any other text is rejected with the given
+    /// `Problem`.
     Choice(&'static [&'static str], Problem),
     Str,
 }
@@ -272,6 +275,7 @@ impl KeyType {
     /// Converts the text of a value to this type. `key` is used only in the error.
     pub(super) fn read(self, key: &str, text: &[u8]) -> Result<Value, Rejection> {
         let found = || String::from_utf8_lossy(text).into_owned();
+        // `number!(U8, u8)` parses `text` into a `Value::U8`, or fails with the range of `u8`.
         macro_rules! number {
             ($variant:ident, $type:ty) => {{
                 let number = strtoll(text).and_then(|number| <$type>::try_from(number).ok());

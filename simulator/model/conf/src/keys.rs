@@ -250,8 +250,9 @@ impl Keys {
         }
     }
 
-    /// Returns the keys of `self` that survive a reload of `file`, with their old values. A reload
-    /// removes the keys that `file` lacks, but only below the prefixes in [`RELOADED`].
+    /// Returns the cmap keys of a running corosync (`self`) that survive the reload of a
+    /// corosync.conf with the keys `file`. They still have their old values. A reload removes the
+    /// keys that `file` lacks, but only below the prefixes in [`RELOADED`].
     pub fn kept(&self, file: &Keys) -> Self {
         let kept = self.0.iter().filter(|(key, _)| {
             file.get(key).is_some() || !RELOADED.iter().any(|prefix| key.starts_with(prefix))
@@ -315,7 +316,8 @@ impl Keys {
         positions
     }
 
-    /// Returns the positions `N` of the keys `nodelist.node.N.…` in ascending order.
+    /// Returns the position of each node in the node list, which is the `N` of the keys
+    /// `nodelist.node.N.…`, in ascending order.
     pub(super) fn node_positions(&self) -> Vec<usize> {
         let mut positions = self.node_order();
         positions.sort_unstable();

@@ -74,7 +74,7 @@ const KNOWN: [(&str, bool, &str); 18] = [
     ("uidgid", false, "uid gid"),
 ];
 
-/// Returns the path of every key in [`KNOWN`], such as `totem.token`.
+/// Returns the full name of every key of corosync.conf that [`KNOWN`] lists, such as `totem.token`.
 pub(super) fn all() -> impl Iterator<Item = String> {
     KNOWN.into_iter().flat_map(|(section, _, names)| {
         let names = names.split(' ');

@@ -78,13 +78,16 @@ use quorate_engine::NodeId;
 use error::Rejection;
 use totem::{Totem, crypto};
 
-/// The most errors that are reported for one file. This number also limits warnings and advice.
+/// The most errors that are reported for one corosync.conf. This number also limits warnings and
+/// advice.
 const MAX_ERRORS: usize = 100;
 
 /// A cluster's configuration that corosync accepts: the cmap keys of a corosync.conf, and the
 /// nodes, links and timeouts that follow from the keys. The node list must be present.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ClusterConfig {
+    /// Resolves the host names and checks the paths in this configuration, and in those that
+    /// reloads bring.
     machine: Arc<Machine>,
     /// The file's settings as cmap keys, plus the node ids that corosync derives from addresses.
     pub keys: Keys,
@@ -145,14 +148,17 @@ impl ClusterConfig {
         parsed.errors.is_empty().then_some(parsed.keys)
     }
 
-    /// Parses a corosync.conf, and validates its keys with `check`. On failure, returns the errors
-    /// of both stages, each with its place in the text.
+    /// Parses a corosync.conf, and validates its keys with `check`, which applies corosync's rules
+    /// for a start or for a reload. On failure, returns the errors of the parser and of `check`,
+    /// each with its place in the text.
     fn read(
         machine: &Machine,
         file: &str,
         text: &[u8],
         check: impl FnOnce(&mut Keys) -> Result<Self, Rejection>,
     ) -> Result<Self, ConfigError> {
+        // Add the likely cause to an error: text that was pasted by mistake, or invisible
+        // characters.
         let explain = |error| {
             let mut error = pasted_text::explain(error, text);
             if let Some(cause) = input::describe_invisible(text) {
@@ -321,9 +327,9 @@ impl ClusterConfig {
         self.nodes.iter().find(|node| node.id == id)
     }
 
-    /// Returns the links on which `node` has different addresses in `self` and in `other`, as a
-    /// mask with bit N for link N. A link that only one configuration has does not count, and
-    /// neither do the addresses that [`Self::with_nodes`] invents.
+    /// Returns the links on which `node` has different addresses in the configurations `self` and
+    /// `other`, as a mask with bit N for link N. A link that only one configuration has does not
+    /// count, and neither do the addresses that [`Self::with_nodes`] invents.
     #[must_use]
     pub fn moved_links(&self, other: &Self, node: NodeId) -> u8 {
         if self.made_up || other.made_up {
@@ -340,7 +346,8 @@ impl ClusterConfig {
         moved.fold(0, |bits, (link, _)| bits | 1 << link)
     }
 
-    /// Returns the machine on which this configuration's host names and files are looked up.
+    /// Returns the `Machine` with which this configuration's host names were resolved and its paths
+    /// were checked.
     pub fn machine(&self) -> &Machine {
         &self.machine
     }
@@ -407,8 +414,9 @@ impl ClusterConfig {
         self.totem.parameters.runtime_keys()
     }
 
-    /// Returns this configuration as it takes effect in a daemon that ran with `before` and has
-    /// then reloaded once, or `None` if the daemon's history makes no difference.
+    /// Returns a copy of this configuration whose knet ping timers follow from the token timeout of
+    /// `before`, or `None` if that changes nothing. This is what takes effect in a corosync that
+    /// ran with `before` and has then reloaded this configuration once.
     ///
     /// Up to version 3.1.10, corosync computes knet's ping timers before it reads the new token
     /// timeout. After one reload, the timers therefore still follow from the old token timeout.
@@ -428,7 +436,8 @@ impl ClusterConfig {
         self.totem.links_with_members().collect()
     }
 
-    /// Returns a link's port and its `knet_transport`, or `None` if there is no such link.
+    /// Returns the port and the protocol (`knet_transport`: `udp` or `sctp`) of the link with this
+    /// number, or `None` if there is no such link.
     #[must_use]
     pub fn socket(&self, link: usize) -> Option<(u16, &str)> {
         self.totem.socket(link)

@@ -25,10 +25,11 @@ const SWITCH: &[&str] = &["yes", "on", "no", "off"];
 
 /// The values that a key of the section `logging` accepts.
 enum Expected {
-    /// The value must be one of the listed words. Any other value is the given error.
+    /// The value must be one of the listed words. Any other value is rejected with the given
+    /// `Problem`.
     Words(&'static [&'static str], Problem),
-    /// The value must be a syslog priority, in upper or lower case. Any other value is the given
-    /// error.
+    /// The value must be a syslog priority, in upper or lower case. Any other value is rejected
+    /// with the given `Problem`.
     Priority(Problem),
     /// The value must be a path at which corosync can create a log file.
     File,
@@ -77,6 +78,8 @@ pub(super) fn check(keys: &Keys, machine: &Machine) -> Vec<Rejection> {
         }
     }
     check_section(keys, machine, "logging", &mut rejections);
+    // Each subsystem's section is found by its key `logging.logger_subsys.NAME.subsys`. `others`
+    // collects the names that are not corosync's own.
     let mut others = Vec::new();
     for (rest, _) in keys.below("logging.logger_subsys.") {
         let Some((name, "subsys")) = rest.split_once('.') else {
@@ -97,8 +100,8 @@ pub(super) fn check(keys: &Keys, machine: &Machine) -> Vec<Rejection> {
     rejections
 }
 
-/// Checks the [`SUBSYSTEM_KEYS`] of one section, given by its cmap name, and appends the errors to
-/// `rejections`.
+/// Checks the log targets, priorities and other [`SUBSYSTEM_KEYS`] of one section, such as
+/// `logging` or `logging.logger_subsys.QUORUM`, and appends the errors to `rejections`.
 fn check_section(keys: &Keys, machine: &Machine, section: &str, rejections: &mut Vec<Rejection>) {
     for (name, check) in SUBSYSTEM_KEYS {
         let key = format!("{section}.{name}");

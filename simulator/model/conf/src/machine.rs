@@ -59,6 +59,7 @@ pub struct Machine {
     /// Whether the configuration is meant for other machines, whose host names and files can't be
     /// checked here.
     other: bool,
+    /// Whether the answers of the system's resolver are cached for the rest of the process.
     remembers_lookups: bool,
 }
 
@@ -155,8 +156,8 @@ impl Machine {
     }
 
     /// Returns the address that corosync would use for a host name or a literal address. A name is
-    /// looked up in the supplied hosts and then by the system's resolver. For another machine, a
-    /// name that is still unknown gets a made-up address.
+    /// looked up in the supplied hosts and then by the system's resolver. If the configuration is
+    /// meant for other machines, a name that is still unknown gets a made-up address.
     pub(super) fn resolve(&self, name: &str, version: IpVersion) -> Option<IpAddr> {
         if let Ok(address) = name.parse::<IpAddr>() {
             return version.choose([address]);

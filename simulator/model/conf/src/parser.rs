@@ -44,7 +44,7 @@ const LINE_BUFFER: usize = 512;
 /// The size of corosync's buffer for the full name of a key, which includes a NUL.
 const KEY_BUFFER: usize = 255;
 
-/// The part of a line at which an error points.
+/// The part of a line of corosync.conf at which an error points.
 #[derive(Clone, Debug, Default)]
 struct Place {
     /// The line's index in the file, counted from 0.
@@ -74,10 +74,11 @@ pub(super) struct Setting {
     /// The names of the enclosing sections and of the key, without the numbers that cmap inserts:
     /// `nodelist.node.name`.
     pub(super) path: String,
-    /// Tells repeated sections apart. In a node, this is the node's position in the node list. In
-    /// an interface or logger section, it is the index of the section's first line. In `member` and
-    /// `uidgid`, where keys may be repeated, it is the index of the setting's own line. Otherwise
-    /// 0.
+    /// Tells apart the settings that have the same `path` in different sections, so that the `name`
+    /// of two nodes does not count as a key that is given twice. In a node, this is the node's
+    /// position in the node list. In an interface or logger section, it is the index of the
+    /// section's first line. In `member` and `uidgid`, where keys may be repeated, it is the index
+    /// of the setting's own line. Otherwise 0.
     pub(super) instance: usize,
     /// The line number, counted from 1.
     pub(super) line: usize,
@@ -122,6 +123,7 @@ struct OpenSection {
     place: Place,
 }
 
+/// The state of reading one corosync.conf line by line.
 struct Parser<'a> {
     machine: &'a Machine,
     parsed: Parsed,
@@ -149,6 +151,8 @@ pub(super) fn parse(machine: &Machine, file: &str, text: &[u8]) -> Result<Parsed
         items: Vec::new(),
         members: Vec::new(),
     };
+    // `is_readable` turns false at the first syntax error. From then on, `report` drops the errors
+    // that may be only a consequence of it.
     let mut is_readable = true;
     let mut report = |parser: &mut Parser<'_>, rejection: Rejection, place: &Place| {
         let is_consequence = !is_readable && rejection.problem.may_follow_syntax_error();
@@ -337,6 +341,7 @@ impl Parser<'_> {
             }
             _ => {}
         }
+        // Remember where the section begins, so that an error about a missing key can point there.
         let named = match section {
             Section::Node => format!("nodelist.node.{}", self.node_position),
             _ => path.clone(),
@@ -351,13 +356,15 @@ impl Parser<'_> {
     }
 
     /// Handles a `name: value` line. The enclosing section decides the key's type and name in cmap,
-    /// and whether the key is held back until the section closes.
+    /// and whether storing the key must wait until the section closes, because a later line such as
+    /// `linknumber` is a part of that name.
     fn add_key(&mut self, name: &str, text: &[u8], place: Place) -> Result<(), Rejection> {
         let path = self.full_path(name, Problem::KeyPathTooLong)?;
         let (section, outer) = match self.open.last() {
             Some(open) => (open.section, &open.path[..]),
             None => (Section::Plain, ""),
         };
+        // Record the line as it is written, for the checks of unused and deprecated keys.
         let instance = match (section, self.open.last()) {
             (Section::Node, _) => self.node_position,
             (Section::Interface | Section::Logger | Section::LoggingDaemon, Some(open)) => {
@@ -372,6 +379,7 @@ impl Parser<'_> {
             line: place.line_index + 1,
             value: String::from_utf8_lossy(text).into_owned(),
         });
+        // Store the key under its name in cmap, or hold it back until that name is known.
         let value = || Value::text(text);
         match section {
             Section::Node => {
@@ -442,7 +450,8 @@ impl Parser<'_> {
         self.set(&key, Value::U8(1), Some(place))
     }
 
-    /// Closes the innermost section, and stores the keys that were held back until its end.
+    /// Handles a `}`: closes the innermost section. For an interface or logger section, also stores
+    /// its keys, whose cmap names are known only now.
     fn close_section(&mut self) -> Result<(), Rejection> {
         let Some(open) = self.open.pop() else {
             return Err(Rejection::new(Problem::UnexpectedClosing, []));
@@ -521,7 +530,8 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Removes all held-back keys with this name, and returns the value that came last in the file.
+    /// Removes all keys with this name, such as `subsys`, from the keys of the current section that
+    /// are not stored yet. Returns the value that came last in the file.
     fn take_item(&mut self, name: &str) -> Option<String> {
         let mut last = None;
         self.items.retain(|(other, value)| {
@@ -533,8 +543,9 @@ impl Parser<'_> {
         last
     }
 
-    /// Stores the held-back keys of a logger section below `prefix`. `path` is the section's path
-    /// in the file. If a key is repeated, its first value counts.
+    /// Stores the keys that were collected in a logger section below the cmap name `prefix`, such
+    /// as `logging.logger_subsys.QUORUM`. `path` is the section's path in the file. If a key is
+    /// repeated, its first value counts.
     fn set_items(&mut self, prefix: &str, path: &str) -> Result<(), Rejection> {
         for (name, value) in std::mem::take(&mut self.items).into_iter().rev() {
             let place = self.parsed.places.get(&format!("{path}.{name}")).cloned();

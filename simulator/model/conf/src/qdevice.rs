@@ -176,8 +176,8 @@ impl ClusterConfig {
         );
     }
 
-    /// Returns a warning if the devices start, but can never reach a common server at
-    /// `quorum.device.net.host`.
+    /// Returns a warning if the nodes' corosync-qdevice daemons start, but can never reach a common
+    /// corosync-qnetd at `quorum.device.net.host`.
     fn unreachable_server(&self) -> Option<Advice> {
         let host = self.text(HOST)?;
         let address = self.machine.listed_address(&host);
@@ -192,6 +192,7 @@ impl ClusterConfig {
             let change = "correct it, and write nothing else in the line";
             return Some(Advice::new(HOST, reason, change));
         }
+        // The last possibility is a literal address of one IP version while the other is forced.
         let key = "quorum.device.net.force_ip_version";
         let other = if host.parse::<IpAddr>().ok()?.is_ipv4() {
             6
@@ -203,14 +204,16 @@ impl ClusterConfig {
             .then(|| Advice::removal(key, reason, "remove it"))
     }
 
-    /// Returns the quorum device. Returns `None` if no device is configured, or if the device does
-    /// not start or can't reach its server.
+    /// Returns where the quorum device's server runs, and whether the device has heuristics.
+    /// Returns `None` if no device is configured, or if the device does not start or can't reach
+    /// its server.
     #[must_use]
     pub fn device(&self) -> Option<Device> {
         self.device_config()?;
         if !self.device_refusals().is_empty() || self.unreachable_server().is_some() {
             return None;
         }
+        // The server runs on a cluster node if that node has the server's address or its name.
         let host = self.text(HOST)?.to_lowercase();
         let versions = [IpVersion::PreferV4, IpVersion::PreferV6];
         let addresses = versions.map(|version| self.machine.resolve(&host, version));
@@ -290,6 +293,7 @@ impl ClusterConfig {
                 "remove it",
             ));
         }
+        // The tie-breaker may be the id of a node, which then has to exist.
         let key = "quorum.device.net.tie_breaker";
         let id = self
             .text(key)
@@ -305,8 +309,8 @@ impl ClusterConfig {
         advice.extend(self.advise_on_heuristics());
     }
 
-    /// Warns if the server's algorithm does not suit the number of nodes or the device's votes, or
-    /// is not meant for production.
+    /// Warns if the algorithm by which corosync-qnetd chooses a partition does not suit the number
+    /// of nodes or the device's votes, or is not meant for production.
     fn advise_on_algorithm(&self, device: &DeviceConfig) -> Option<Advice> {
         let nodes = self.nodes.len();
         match self.text(ALGORITHM).as_deref() {
@@ -329,8 +333,8 @@ impl ClusterConfig {
         }
     }
 
-    /// Warns if heuristics have commands but no mode, or are on with no commands or too many
-    /// commands.
+    /// Warns if the quorum device's heuristics (health checks) have commands but no mode, or are on
+    /// with no commands or too many commands.
     fn advise_on_heuristics(&self) -> Option<Advice> {
         match (self.keys.get(MODE), self.command_count()) {
             (None, 1..) => {

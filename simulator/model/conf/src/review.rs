@@ -20,8 +20,8 @@ pub struct Review {
     pub errors: Vec<ConfigError>,
     /// Whether the file's settings show that it was written for corosync 2.
     pub is_for_corosync_2: bool,
-    /// The configuration of the file, or of its translation in `upgraded`. It is `None` if neither
-    /// is valid.
+    /// The configuration of the reviewed file, or of its translation for corosync 3 in `upgraded`.
+    /// It is `None` if neither is valid.
     pub config: Option<ClusterConfig>,
     /// The text of a file for corosync 3 with the same nodes, quorum and timeouts, if only corosync
     /// 2 runs the reviewed file.
@@ -112,8 +112,8 @@ impl Review {
         self.advice.extend(advice);
     }
 
-    /// Adds a warning to the review. Fills in the line of the warning's key, and the weaknesses
-    /// that its fix would introduce.
+    /// Adds a warning to the review. Fills in the line of the warning's key, and the new warnings
+    /// that the cluster would get if the user made the suggested change.
     pub fn advise(&mut self, mut advice: Advice) {
         advice.line = advice.line.or_else(|| self.parsed.line_of(&advice.key));
         // Trying a fix validates the whole configuration again, so limit how often that happens.
@@ -143,8 +143,9 @@ impl Review {
     }
 }
 
-/// Applies the fix of `advice` to a copy of `config`, and returns the warnings that only the fixed
-/// configuration gets. If corosync would refuse the fixed configuration, returns that error.
+/// Finds the drawbacks of following `advice`. Applies its suggested edit to a copy of `config`, and
+/// returns the warnings that only the fixed configuration gets. If corosync would refuse the fixed
+/// configuration, returns that error.
 fn new_weaknesses(config: &ClusterConfig, advice: &Advice) -> Vec<String> {
     let weaknesses = |config: &ClusterConfig| {
         let all = config.advice().into_iter().chain(config.note_on_lms());

@@ -20,6 +20,7 @@ pub fn without_secret_key(file: &[u8]) -> Vec<u8> {
         // Skip comment signs, because a key that is commented out is still a secret.
         let name = name.rsplit(|byte| *byte == b'#').next().unwrap_or_default();
         if matches!(name.trim_ascii(), b"key" | b"totem.key") {
+            // `value` begins with the colon. Skip that and the blanks around the secret.
             let start = value.len() - value[1..].trim_ascii_start().len();
             let len = value[start..].trim_ascii_end().len();
             replace(&mut value[start..start + len]);

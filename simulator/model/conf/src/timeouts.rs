@@ -25,15 +25,16 @@ pub(super) const MIN_HOLD: u32 = 14;
 /// default, except with `ZeroAllowed`.
 #[derive(Clone, Copy, Debug)]
 enum Fallback {
-    /// The default is this constant.
+    /// The parameter defaults to this constant if it is not set, or is set to 0.
     Fixed(u32),
-    /// The default is this constant, but a parameter that is set to 0 stays 0.
+    /// The parameter defaults to this constant if it is not set, but a value of 0 in the file stays
+    /// 0.
     ZeroAllowed(u32),
-    /// The default is the token timeout, divided by the number of retransmits plus 0.2.
+    /// The default of `token_retransmit`: `token / (token_retransmits_before_loss_const + 0.2)`.
     TokenRetransmit,
-    /// The default is 80 % of `token_retransmit`, less a clock tick of 10 ms.
+    /// The default of `hold`: 80 % of `token_retransmit`, less a clock tick of 10 ms.
     Hold,
-    /// The default is 1.2 times the token timeout.
+    /// The default of `consensus`: 1.2 times the token timeout.
     Consensus,
 }
 
@@ -72,8 +73,8 @@ const TOKEN_COEFFICIENT: u32 = 650;
 pub(super) struct Parameters {
     /// The value of each entry of [`PARAMETERS`], at the entry's index.
     values: [u32; PARAMETERS.len()],
-    /// The switches and compression settings, by name. They are only needed for
-    /// `runtime.config.totem.*`.
+    /// The parameters that `PARAMETERS` does not list, by name: two yes/no switches and the
+    /// compression's level and model. They are only needed for `runtime.config.totem.*`.
     others: [(&'static str, Value); 4],
 }
 

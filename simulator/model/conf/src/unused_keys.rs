@@ -42,7 +42,8 @@ pub(super) fn find(parsed: &Parsed) -> Vec<UnusedKey> {
     found
 }
 
-/// Reports `setting` as unused, and gives the advice the setting's line.
+/// Creates the finding that a line of corosync.conf has no effect, with `advice` pointing at that
+/// line. `is_serious` makes it a warning and not just a note.
 fn unused(setting: &Setting, mut advice: Advice, is_serious: bool) -> UnusedKey {
     advice.line = Some(setting.line);
     UnusedKey { advice, is_serious }
@@ -62,7 +63,8 @@ fn repeated(first: &Setting, second: &Setting, affects_cluster: bool) -> UnusedK
     unused(lost, advice, affects_cluster && lost.value != kept.value)
 }
 
-/// Reports a known key that has no effect with its value or beside the file's other settings.
+/// Reports a key that corosync knows, but ignores because of its value or of the file's other
+/// settings, such as `quorum.votes` beside a node list. Returns `None` if the key takes effect.
 fn ignored(setting: &Setting, parsed: &Parsed) -> Option<UnusedKey> {
     let keys = &parsed.keys;
     let has_last_man_standing = keys.u8("quorum.last_man_standing").unwrap_or(0) != 0;
@@ -165,6 +167,7 @@ fn name_of(path: &str) -> &str {
 /// plus 3       the known key is in another section          quorum.token
 /// ```
 fn most_similar_key(path: &str, known: &[String]) -> Option<String> {
+    // The caller has put the path in lower case, which may already have made it a known key.
     if affects_quorum_or_timing(path).is_some() {
         return Some(path.to_owned());
     }

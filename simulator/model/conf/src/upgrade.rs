@@ -131,7 +131,8 @@ fn write_keys<'a>(text: &mut String, keys: impl Iterator<Item = (&'a str, &'a Va
     }
 }
 
-/// Returns the keys of each node for the translated file.
+/// Returns the node list for the translation of a corosync 2 file to corosync 3: for each node, its
+/// keys such as `nodeid` and `ring0_addr`.
 ///
 /// corosync 2 needs no node list. Without a list, the nodes are the `memberaddr` of the first ring.
 /// Without these either, as many nodes are invented as `quorum.expected_votes` implies.
@@ -155,6 +156,8 @@ fn nodes(parsed: &Parsed, machine: &Machine) -> Vec<BTreeMap<String, Value>> {
         nodes.extend(members.map(|(_, address)| node_at(address.clone())));
     }
     if nodes.is_empty() {
+        // Invent the nodes, with addresses in the test networks 198.18.0.0/16 for the first ring
+        // and 198.19.0.0/16 for the second.
         let count = keys.u32("quorum.expected_votes").unwrap_or(0) / votes;
         let count = if count <= NODES_MAX { count } else { 0 };
         let is_ring = |setting: &&Setting| setting.path.ends_with(".bindnetaddr");

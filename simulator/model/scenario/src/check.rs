@@ -1,4 +1,5 @@
-//! Defines the check, which is one line of a run's verdict.
+//! Defines the check: the result of testing one thing in a run of a scenario, such as "node 1 is
+//! quorate". A run's verdict is mainly a list of checks.
 
 use std::fmt;
 use std::time::Duration;
@@ -7,7 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{CommandResult, Failure};
 
-/// The result of examining one expectation, property or program. A check has held, has failed, or
+/// The result of examining one thing in a test run: an expectation of the scenario, a property (a
+/// shell command that must succeed) or the behaviour of a program. A check has held, has failed, or
 /// was skipped.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Check {
@@ -22,12 +24,14 @@ pub struct Check {
     pub failure: Option<String>,
     /// The reason for which the check was skipped. A skipped check has neither held nor failed.
     pub skipped: Option<String>,
-    /// If a limit of the simulation has prevented the check, the event at which the run first met
-    /// that limit. This text varies between runs, so a search leaves it out.
+    /// If the check was skipped because a program has done something that the simulation cannot
+    /// model, where or when that first happened, as in `on node 1, at 5s`. This text varies between
+    /// runs, so `quorate search` leaves it out when it counts skipped checks.
     pub occasion: Option<String>,
     /// The exit status and the output, if the check has run a shell command.
     pub command: Option<CommandResult>,
-    /// The kind of failure, if it is more specific than [`Failure::Check`].
+    /// The kind of failure, such as a timeout or a crashed program, by which the failures of
+    /// different runs are compared. `None` stands for the general kind [`Failure::Check`].
     pub cause: Option<Failure>,
     /// Whether the check is about the exit of a program, or about a signal that has ended the run.
     /// If it fails, the run passes that exit status on. All other checks are *expectations*.
@@ -76,8 +80,9 @@ impl Check {
         }
     }
 
-    /// Creates a check that was skipped because the run has met a limit of the simulation.
-    /// `occasion` says where the run first met the limit.
+    /// Creates a check that was skipped because a program has done something that the simulation
+    /// cannot model, such as reading packet counters. `occasion` says where or when that first
+    /// happened.
     #[must_use]
     pub fn limit(
         name: impl Into<String>,

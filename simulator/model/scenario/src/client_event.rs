@@ -63,8 +63,9 @@ pub enum Handling {
     Unknown,
 }
 
-/// How far the programs of a node have got in subscribing to a service's events. A later variant is
-/// further. The error message about a missing callback is chosen by this value.
+/// How far the programs of a node have got in subscribing to the events of one corosync service,
+/// such as cpg. A later variant is further. The error message about a missing callback is chosen by
+/// this value.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Usage {
     /// All connections to the service have ended.
@@ -100,8 +101,9 @@ fn events(service: Option<&str>) -> impl Iterator<Item = &'static Signature> {
     chosen.flat_map(|(_, events)| events)
 }
 
-/// Returns the names of an event's arguments, or `None` if there is no such event. Without a
-/// `service`, the result covers every service that has an event of this name.
+/// Returns the argument names of the callback that scenarios call `event`, such as `confchg`, or
+/// `None` if there is no such event. Without a `service`, the result covers every service that has
+/// an event of this name.
 pub(crate) fn arguments_of(service: Option<&str>, event: &str) -> Option<Vec<&'static str>> {
     let matching = events(service).filter(|(name, _)| *name == event);
     let arguments = Vec::from_iter(matching.flat_map(|(_, arguments)| *arguments).copied());

@@ -8,16 +8,19 @@ use serde::{Deserialize, Serialize};
 
 use crate::event_expectation::comma_separated;
 
-/// How long a step waits for a condition if the step has no key `within`.
+/// How long a scenario step waits for its `connected` or `check` to hold, if the step has no key
+/// `within`.
 pub(super) const WITHIN: Duration = Duration::from_secs(10);
 
 /// The virtual time after which the failed command of a step's `check` is first tried again.
 pub const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The virtual time that one attempt of a `check` or property command may take.
+/// The virtual time that one attempt of a scenario's shell command may take. That is a step's
+/// `check`, or a property such as `invariant`.
 pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Something that a step waits for. The run fails if the condition does not come to hold in time.
+/// Something that a scenario step waits for: that programs have connected, or that a shell command
+/// succeeds. The run fails if the condition does not come to hold in time.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Condition {
     /// The line of the scenario that states the condition.
@@ -36,7 +39,8 @@ pub enum ConditionKind {
     Command(CheckCommand),
 }
 
-/// A shell command that examines what programs have done.
+/// The shell command in a step's key `check`. It examines what the programs under test have done,
+/// and exits with 0 if all is well.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CheckCommand {
     /// The node on which the command runs, or `None` for the node of the main program.

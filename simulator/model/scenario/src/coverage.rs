@@ -23,7 +23,8 @@ impl Counts {
     }
 }
 
-/// The operations, calls, errors and events that the programs have met in one run or in many.
+/// Counts of the operations, calls, errors and events that the programs under test have met in one
+/// run or in many. `quorate search` uses them to report what it has tried.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Coverage {
     /// How often steps have run each kind of operation.
@@ -33,8 +34,8 @@ pub struct Coverage {
     pub triggers: Counts,
     /// How often programs have called each function of the C API.
     pub calls: Counts,
-    /// How often libncssdk has called each function for its own purposes. A search may inject
-    /// faults into these calls too.
+    /// How often libncssdk has called each of corosync's functions to implement its own API. A
+    /// search may inject faults into these calls too.
     pub internal_calls: Counts,
     /// How often the programs have met each error, such as `CS_ERR_TRY_AGAIN` or lost writes.
     pub errors: Counts,

@@ -77,7 +77,8 @@ pub enum ScenarioErrorKind {
     /// Any reason that has no variant of its own, because only one place in the code reports it.
     #[error("{0}")]
     Other(String),
-    /// The key `nodes` is neither a permitted number of nodes nor a list of unique ids.
+    /// The key `nodes` of `[cluster]` is neither a permitted number of nodes nor a list of unique
+    /// ids.
     #[error("expected a number from 1 to 2000, or a list of unique node ids above 0")]
     Nodes,
     /// An entry of `compat` names no setting of [`Compat`](quorate_engine::Compat).
@@ -86,7 +87,8 @@ pub enum ScenarioErrorKind {
          dead-members or corosync-3.1"
     )]
     Compat,
-    /// A key or its value is invalid. The text names the key, so the message does not repeat it.
+    /// A key of the scenario or its value is invalid. The string is the whole reason and names the
+    /// key itself, so no `KEY: ` is put before it.
     #[error("{0}")]
     Key(String),
     /// A step has more than one of `at`, `after`, `pace`, `on_call` and `on_event`.
@@ -130,7 +132,7 @@ pub enum ScenarioErrorKind {
     /// A key that only permits `true`, such as `heal`, is `false`.
     #[error("expected true; remove the key otherwise")]
     OnlyTrue,
-    /// An expectation has nothing to check.
+    /// A table in `expect` has no key to check, or its list `received` or `callbacks` is empty.
     #[error("expects nothing; add a condition")]
     NoExpectation,
     /// The key `service` names neither a service of corosync nor libncssdk.

@@ -16,14 +16,15 @@ use crate::Allowed;
 pub enum Failure {
     /// The named program has failed. The node is left out, because one bug can strike on any node.
     Program { name: String, end: ProgramEnd },
-    /// The named program has used corosync wrongly on this node, for example by not reconnecting.
+    /// The program `name` has used corosync wrongly on the node with the id `node`, for example by
+    /// not reconnecting.
     Misuse {
         name: String,
         node: u32,
         misuse: Misuse,
     },
-    /// The shell command of a property has not succeeded. `key` is `invariant`, `progress` or
-    /// `eventually`.
+    /// A property, which is a shell command that the scenario requires to succeed, has failed.
+    /// `key` is `invariant`, `progress` or `eventually`.
     Property { key: String, command: String },
     /// The main program has not ended with the scenario's `exit_code`.
     ExitStatus { expected: i32, found: i32 },
@@ -36,7 +37,8 @@ pub enum Failure {
     Check { name: String, difference: String },
 }
 
-/// How a program has failed.
+/// The way in which a program under test has failed: by its exit status, or by a sanitizer's
+/// report.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum ProgramEnd {
     /// The program's exit status as a shell shows it, and the name of the signal if the status
@@ -46,10 +48,11 @@ pub enum ProgramEnd {
     Sanitizer(String),
 }
 
-/// A mistake that a program makes as a client of corosync. The strings are names of services.
+/// A mistake that a program makes as a client of corosync. The string in a variant is the name of
+/// the corosync service concerned, such as `cpg`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Misuse {
-    /// No process of the program has connected.
+    /// No process of the program has ever connected to corosync.
     NeverConnected,
     /// The program has not connected since corosync restarted.
     NotReconnected,
@@ -82,7 +85,8 @@ impl Failure {
 }
 
 impl Misuse {
-    /// Returns the entry of `allow` by which a scenario permits this mistake.
+    /// Returns the entry of a scenario's list `allow`, such as `no-connection`, that keeps this
+    /// mistake from failing the run.
     #[must_use]
     pub fn allowed_by(&self) -> Allowed {
         match self {

@@ -70,8 +70,9 @@ impl Function {
         self.service.is_none()
     }
 
-    /// Returns whether this function can return the SDK error with this name. The result is false
-    /// for all of corosync's functions.
+    /// Returns whether this function can return the error of Novell's SDK with this name, such as
+    /// `NCS_TIMED_OUT`, so that a fault may inject it. The result is false for all of corosync's
+    /// functions.
     pub(crate) fn can_return(self, error: &str) -> bool {
         match error {
             "NCS_TRYLOCK_HELD" => self.name == "NCS_TryLock",
@@ -175,14 +176,16 @@ pub struct Fault {
     pub function: Option<Function>,
     /// Which of the calls with a matching node, service and function are affected.
     pub calls: CallFilter,
-    /// Whether the fault is switched on at the start of the run.
+    /// Whether the fault affects calls from the start of the run. If not, it has no effect until a
+    /// step switches it on with `fault_on`.
     pub on: bool,
     /// What the fault does to each affected call.
     pub action: Action,
 }
 
-/// Selects which of the calls that match a fault are affected. Calls are numbered over all clients,
-/// from 1 at the moment when the fault is switched on.
+/// Selects which of the calls with a fault's node, service and function the fault is injected into,
+/// such as every third. Calls are numbered over all clients, from 1 at the start of the run or at
+/// the step `fault_on` that activates the fault.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum CallFilter {
     /// The calls from the first number to the second, both included.
@@ -202,20 +205,23 @@ pub enum Action {
     SdkError(&'static str),
     /// The call reaches the daemon only after this virtual time.
     Delay(Duration),
-    /// The call is not executed, and the connection is closed.
+    /// The call is not executed, and the daemon closes the calling program's connection.
     DropRequest,
     /// The call is executed, but the connection is closed in place of the reply.
     DropReply,
-    /// The call is executed, but its reply is held back until the fault is switched off.
+    /// The call is executed, but the daemon withholds its reply until a step ends the fault with
+    /// `fault_off`.
     Stall,
     /// Before the call is executed, all connections to the same service on the same node receive
     /// their last events again, this many times.
     Burst(u32),
-    /// Events are held back until the fault is switched off. Calls are not affected.
+    /// The daemon withholds its events from programs, so that their callbacks do not run, until a
+    /// step ends the fault with `fault_off`. Calls are not affected.
     HoldEvents,
 }
 
-/// A program's call of a C function, as faults and `on_call` see it.
+/// A program's call of a corosync or libncssdk function, reduced to what decides whether an
+/// injected fault or a step's `on_call` applies to it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Call {
     /// The node whose daemon receives the call.

@@ -1,6 +1,8 @@
-//! Lets a user pass the directory of a find in place of the scenario or the log in it.
+//! Lets a user name the directory of a stored failure wherever a command expects a scenario or a
+//! log.
 //!
-//! A *find* is a failure that `quorate search` has found, and has stored in a directory of its own.
+//! A *find* is a failure that `quorate search` has found. The search stores each find in a
+//! directory of its own, with the scenario that reproduces it and the event log.
 
 use std::path::{Path, PathBuf};
 

@@ -90,18 +90,20 @@ impl fmt::Display for Vendor {
 /// user has asked for Quorate's.
 ///
 /// The record is a file in the cluster's directory, with one program name in each line. That way
-/// `quorate exec` can warn about these programs as well as the cluster's server can.
+/// both the cluster's server and `quorate exec`, which is another process, can warn about these
+/// programs.
 #[derive(Debug)]
 pub struct CorosyncLibraryUsers {
     file: PathBuf,
-    /// The offset in the file at which reports begin. The lines before it belong to earlier
-    /// commands.
+    /// The byte offset in `file` from which `warnings` reads. The programs before it were recorded
+    /// during earlier `quorate` commands, and are not reported again.
     start: usize,
 }
 
 impl CorosyncLibraryUsers {
-    /// Refers to the whole record of the cluster with this directory. This does not turn recording
-    /// on.
+    /// Returns a handle to the list of all programs that have used corosync's libraries in the test
+    /// cluster whose directory is `cluster`. This does not create the list, and so does not turn
+    /// recording on.
     #[must_use]
     pub fn of(cluster: &Path) -> Self {
         Self {
@@ -110,8 +112,9 @@ impl CorosyncLibraryUsers {
         }
     }
 
-    /// Turns recording on for the cluster with this directory. The result reports only the programs
-    /// that are recorded after this call.
+    /// Starts to record which programs use corosync's libraries, by creating the list's file in the
+    /// directory `cluster` if it is missing. The result reports only the programs that are recorded
+    /// after this call.
     ///
     /// # Errors
     ///
@@ -123,14 +126,15 @@ impl CorosyncLibraryUsers {
         Ok(uses)
     }
 
-    /// Returns whether recording is on, which is the case once the record's file exists.
+    /// Returns whether the cluster records the programs that use corosync's libraries. It does once
+    /// the file for their names exists.
     #[must_use]
     pub fn are_recorded(&self) -> bool {
         self.file.exists()
     }
 
-    /// Appends the name of a process to the record, if recording is on. `process` is the directory
-    /// `/proc/PID`.
+    /// Notes that a process has connected with corosync's libraries, by appending its name to the
+    /// record's file if that file exists. `process` is the directory `/proc/PID`.
     pub fn add(&self, process: &Path) {
         if let Ok(mut file) = File::options().append(true).open(&self.file) {
             let name = std::fs::read(process.join("comm"));

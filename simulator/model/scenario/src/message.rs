@@ -1,4 +1,5 @@
-//! Defines the requests and replies on the control socket of a served cluster.
+//! Defines the requests and replies on the control socket of a served cluster, which is a test
+//! cluster that keeps running in a server process.
 //!
 //! `quorate ctl` and the test libraries use this socket to change the cluster, to advance its
 //! virtual time and to read its [`Status`].
@@ -36,7 +37,8 @@ pub enum Request {
     },
     /// Asks for the cluster's [`Status`].
     Status {
-        /// The status contains only the events whose number is higher than this.
+        /// The number of the last log event that the requester has already seen. The status
+        /// contains only later events.
         #[serde(default)]
         events_after: u64,
     },
@@ -48,7 +50,8 @@ pub enum Request {
         us: u64,
     },
     /// Waits until the cluster and all programs are idle, except the requesting process and its
-    /// ancestors. With manual pace, virtual time passes meanwhile.
+    /// ancestors. With manual pace, where only requests advance the clock, virtual time passes
+    /// meanwhile.
     Wait {
         /// How long to wait at most, in milliseconds of real time.
         limit_ms: u64,
@@ -64,26 +67,29 @@ pub enum Request {
         /// How long to wait at most, in milliseconds of real time.
         limit_ms: u64,
     },
-    /// Makes a child of the requesting process a program of a node. Virtual time then waits for the
-    /// child and its descendants, and they are killed when a request powers the node off or the
-    /// cluster stops. The reply is sent when all programs are blocked.
+    /// Makes a child of the requesting process count as a program that runs on a node of the
+    /// cluster. Virtual time then waits for the child and its descendants, and they are killed when
+    /// a request powers the node off or the cluster stops. The reply is sent when all programs are
+    /// blocked, that is, asleep in the kernel.
     Attach {
         /// The id of the node that the child is to belong to.
         node: u32,
         /// The process id of the child.
         process: u32,
     },
-    /// Advances virtual time as [`Request::Advance`] does, but replies only when all programs are
-    /// blocked.
+    /// Advances virtual time as [`Request::Advance`] does, but replies only when all programs have
+    /// reacted and are blocked (asleep in the kernel) again.
     AdvanceUntil {
         /// The virtual time to advance by, in microseconds. It may be at most a day.
         us: u64,
-        /// The id of an [attached](Request::Attach) process whose exit ends the request early.
+        /// The id of a process whose exit ends the request early. [`Request::Attach`] must have
+        /// made that process a program of a node.
         #[serde(default)]
         exit: Option<u32>,
     },
-    /// Makes the virtual time of a cluster with manual pace also advance with real time, until this
-    /// connection is closed. There is no reply.
+    /// Makes the virtual time of a cluster with manual pace, which otherwise advances only on
+    /// request, also advance with real time until the requester closes its control connection.
+    /// There is no reply.
     FollowRealTime,
     /// Stops the cluster. The server closes the connection when it has removed all the cluster's
     /// files.
@@ -191,7 +197,8 @@ pub struct Status {
     pub process: u32,
     /// Virtual time since the cluster was created, in microseconds.
     pub time_us: u64,
-    /// The number of virtual seconds that pass in a real second. It is 0 with manual pace.
+    /// The number of virtual seconds that pass in a real second. It is 0 with manual pace, where
+    /// time advances only on request.
     pub speed: f64,
     /// The seed of the cluster's random decisions.
     pub seed: u64,

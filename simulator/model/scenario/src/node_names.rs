@@ -48,8 +48,9 @@ impl NodeNames {
         id.ok_or_else(|| NodeNameError::Node(word.to_owned()))
     }
 
-    /// Parses one group of a partition. That is a [list](Self::list) of nodes in which the word
-    /// `qnetd` stands for the server of the quorum device, and becomes [`NodeId::QDEVICE`].
+    /// Parses the argument that names one side of a network partition, such as `1,2,qnetd`. That is
+    /// a [list](Self::list) of nodes in which the word `qnetd` stands for the server of the quorum
+    /// device, and becomes [`NodeId::QDEVICE`].
     pub fn group(&self, word: &str) -> Result<Vec<NodeId>, NodeNameError> {
         let item = |item| match self.list(item) {
             _ if item == crate::toml_values::QNETD => Ok(vec![NodeId::QDEVICE.0]),

@@ -25,8 +25,8 @@ pub trait Nodes {
     fn now(&self) -> Duration;
     /// Returns the cluster's most recently loaded corosync.conf.
     fn config(&self) -> &ClusterConfig;
-    /// Returns the corosync.conf on one node's disk, which differs from [`Self::config`] after
-    /// `own_config`.
+    /// Returns the corosync.conf on one node's disk, which differs from [`Self::config`] after the
+    /// operation `own_config` has given that node a different file.
     fn file_of(&self, _node: NodeId) -> &ClusterConfig {
         self.config()
     }
@@ -41,8 +41,9 @@ pub trait Nodes {
     fn rings(&self) -> u64;
     /// Returns the partitions of the network, each as the list of nodes that can reach each other.
     fn groups(&self) -> Vec<Vec<NodeId>>;
-    /// Returns whether a simulated fault of the network separates two nodes. A real cluster returns
-    /// false, because its faults act on the programs' packets without the caller's help.
+    /// Returns whether a simulated fault of the network separates two nodes, so that the caller can
+    /// warn about programs whose own connections escape that fault. A real cluster returns false,
+    /// because its faults act on the programs' packets without the caller's help.
     fn are_cut_apart(&self, _one: NodeId, _other: NodeId) -> bool {
         false
     }
@@ -67,8 +68,9 @@ pub trait Nodes {
     /// Removes and returns the starts, signals and power cuts that operations have ordered for
     /// programs. The cluster does not control programs, so the caller has to carry these out.
     fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)>;
-    /// Removes and returns the operations that affect the nodes' disks and dates, including power
-    /// cuts. The caller has to carry these out.
+    /// Removes and returns the applied operations that affect the nodes' disks and dates, such as
+    /// `disk_error`, `clock_step` and power cuts. The cluster models neither disks nor dates, so
+    /// the caller has to carry these out.
     fn take_machine_operations(&mut self) -> Vec<Operation> {
         Vec::new()
     }
@@ -78,21 +80,23 @@ pub trait Nodes {
     /// Applies an operation to the cluster. If the operation is a request to votequorum, the result
     /// is votequorum's answer.
     fn apply(&mut self, operation: &Operation) -> Result<CsError, Refusal>;
-    /// Applies a change of a link that another change of a link follows at the same instant. Unlike
-    /// [`Self::apply`], this accepts a state of the links that the simulation cannot model, because
-    /// that state does not last.
+    /// Applies a `link_down` or `link_up` that is not the last of several such operations at the
+    /// same instant. Unlike [`Self::apply`], this accepts a state of the links that the simulation
+    /// cannot model, because that state does not last.
     fn apply_transient(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
         self.apply(operation)
     }
     /// Writes a warning about a node to the event log.
     fn warn(&mut self, node: NodeId, text: String);
-    /// Advances virtual time to the time at which a step is due. Returns false if the step is late,
-    /// because that time has already passed. A real cluster cannot control time, and returns true.
+    /// Advances virtual time to `time`, at which the scenario's next step is to run. Returns false
+    /// if the step is late, because that time has already passed. A real cluster cannot control
+    /// time, and returns true.
     fn reach(&mut self, time: Duration) -> bool;
 
     /// Applies an operation only to those of its nodes whose state permits it, and logs a warning
-    /// for each node that is left out. An operation that has no list of nodes is skipped
-    /// altogether.
+    /// for each node that is left out: `kill = [2, 3]` kills only node 2 if node 3 is down already.
+    /// An operation that has no list of nodes is skipped altogether if its node is in the wrong
+    /// state.
     fn apply_where_possible(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
         let transition = operation.transition();
         let mut operation = operation.clone();

@@ -4,6 +4,17 @@
 //! Many bugs show only if a failure strikes at a certain call or message, which random times rarely
 //! hit. So a run reports when its steps ran and which calls and events followed them. The search
 //! can then repeat the run with a further step at exactly such a [`Point`].
+//!
+//! The search prefers points early in the programs' reaction to a *change*, which is a step, a new
+//! membership or a program that connects. A burst of traffic without a pause is a *round*. After a
+//! step has killed a node, another node may report these points:
+//!
+//! ```text
+//! 0.500 s  cpg_mcast_joined   nth 1, rank 1
+//! 6.600 s  a new membership   a change: rank and round start again, but nth does not
+//! 6.601 s  cpg_mcast_joined   nth 2, rank 1, round 0
+//! 6.900 s  cpg_mcast_joined   nth 3, rank 2, round 1
+//! ```
 
 use std::time::Duration;
 
@@ -11,29 +22,33 @@ use serde::{Deserialize, Serialize};
 
 use crate::trigger::ClusterEvent;
 
-/// The timing and the activity of one run, from which a search derives further runs.
+/// When the steps of one run happened, and which calls and events followed them. `quorate search`
+/// uses this to repeat the run with a further failure at one of these calls or events.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Observations {
-    /// For each step that has run, the time since the previous step. As the key `after`, this value
-    /// gives the step the same time again.
+    /// For each step that has run, the time since the previous step. A step that is written with
+    /// this value as its key `after` runs at the same time again.
     pub waits: Vec<Duration>,
     /// The virtual time of each step that has run.
     pub step_times: Vec<Duration>,
-    /// The calls and events that have followed changes of the cluster, up to the last step.
+    /// The calls and events at which a search could insert a further step. They are the first ones
+    /// after each step, new membership or new connection, up to the scenario's last step.
     pub points: Vec<Point>,
     /// Hashes of what the nodes' programs have done, by which a search tells whether the run has
     /// reached anything new.
     pub behaviours: Vec<Behaviour>,
 }
 
-/// The hash of a short sequence of calls, errors, events or memberships on one node.
+/// The hash of a short sequence of calls, errors, events or memberships on one node. A hash that no
+/// earlier run had tells a search that the programs have done something new.
 pub type Behaviour = u32;
 
 /// A call or event that a run has observed, and at which a search can insert a further step with
 /// `on_call` or `on_event`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Point {
-    /// The number of steps that had run before the call or event.
+    /// The number of scenario steps that had run before this call or event. A step that waits for
+    /// it is inserted after that many steps.
     pub steps: usize,
     /// The virtual time from the previous step to the call or event.
     pub wait: Duration,
@@ -44,16 +59,19 @@ pub struct Point {
     /// The position of this call or event among those of the same kind and node since the previous
     /// step, counted from 1. A step uses this value as its `nth`.
     pub nth: u64,
-    /// The position of this call or event among those of the same kind and node since the last
-    /// change, counted from 1. A change is a step, a new membership, or a program that connects.
+    /// How early this call or event comes in the programs' reaction to the last step, new
+    /// membership or new connection: 1 for the first of its kind on its node, 2 for the second, and
+    /// so on. A search prefers low values.
     pub rank: u64,
-    /// The number of the round of messages, counted from 0 at the last step, new membership or new
-    /// connection. A short time without calls and events begins a new round.
+    /// The burst of messages to which this call or event belongs, counted from 0 at the last step,
+    /// new membership or new connection. A short pause in the traffic ends a burst. A search
+    /// prefers early bursts, because later ones are ordinary traffic.
     pub round: u32,
     /// Whether this is one of the calls by which a program sets up its connection to corosync.
     pub is_setup: bool,
-    /// Whether this is the first call on any node since the last step, new membership or new
-    /// connection, apart from calls that set up a connection.
+    /// Whether this call begins the programs' reaction, which makes it a promising moment for a
+    /// failure. It does if it is the first call on any node since the last step, new membership or
+    /// new connection, apart from calls that set up a connection.
     pub opens_round: bool,
 }
 

@@ -26,8 +26,8 @@ use crate::program::{Signalling, Target};
 use crate::quorum_device::{Device, Heuristics};
 use crate::toml_values::{self, Literal, groups, node, nodes, only_true, optional_node};
 
-/// A change that a step makes to the cluster or its programs. `Display` writes the operation as in
-/// a scenario, like `kill = 3`.
+/// Something that a scenario step does to the cluster or its programs, such as killing a node or
+/// splitting the network. `Display` writes the operation as in a scenario, like `kill = 3`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Operation {
@@ -73,7 +73,7 @@ pub enum Operation {
     /// Starts `corosync-qnetd`, the server of the quorum devices, again.
     #[serde(with = "only_true")]
     QnetdUp,
-    /// Sets the result of a quorum device's heuristics.
+    /// Makes the health checks (heuristics) of a node's quorum device pass or fail.
     Heuristics(Heuristics),
     /// Replaces corosync.conf on one node, without a reload.
     OwnConfig(OwnConfig),
@@ -85,9 +85,9 @@ pub enum Operation {
     /// id.
     #[serde(alias = "ring_number")]
     RingSeq(RingSeq),
-    /// Sends a signal to programs.
+    /// Sends a signal such as SIGKILL to one or all of the programs under test on a node.
     Signal(Signalling),
-    /// Starts programs that have ended.
+    /// Starts one or all of a node's programs again after they have ended.
     StartProgram(Target),
     /// Turns on the flow control of nodes for some time, so that they refuse the programs'
     /// multicasts.
@@ -95,13 +95,14 @@ pub enum Operation {
     /// Selects the files whose unsynced writes later power cuts may lose. A scenario sets this with
     /// the top-level key `lose_writes`.
     LoseWrites(Losses),
-    /// Lets the writes and syncs of a node fail for some time.
+    /// Makes the programs' writes and syncs to a node's disk fail for some time, with `ENOSPC` or
+    /// `EIO`.
     DiskError(DiskError),
     /// Makes a node's date jump forwards or backwards.
     ClockStep(ClockStep),
-    /// Switches on all `[[fault]]` tables with this name.
+    /// Starts to inject the errors or delays that the `[[fault]]` tables with this name describe.
     FaultOn(String),
-    /// Switches off all `[[fault]]` tables with this name.
+    /// Stops injecting the errors or delays that the `[[fault]]` tables with this name describe.
     FaultOff(String),
 }
 
@@ -118,8 +119,9 @@ pub struct Transition {
 }
 
 impl Operation {
-    /// Returns the nodes that the operation concerns, the states that they must be in, and their
-    /// state afterwards. The validator, the search and the cluster all follow this one table.
+    /// Returns the nodes that the operation concerns, the states that their corosync must be in,
+    /// and its state afterwards: `pause` requires `Up` and leaves `Paused`. The validator, the
+    /// search and the cluster all follow this one table.
     #[must_use]
     pub fn transition(&self) -> Transition {
         const ANY: &[DaemonState] = DaemonState::ALL;
@@ -311,8 +313,8 @@ pub struct OwnConfig {
 pub struct Reload {
     /// The name of the file that replaces corosync.conf.
     pub file: String,
-    /// The node that starts the reload on its ring, and the parsed content of the file. If that
-    /// node is down, the file is only replaced. This is `None` until the operation has been
+    /// The node that asks the members of its ring to reload, and the parsed content of the file. If
+    /// that node is down, the file is only replaced. This is `None` until the operation has been
     /// validated.
     #[serde(skip)]
     pub loaded: Option<(NodeId, Box<ClusterConfig>)>,

@@ -13,7 +13,8 @@ use crate::check::Place;
 use crate::error::ScenarioErrorKind;
 use crate::toml_values::node;
 
-/// How long `progress` and `eventually` are each retried if the scenario has no key `within`.
+/// How long the shell commands of the properties `progress` and `eventually` are each retried, if
+/// the scenario has no key `within`.
 const WITHIN: Duration = Duration::from_secs(60);
 
 /// A program that a run starts on some of its nodes, as a table `[[program]]` describes it.
@@ -30,11 +31,12 @@ pub struct Program {
     /// How long the program may take to end after the SIGTERM at the end of the run, before it gets
     /// SIGKILL. `None` selects the default.
     pub stop_timeout: Option<Duration>,
-    /// The private directories and accounts that the program requires. If this is set, the
-    /// program's nodes get Linux namespaces of their own.
+    /// The directories of which the program's node needs its own copy, such as `/run`, and the user
+    /// accounts that must exist there. If this is set, the program's nodes get Linux namespaces of
+    /// their own.
     pub private: Option<Private>,
-    /// Whether the program is a client of the test, and not under test itself. A search sends it no
-    /// signals, and its use of corosync is not checked.
+    /// Whether the program only helps the test, for example by generating load, and is not under
+    /// test itself. A search sends it no signals, and its use of corosync is not checked.
     pub is_client: bool,
     /// Whether a program that is given on the command line replaces this program's command.
     pub is_replaceable: bool,
@@ -51,7 +53,8 @@ pub struct Main {
 }
 
 /// The directories and accounts that a node has in its own Linux namespaces, in place of the
-/// machine's. They apply to all programs and checks on the node.
+/// machine's. With these, several instances of a daemon can each use a fixed path such as `/run`.
+/// They apply to all programs and checks on the node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Private {
     /// The absolute paths of the directories of which the node has a private copy.
@@ -62,8 +65,9 @@ pub struct Private {
 }
 
 impl Private {
-    /// Merges the private directories and accounts that the programs on a node require. Returns
-    /// `None` if no program requires any namespaces there.
+    /// Collects what all programs on a node require in its namespaces: the directories of which the
+    /// node gets its own copy, and the accounts. Returns `None` if no program requires any
+    /// namespaces there.
     #[must_use]
     pub fn of_node(programs: &[Program], node: NodeId) -> Option<Self> {
         let here = programs
@@ -134,8 +138,8 @@ impl Properties {
         self.invariants.is_empty() && !self.follow_repairs()
     }
 
-    /// Returns whether there is a `progress` or `eventually` property. Only then does the run
-    /// repair the cluster after the last step.
+    /// Returns whether there is a `progress` or `eventually` property. Only for these does the run
+    /// repair the cluster after the last step, that is, undo the faults that the steps have left.
     #[must_use]
     pub fn follow_repairs(&self) -> bool {
         !(self.progress.is_empty() && self.eventually.is_empty())
@@ -167,13 +171,13 @@ pub struct Property {
 /// The nodes on which the command of a property runs.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub enum PropertyNodes {
-    /// The property names no nodes. `progress` then runs on all nodes, and the other properties run
-    /// on the main program's node, even if that node has no power.
+    /// The scenario gives the property no key `nodes`. `progress` then runs on all nodes, and the
+    /// other properties run on the main program's node, even if that node is powered off.
     #[default]
     Default,
-    /// All nodes that have power.
+    /// `nodes = "all"`: the command runs on every node that is not powered off.
     All,
-    /// The listed nodes, as far as they have power.
+    /// The command runs on each of these nodes that is not powered off.
     Listed(Vec<NodeId>),
 }
 

@@ -26,9 +26,11 @@ pub enum DeviceAction {
     },
     /// Changes whether a running device casts its vote for its node.
     Vote(bool),
-    /// Makes the device call `votequorum_qdevice_master_wins` with this value.
+    /// Makes the quorum device call `votequorum_qdevice_master_wins` with this value. With `true`,
+    /// a partition is quorate if the device votes for one of its nodes.
     MasterWins(bool),
-    /// Freezes the device as SIGSTOP does if true, and lets it continue if false.
+    /// With `true`, freezes the quorum device as SIGSTOP would, so that it stops polling. With
+    /// `false`, lets the device continue.
     Hang(bool),
     /// Kills the device, which stays registered with votequorum.
     Stop,

@@ -16,10 +16,12 @@ use quorate_engine::NodeId;
 use crate::{DaemonState, Device, DeviceAction, DiskError, Errno, Link, Operation};
 
 /// The faults of the network, the disks, the quorum devices and the programs' requests that
-/// operations have caused and not yet undone.
+/// operations have caused and not yet undone. From these follow the repairs that a run makes before
+/// it expects the programs to recover.
 #[derive(Clone, Debug, Default)]
 pub struct OutstandingFaults {
-    /// The names of the `[[fault]]` tables that steps have switched on, the oldest first.
+    /// The names of the `[[fault]]` tables that steps have activated with `fault_on` and not yet
+    /// ended with `fault_off`, the oldest first.
     pub faults: Vec<String>,
     /// The nodes that have had a `disk_error`. Its duration is not tracked, so the disk may still
     /// fail.
@@ -79,7 +81,8 @@ impl OutstandingFaults {
         }
     }
 
-    /// Returns the operations that let the programs' requests and disk writes succeed again.
+    /// Returns the operations that let the programs' requests and disk writes succeed again: a
+    /// `fault_off` for each active fault, and the end of each `disk_error`.
     pub fn call_repairs(&self) -> impl Iterator<Item = Operation> {
         // A disk error with a duration of 0 ends the previous error.
         let disks = self.failing_disks.iter().map(|&node| DiskError {

@@ -37,13 +37,15 @@ pub struct Scenario {
     pub seed: u64,
     /// The defects and version-specific behaviours of corosync that the simulation is to reproduce.
     pub compat: Compat,
-    /// Whether all nodes start at time 0.
+    /// Whether corosync starts on all nodes at time 0. If not, the nodes are down until steps start
+    /// them.
     pub start: bool,
     /// Whether quorum devices of model `net` vote as `corosync-qnetd` decides. It is false if the
     /// scenario's steps control the devices' votes.
     pub qnetd: bool,
     /// Whether knet's links go down and up at the instant when the network changes, and not after
-    /// their timeouts. A replay sets this, because its recording already has the delayed times.
+    /// their timeouts. The replay of a recording from a real node sets this, because the recorded
+    /// times already include the timeouts.
     pub has_instant_links: bool,
     /// The operations that run before the programs start. Each waits until the cluster is idle.
     pub setup: Vec<Operation>,
@@ -53,10 +55,11 @@ pub struct Scenario {
     pub programs: Vec<Program>,
     /// The main program of the table `[main]`. A program on the command line replaces its command.
     pub main: Option<Main>,
-    /// The directory in which programs run if the working directory does not contain them. The path
-    /// is relative to the scenario's file.
+    /// The directory in which the programs run if their executables are not found in the working
+    /// directory. The path is relative to the scenario's file.
     pub directory: Option<String>,
-    /// The release whose search has written the scenario, such as `quorate 0.1.1`.
+    /// If `quorate search` has written the scenario to reproduce a failure, the release that did
+    /// so, such as `quorate 0.1.1`.
     pub found_by: Option<String>,
     /// The real time that a run may take.
     pub timeout: Option<Duration>,
@@ -74,11 +77,13 @@ pub struct Scenario {
     /// scenario has `schedule = "seeded"`, `stalls = true`, `slow_children = true` or a
     /// `[[program]]`.
     pub schedule: Schedule,
-    /// Whether some of the processes that programs fork start late.
+    /// Whether the scheduler delays the start of some of the processes that programs fork, to
+    /// expose races between a parent and its child.
     pub has_slow_children: bool,
     /// Whether the programs' random numbers come from the seed.
     pub seeded_random: bool,
-    /// Whether checks and properties can read the event log in the shared directory.
+    /// Whether the event log is also written to the directory that all nodes share, so that the
+    /// shell commands of checks and properties can read it.
     pub shares_log: bool,
     /// The steps, in the order in which they run.
     pub steps: Vec<Step>,
@@ -99,19 +104,22 @@ pub struct Scenario {
     pub relies_on_fencing: bool,
     /// The expectations of the table `[expect]` about the events and callbacks of the whole run.
     pub received: Vec<EventExpectation>,
-    /// The behaviours that the key `allow` accepts, and that would otherwise fail the run or cause
-    /// a warning.
+    /// The behaviours that the key `allow` accepts, such as a program that never connects, and that
+    /// would otherwise fail the run or cause a warning.
     pub allow: Vec<Allowed>,
     /// The date that the programs' clocks show at virtual time 0, or `None` for the present.
     pub date: Option<SystemTime>,
-    /// The virtual time that programs get to react to a change. A step that waits until programs
-    /// are idle also waits for their timeouts, if these expire within this time.
+    /// The virtual time that programs get to react to a change in the cluster, such as a node's
+    /// failure. A step that waits until programs are idle also waits for their timeouts, if these
+    /// expire within this time.
     pub settle: Duration,
-    /// Warnings about lines that have no effect in the files that the scenario names.
+    /// Warnings about lines that are ignored in the files that the scenario names, such as a
+    /// malformed line of its hosts file.
     pub warnings: Vec<String>,
 }
 
-/// The default of [`Scenario::settle`]. It is long enough for a daemon's retry, which commonly
+/// The default of [`Scenario::settle`], the virtual time that programs get to react to a change in
+/// the cluster. It is long enough for a program's attempt to reconnect or retry, which commonly
 /// comes after one or a few seconds.
 pub const SETTLE: Duration = Duration::from_secs(5);
 
@@ -136,8 +144,9 @@ pub enum Allowed {
 }
 
 impl Allowed {
-    /// Returns what a run allows if the user has given no scenario: everything but a crashed worker
-    /// process and a brief split. In particular, any use of corosync is accepted.
+    /// Returns the behaviours of programs and the cluster that do not fail a run if the user has
+    /// given no scenario: everything but a crashed worker process and a brief split. In particular,
+    /// any use of corosync is accepted.
     #[must_use]
     pub fn without_scenario() -> Vec<Self> {
         Self::ALL
@@ -146,9 +155,9 @@ impl Allowed {
             .collect()
     }
 
-    /// Returns what a served cluster allows if the user has given no scenario. The list leaves out
-    /// the misuses of corosync, because a served cluster only warns of them, and a user who has
-    /// allowed nothing should see those warnings.
+    /// Returns the default of the key `allow` for a served cluster (`quorate serve`) that has no
+    /// scenario. The list leaves out the misuses of corosync, because a served cluster only warns
+    /// of them, and a user who has allowed nothing should see those warnings.
     #[must_use]
     pub fn served_without_scenario() -> Vec<Self> {
         vec![Self::DeviceOverlap]
@@ -193,7 +202,8 @@ pub struct Step {
     pub line: usize,
     /// The time, call or event at which the step runs.
     pub when: When,
-    /// The change that the step makes, or `None` if the step only checks or waits.
+    /// What the step does to the cluster or its programs, such as `kill = 3`, or `None` if the step
+    /// only checks or waits.
     pub operation: Option<Operation>,
     /// The states that nodes are expected to be in after the operation.
     pub expect: Vec<Expectation>,
@@ -212,7 +222,8 @@ pub enum When {
     At(#[serde(with = "time")] Duration),
     /// The step runs this long after the previous step.
     After(#[serde(with = "time")] Duration),
-    /// The step runs when the cluster and all programs are idle.
+    /// The step runs when the cluster and all programs are idle, that is, when they have finished
+    /// reacting to the previous steps.
     #[serde(rename = "pace", serialize_with = "idle")]
     Idle,
     /// The step runs when a program calls a function, before corosync handles the call.
@@ -281,7 +292,8 @@ pub enum Schedule {
 }
 
 impl Schedule {
-    /// Returns whether the seed decides the order of threads, with or without stalls.
+    /// Returns whether the seed decides the order of threads, with or without random delays of
+    /// threads (stalls).
     #[must_use]
     pub fn is_seeded(self) -> bool {
         self != Self::Plain
@@ -347,13 +359,16 @@ impl Scenario {
             .collect()
     }
 
-    /// Returns the operations of the setup and then of the steps.
+    /// Returns all operations in the order in which they run: those of the tables `[[setup]]`, and
+    /// then those of the steps.
     pub fn operations(&self) -> impl Iterator<Item = &Operation> {
         let steps = self.steps.iter().filter_map(|step| step.operation.as_ref());
         self.setup.iter().chain(steps)
     }
 
-    /// Adds a program, which makes the schedule [seeded](Schedule::Seeded).
+    /// Adds a program for the run to start. This also makes the schedule
+    /// [seeded](Schedule::Seeded), so that the seed and not the kernel decides the order of
+    /// threads.
     pub fn add_program(&mut self, program: Program) {
         if self.schedule == Schedule::Plain {
             self.schedule = Schedule::Seeded;

@@ -1,8 +1,10 @@
 //! Mirrors the TOML structure of a scenario file in types that serde can deserialize.
 //!
-//! Each `Raw` struct is one table, and each field is a key of quorate-scenario(5). Little is
-//! checked here. Many values stay `Spanned`, or even an untyped `Value`, so that the module
-//! `validate` can report an error in the user's terms and at the right line and column.
+//! Each `Raw` struct is one table, and each field is a key of quorate-scenario(5), where its
+//! meaning is described. A struct's `expecting` is the text that the user sees if the value is not
+//! a table. Little is checked here. Many values stay `Spanned` (paired with their byte range in the
+//! file), an unparsed `Word` or even an untyped `Value`, so that the module `validate` can report
+//! an error in the user's terms and at the right line and column.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,8 +20,8 @@ use crate::disk_and_date::Losses;
 use crate::operation::Operation;
 use crate::toml_values::{Id, Ids, Word};
 
-/// The names of keys in earlier releases. They are still accepted as aliases, but error messages do
-/// not suggest them.
+/// The names that some scenario keys had in earlier releases, such as `before` for `setup`. They
+/// are still accepted as aliases, but error messages do not suggest them.
 pub(super) const OLD_KEYS: [&str; 4] = ["before", "number", "ring_number", "running"];
 
 /// The table of one expected event, such as `{ event = "quorum", quorate = false }`. It is a map
@@ -277,7 +279,8 @@ pub(super) fn misplaced_key(text: &str) -> Option<(Range<usize>, &'static str)> 
         .find_map(|value| find_in(value.get_ref()))
 }
 
-/// Applies [`gather_operations`] to each `[[step]]` and `[[setup]]` of a parsed scenario.
+/// Prepares a parsed scenario for deserialization: in each `[[step]]` and `[[setup]]`,
+/// [`gather_operations`] moves the keys that are operations into one list.
 pub(super) fn gather_operations_of_steps(scenario: &mut DeTable<'_>) {
     for (key, steps) in scenario.iter_mut() {
         if let ("step" | "setup" | "before", DeValue::Array(steps)) =

@@ -76,9 +76,9 @@ impl<'de> Deserialize<'de> for Literal {
     }
 }
 
-/// Defines a module `$name` for use in `#[serde(with = …)]`. `$read` converts a TOML value to
-/// `$type`, or returns `None`, which causes the error `$error`. `$write` converts `$type` back to a
-/// TOML value.
+/// Defines a module `$name` with which `#[serde(with = "$name")]` reads and writes a field of the
+/// type `$type`. `$read` converts a TOML value to `$type`, or returns `None`, which causes the
+/// error `ScenarioErrorKind::$error`. `$write` converts `$type` back to a TOML value.
 macro_rules! serde_module {
     ($name:ident: $type:ty, $read:expr, $error:ident, $write:expr) => {
         pub(super) mod $name {
@@ -101,7 +101,9 @@ macro_rules! serde_module {
     };
 }
 
+// The arguments are `module: type, reader, error variant, writer`. A node is written as its id.
 serde_module!(node: NodeId, id, Id, |node| node.0.into());
+// A field that uses this module must be skipped if it is `None`, or it is written as the id 0.
 serde_module!(optional_node: Option<NodeId>, |value| id(value).map(Some), Id, |node| node.unwrap_or_default().0.into());
 // One node is written as `3`, and several as `[2, 3]`.
 serde_module!(nodes: Vec<NodeId>, ids, Ids, |nodes| match nodes[..] {
@@ -157,6 +159,7 @@ fn read_value<'de, D: Deserializer<'de>, T>(
     read(&value).ok_or_else(|| D::Error::custom(error))
 }
 
+/// Reads a TOML integer, or returns `None` if the value is no integer or does not fit a `u32`.
 pub(super) fn number(value: &Value) -> Option<u32> {
     u32::try_from(value.as_integer()?).ok()
 }
@@ -172,8 +175,8 @@ fn list(value: &Value) -> Option<Vec<NodeId>> {
 /// The word that stands for the server `corosync-qnetd` in a group of a partition.
 pub(crate) const QNETD: &str = "qnetd";
 
-/// Reads one group of a partition. The server of the quorum device must be written as "qnetd", and
-/// not as the id 0 that represents it.
+/// Reads the nodes on one side of a network partition, such as `[1, "qnetd"]`. The server of the
+/// quorum device must be written as "qnetd", and not as the id 0 that represents it.
 fn group(value: &Value) -> Option<Vec<NodeId>> {
     let member = |value: &Value| match value.as_str() {
         Some(QNETD) => Some(NodeId::QDEVICE),

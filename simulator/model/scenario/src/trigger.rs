@@ -26,7 +26,8 @@ pub struct Trigger {
     /// The nodes whose programs' calls count. An empty list means all nodes.
     #[serde(rename = "node", with = "nodes", skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<NodeId>,
-    /// The change that has to happen before calls are counted, if any.
+    /// If set, calls count towards `nth` only after a new membership or a `cpg_join`, whichever
+    /// this names.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<Since>,
     /// If the call has not come this long after the previous step, the step runs anyway.
@@ -42,8 +43,9 @@ impl Trigger {
     }
 }
 
-/// The value of `since` in `on_call`: a change that makes programs exchange a round of messages.
-/// Counting calls from that change leaves out the ordinary traffic before the round.
+/// The value of `since` in `on_call`: the event from which calls are counted, which is a new
+/// membership or a `cpg_join`. Programs react to these events by exchanging messages, so a step can
+/// aim at that exchange and skip the ordinary traffic before it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Since {
@@ -80,12 +82,14 @@ pub enum ClusterEvent {
     Delivery,
     /// The node enters a new ring, which is corosync's term for a membership.
     Membership,
-    /// The node ends one of the phases in which it synchronizes with a new ring.
+    /// The node ends one of the phases in which corosync's services exchange their state after a
+    /// new membership.
     SyncPhase,
-    /// A program begins to sync files to disk. This event requires `lose_writes`.
+    /// A program begins to sync files to disk. This event requires the scenario's key
+    /// `lose_writes`.
     Fsync,
     /// The scheduler begins to delay a program's thread, for long enough that other threads can
-    /// react to a step. This event requires `stalls`.
+    /// react to a step. This event requires `stalls = true` in the scenario.
     Stall,
 }
 

@@ -38,10 +38,12 @@ pub struct Verdict {
     pub seed: u64,
     /// All checks, whether they have held, have failed or were skipped.
     pub checks: Vec<Check>,
-    /// The failed checks that only cause a warning. A served cluster tolerates what the test that
-    /// controls it may have intended.
+    /// The failed checks that only cause a warning. They occur in a served cluster
+    /// (`quorate serve`), where the controlling test may have caused a program's exit or misuse of
+    /// corosync on purpose.
     pub tolerated: Vec<Check>,
-    /// The backtraces and core files of the programs that have crashed in a served cluster.
+    /// The backtraces and core files of the programs that have crashed in a served cluster
+    /// (`quorate serve`), as text for the user.
     pub evidence: String,
     /// The exit status of the program that has failed. It is 128 + N if signal N has killed the
     /// program, or has left the run incomplete.
@@ -53,12 +55,13 @@ pub struct Verdict {
     /// The notices that the run has printed while it ran, for example that a program forces it to
     /// run in real time.
     pub notices: Vec<String>,
-    /// The repairs that the run has made after the last step, with their virtual times.
+    /// The operations with which the run has undone the remaining faults after the last step, such
+    /// as `heal`, with their virtual times.
     pub repairs: Vec<(Duration, Operation)>,
     pub timeliness: Timeliness,
     /// Whether writing the event log has failed.
     pub is_log_incomplete: bool,
-    /// The end of the programs' output, which explains failures.
+    /// The last part of what the programs have printed, which is shown to explain a failure.
     pub output: String,
     /// The lines of output that lead up to the first failure, each labelled with its origin. Only
     /// the runs of a search fill this in.
@@ -69,15 +72,17 @@ pub struct Verdict {
     /// The number of steps that had run when the last program ended, or `None` if a program
     /// outlasted the scenario.
     pub steps_seen: Option<usize>,
-    /// Whether a step or a fault has reached a living program, or a check or property has run.
+    /// Whether the run has tested the programs at all: a step or a fault has reached a living
+    /// program, or the shell command of a check or property has run.
     pub has_tested_programs: bool,
     /// The operations, errors and events that have reached the programs.
     pub coverage: Coverage,
-    /// The times of steps and calls, from which a search derives further histories.
+    /// The times of steps and calls, from which a search derives new lists of steps to try.
     pub observations: Observations,
 }
 
-/// The evidence that a program has left when it failed.
+/// What is known about the failure of a program under test, such as its last output and its
+/// backtrace.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct FailedProgram {
     /// The number of steps that had run when the program failed.
@@ -100,7 +105,8 @@ pub struct FailedProgram {
 pub enum Timeliness {
     #[default]
     InTime,
-    /// The run has timed out, but has passed when a search repeated it.
+    /// The run has timed out, but has passed when `quorate search` repeated it alone with twice the
+    /// timeout.
     Slow,
     /// The run has timed out, which a busy machine could explain.
     TimedOut,
@@ -158,7 +164,7 @@ impl Verdict {
         self.timeliness == Timeliness::TimedOut
     }
 
-    /// Returns the checks that have examined nothing.
+    /// Returns the checks that were skipped, and so have neither held nor failed.
     pub fn skipped(&self) -> impl Iterator<Item = &Check> {
         self.checks.iter().filter(|check| check.skipped.is_some())
     }
@@ -185,14 +191,16 @@ impl Verdict {
         of_programs.chain(self.expectation_messages())
     }
 
-    /// Returns a warning for the user about each tolerated failure and each skipped check.
+    /// Returns a warning for the user about each skipped check, and about each failed check that is
+    /// `tolerated` and so does not fail the run.
     pub fn warnings(&self) -> impl Iterator<Item = String> {
         let tolerated = self.tolerated.iter().map(Check::to_string);
         tolerated.chain(self.skipped().map(Check::warning))
     }
 
-    /// Returns the warnings that may explain a failure: the tolerated failures, and the limits of
-    /// the simulation.
+    /// Returns the warnings that may explain a failure: the failed checks that only cause a
+    /// warning, and the checks that were skipped because a program has done something that the
+    /// simulation cannot model.
     pub fn limits(&self) -> impl Iterator<Item = String> {
         let tolerated = self.tolerated.iter().map(Check::to_string);
         let limits = self.skipped().filter(|check| check.occasion.is_some());

@@ -25,6 +25,8 @@ impl Totem {
         keys: &mut Keys,
         machine: &Machine,
     ) -> Result<(), Rejection> {
+        // Choose the local node, on which corosync is assumed to start: the first node if corosync
+        // can identify it, and otherwise the last in key order.
         let address = keys.text(&node_key(0, "ring0_addr"));
         let resolves = |name: &String| machine.resolve(name, IpVersion::default()).is_some();
         self.has_local_node =
@@ -77,7 +79,8 @@ impl Totem {
         Ok(())
     }
 
-    /// Reads each section `totem.interface.N` into link N.
+    /// Reads each section `totem.interface.N` into link N. `at_start` is false at a reload, where
+    /// corosync does not read the bind and multicast addresses.
     fn read_sections(
         &mut self,
         keys: &Keys,
@@ -196,8 +199,9 @@ impl Totem {
         Ok(())
     }
 
-    /// Checks that the local node has a node id, or that corosync can derive an id from the node's
-    /// IPv4 address. The transport knet requires an explicit id.
+    /// Checks that the local node, on which corosync is assumed to start, has a node id, or that
+    /// corosync can derive an id from the node's IPv4 address. The transport knet requires an
+    /// explicit id.
     pub(super) fn read_local_node(
         &mut self,
         keys: &mut Keys,

@@ -94,14 +94,17 @@ pub(super) struct Totem {
     /// The addresses that were invented for host names that only the cluster's machines can
     /// resolve.
     pub(super) made_up: Vec<IpAddr>,
-    /// The errors found so far. A step adds an error here itself if the step can continue after it.
+    /// The errors found so far in the configuration. A check that can continue after an error adds
+    /// the error here, and does not return it.
     rejections: Vec<Rejection>,
 }
 
-/// One step of reading or validating a configuration. A step may add generated cmap keys.
+/// One stage of reading or validating corosync's `totem` configuration, such as `read_transport` or
+/// `check_crypto`. It may add the cmap keys that corosync generates.
 type Step = fn(&mut Totem, &mut Keys, &Machine) -> Result<(), Rejection>;
 
-/// The steps by which corosync reads and validates its configuration at a start, in its order.
+/// The functions that read and validate the configuration when corosync starts. They run in
+/// corosync's order, so that the first error is the one that corosync reports.
 const STARTUP_STEPS: [Step; 16] = [
     Totem::read_transport,
     Totem::check_crypto,
@@ -121,7 +124,8 @@ const STARTUP_STEPS: [Step; 16] = [
     Totem::check_knet_features,
 ];
 
-/// The steps by which corosync reads and validates a new configuration at a reload, in its order.
+/// The functions that read and validate a new configuration at a reload, in corosync's order. A
+/// reload checks less than a start.
 const RELOAD_STEPS: [Step; 8] = [
     Totem::read_transport,
     Totem::reread_interfaces,
@@ -133,8 +137,8 @@ const RELOAD_STEPS: [Step; 8] = [
     Totem::check_links,
 ];
 
-/// The steps that read what the simulation needs from the keys of a running corosync. That corosync
-/// has validated the keys already.
+/// The functions that read the transport, links and timeouts from the keys of a running corosync.
+/// That corosync has validated the keys already.
 const RUNNING_STEPS: [Step; 4] = [
     Totem::read_transport,
     Totem::reread_interfaces,
@@ -183,7 +187,8 @@ impl Totem {
         Self::run_steps(&RUNNING_STEPS, keys, machine)
     }
 
-    /// Runs the steps in order, and stops after the first step that finds an error.
+    /// Builds a `Totem` from cmap keys by calling the reading and checking functions in `steps` in
+    /// order. Stops after the first function that finds an error.
     fn run_steps(steps: &[Step], keys: &mut Keys, machine: &Machine) -> Result<Self, Rejection> {
         let mut totem = Totem::default();
         for step in steps {
@@ -242,7 +247,8 @@ impl Totem {
         (0..MAX_LINKS).filter(|link| !self.links[*link].members.is_empty())
     }
 
-    /// Returns a link's port and its `knet_transport`, or `None` if there is no such link.
+    /// Returns the port and the protocol (`knet_transport`: `udp` or `sctp`) of the link with this
+    /// number, or `None` if there is no such link.
     pub(super) fn socket(&self, link: usize) -> Option<(u16, &str)> {
         let link = self.links.get(link)?;
         link.configured.then_some((link.port, &link.transport))

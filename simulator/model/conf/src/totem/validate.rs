@@ -1,6 +1,8 @@
 //! Validates the links, node ids and timeouts of a configuration, as corosync 3.1.7 does.
 //!
-//! Each method is one step of the lists in the parent module, which determine the order.
+//! Each method is one check in `STARTUP_STEPS` of the parent module, which determines the order,
+//! and so all have the same signature. A check that can find several errors adds them to
+//! `self.rejections` and returns `Ok`.
 
 use std::net::IpAddr;
 
@@ -105,6 +107,8 @@ impl Totem {
             Some(_) => Problem::TokenRetransmit,
             None => Problem::TokenRetransmits,
         };
+        // Each row has a parameter, its lowest value and the error. `token_warning` has an upper
+        // limit instead, and is listed here to keep corosync's order of errors.
         let limits = [
             ("max_network_delay", MIN_TIMEOUT, Problem::NetworkDelay),
             ("token", MIN_TIMEOUT, Problem::Token),

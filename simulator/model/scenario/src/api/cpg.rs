@@ -4,7 +4,8 @@ use quorate_proto::cpg::{Address, Event, request_id as id};
 
 use super::table::{Api, Argument, EventParts};
 
-/// The name of the only function whose request corosync does not reply to.
+/// The name of libcpg's function that multicasts a message to a group. Faults treat it specially,
+/// because it is the only function whose request corosync does not reply to.
 pub(crate) const MCAST: &str = "cpg_mcast_joined";
 
 pub(super) const API: Api = Api {

@@ -27,7 +27,8 @@ pub(crate) struct Api {
 /// The name of a callback, and the values of its arguments in the order of [`Api::events`].
 pub(crate) type EventParts = (&'static str, Vec<Argument>);
 
-/// The value of a callback's argument, either as a program receives it or as a scenario expects it.
+/// The value of one argument of a corosync callback, such as `quorate` or `members`, either as a
+/// program receives it or as a scenario expects it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Argument {
     Flag(bool),
@@ -54,7 +55,8 @@ impl Argument {
         Argument::Text(format!("{:x}.{:x}", ring.nodeid, ring.seq))
     }
 
-    /// Decodes a C string, without its terminating NUL.
+    /// Creates a text argument from a C string, such as a cmap key's name. A terminating NUL is
+    /// dropped.
     pub(crate) fn text(bytes: &[u8]) -> Self {
         Argument::Text(text(bytes))
     }

@@ -13,8 +13,8 @@
 use super::{Comparison, EventListing, ExpectedEvent, comma_separated};
 use crate::client_event::{Delivered, Handling, NCSSDK, Usage, sources};
 
-/// The failure of the key `callbacks` if its result depends on a library that does not report which
-/// callbacks the program has.
+/// The failure message of a scenario's key `callbacks` when the run cannot tell whether a callback
+/// has run, because the program's client library does not report which callbacks are set.
 pub(super) const UNKNOWN_LIBRARY: &str = "the key callbacks cannot be checked, because the program \
     does not use the C libraries of this Quorate, which alone report their callbacks; pass \
     --libraries quorate, or use the key received";
@@ -27,6 +27,7 @@ impl Comparison<'_> {
         let recent = Vec::from_iter(self.events.iter().copied().filter(is_recent));
         let is_expected =
             |event: &&&Delivered| expected.matches(event) && event.handling != Handling::Fragment;
+        // The expected event was sent, so the program has not handled it, or the order is wrong.
         if let Some(event) = recent.iter().rfind(is_expected) {
             return cause_in_program(event).unwrap_or_else(|| {
                 format!(
@@ -35,6 +36,7 @@ impl Comparison<'_> {
                 )
             });
         }
+        // Otherwise, events for the same callback may have come with other arguments.
         let is_of_kind = |event: &&Delivered| event.event.name == expected.event;
         let of_kind = Vec::from_iter(recent.into_iter().filter(is_of_kind));
         if !of_kind.is_empty() {
@@ -43,12 +45,13 @@ impl Comparison<'_> {
                 EventListing(&of_kind)
             );
         }
+        // corosync has sent nothing of the kind, so look at the connections and subscriptions.
         self.missing_program(expected)
             .unwrap_or_else(|| self.cause_in_subscription(expected))
     }
 
-    /// Returns the name and the usage of each service that programs have connected to, on the nodes
-    /// on which the event is expected.
+    /// Returns each service that programs have connected to on the nodes on which the event is
+    /// expected: how far they have got in subscribing to its events, and its name.
     fn used_services(&self, expected: &ExpectedEvent) -> Vec<(Usage, &'static str)> {
         let here = self.trace.services.iter().filter(|((node, _), _)| {
             expected

@@ -54,21 +54,23 @@ impl EventKey {
     }
 }
 
-/// Selects the events of a [`ClientTrace`] that can satisfy a step's expectations. The default
-/// value selects the whole run.
+/// Selects the events of a [`ClientTrace`] that are recent enough to satisfy the expectations of
+/// one scenario step, so that a step does not pass on old events. The default value selects the
+/// whole run.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct EventWindow {
     /// The number of events at the start of the trace that earlier steps have used up with
     /// `received` or `received_exactly`. These keys do not consider those events again.
     pub checked: usize,
-    /// An event counts for `callbacks` only if at least this many steps had begun when a program
-    /// read it.
+    /// The number of steps that had begun at the start of the window. An event that a program has
+    /// read before that does not count for `callbacks`.
     pub step: usize,
 }
 
 impl EventWindow {
     /// Returns whether a program has read the event since the window's step began.
     fn is_new(self, event: &Delivered) -> bool {
+        // An unread event has `None`, which is less than any `Some`.
         event.read_in >= Some(self.step)
     }
 }
@@ -139,12 +141,14 @@ impl EventExpectation {
     }
 }
 
-/// One expectation, together with the events that it is compared with.
+/// One list of expected events, together with the events that programs were really sent. Its
+/// methods decide whether the list holds, and word the failure.
 struct Comparison<'a> {
     expectation: &'a EventExpectation,
     trace: &'a ClientTrace,
     window: EventWindow,
-    /// The events of the trace that were sent on the expectation's nodes and are not used up.
+    /// The events of the trace that were sent on the expectation's nodes and that no earlier step
+    /// has used up with `received` or `received_exactly`. For `callbacks`, no event is used up.
     events: Vec<&'a Delivered>,
 }
 
@@ -181,8 +185,9 @@ impl<'a> Comparison<'a> {
         })
     }
 
-    /// Names the expected event at the index `missing` and its predecessor, as in `[quorum quorate
-    /// true] was not received after [quorum quorate false]`.
+    /// Begins a failure message with the expected event at the index `missing`, then `verb`, then
+    /// the previous expected event, as in `[quorum quorate true] was not received after [quorum
+    /// quorate false]`.
     fn describe(&self, missing: usize, verb: &str) -> String {
         let expected = &self.expectation.events;
         match expected[..missing].last() {
@@ -196,6 +201,7 @@ impl<'a> Comparison<'a> {
         let is_read = |event: &Delivered| event.read_in.is_some();
         let is_exact = self.expectation.key == EventKey::ReceivedExactly;
         let listing = EventListing(&self.events);
+        // If no event is missing, only `received_exactly` can still fail, by further events.
         let Some(missing) = self.first_missing(is_read) else {
             let read = self.events.iter().filter(|event| is_read(event)).count();
             let more = read - self.expectation.events.len();
@@ -228,6 +234,7 @@ impl<'a> Comparison<'a> {
 
     /// Returns the failure message of `callbacks`, or `None` if the key holds.
     fn missing_callback(&self) -> Option<String> {
+        // The `?` returns `None`, which means success, if no expected callback is missing.
         self.first_missing(|event| self.has_run_callback(event))?;
         // If the expectation holds once the uncertain events count too, then its result is unknown.
         let Some(missing) = self.first_missing(|event| self.may_have_run_callback(event)) else {
@@ -246,6 +253,7 @@ impl<'a> Comparison<'a> {
         let counts = |event: &Delivered| self.may_have_run_callback(event);
         let expected = match self.expectation.key {
             EventKey::Callbacks => return None,
+            // There is no warning if the events that may have run a callback are enough.
             EventKey::Received => &self.expectation.events[self.first_missing(counts)?],
             // `received_exactly` has to list old events and events without a callback too, so it
             // deserves a warning only if no event at all can have run a callback.

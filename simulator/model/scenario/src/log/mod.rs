@@ -139,7 +139,8 @@ pub enum LogEvent {
         /// The ids of the nodes in the ring.
         members: Vec<u32>,
     },
-    /// The node cannot finish synchronizing with a new ring until its quorum device has polled.
+    /// The node cannot finish synchronizing with a new ring (membership) until its quorum device
+    /// has called `votequorum_qdevice_poll`.
     #[serde(alias = "waits_for_device")]
     SyncWaitsForQdevice,
     /// The node has finished synchronizing with a new ring, or has gained or lost quorum.
@@ -205,7 +206,8 @@ pub enum LogEvent {
         client: u64,
         /// The node that has sent the message.
         from: u32,
-        /// The number that the message has in the sender's [`Self::CpgSent`].
+        /// The number that identifies the message among its sender's messages, as logged in the
+        /// sender's [`Self::CpgSent`].
         number: u64,
     },
     /// A process of the node has ended, but remains a member of its cpg group. This reproduces a
@@ -247,7 +249,7 @@ pub enum LogEvent {
         /// The number that identifies the client's connection in the log.
         client: u64,
     },
-    /// A fault was injected.
+    /// The simulator has injected a fault, such as an error or a delay in a program's call.
     Fault {
         /// The number of the connection that the fault affects, if it affects a single one.
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -341,7 +343,8 @@ pub enum KeptUntil {
 }
 
 impl LogEvent {
-    /// Creates the [`Self::CallRefused`] for a call of `function` that has failed with `error`.
+    /// Creates the log event [`Self::CallRefused`], which says that a program's call of the C
+    /// function `function` has failed with `error`.
     #[must_use]
     pub fn refusal(function: &str, error: CsError) -> Self {
         Self::CallRefused {
@@ -350,8 +353,8 @@ impl LogEvent {
         }
     }
 
-    /// Returns whether the event is a detail, which `quorate run` writes to its log file but does
-    /// not print.
+    /// Returns whether the event is a detail, such as a single request or reply, which
+    /// `quorate run` writes to its log file but does not print.
     #[must_use]
     pub fn is_detail(&self) -> bool {
         match self {

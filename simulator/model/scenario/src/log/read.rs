@@ -97,8 +97,11 @@ pub struct LogReader<'a, R> {
     size: u64,
     /// The time of the previous record, or `None` until a record has been read.
     last_time: Option<Duration>,
+    /// The warning that the log's last line was cut off or left out.
     warning: Option<LogError>,
+    /// The warning about the first event that was skipped because its name is unknown.
     unknown_event: Option<LogError>,
+    /// Whether the iterator has reached the end of the log or an error, and yields nothing more.
     has_ended: bool,
 }
 
@@ -175,8 +178,9 @@ impl<'a, R: BufRead> LogReader<'a, R> {
         }
     }
 
-    /// Parses the current line. Returns `None`, and keeps a warning, if the line is an invalid last
-    /// line without a newline that follows valid records.
+    /// Parses the line in `self.bytes` as a record, and checks its format version and that its time
+    /// does not go back. Returns `None`, and keeps a warning, if the line is an invalid last line
+    /// without a newline that follows valid records.
     fn parse_line(&mut self) -> Result<Option<Record>, LineError> {
         let bytes = &self.bytes;
         let line = || String::from_utf8_lossy(bytes);
@@ -246,6 +250,7 @@ impl<R: BufRead> Iterator for LogReader<'_, R> {
         self.has_ended = !matches!(record, Ok(Some(_)));
         let (file, number) = (self.file, self.number);
         match record {
+            // The log has no usable record. If its events were all unknown, say that instead.
             Ok(None) if self.last_time.is_none() => {
                 let empty = LogError::new(file, 1, "the log is empty");
                 Some(Err(self.unknown_event.take().unwrap_or(empty)))

@@ -27,7 +27,8 @@ pub struct View {
     pub highest_expected: u32,
     /// The number of votes that a partition requires to be quorate.
     pub quorum: u32,
-    /// The bits of `votequorum_info.flags` that describe the node itself; see [`OWN_FLAGS`].
+    /// The bits of `votequorum_info.flags` that describe the node itself, such as
+    /// `VOTEQUORUM_INFO_QUORATE`, and not its quorum device; see [`OWN_FLAGS`].
     pub flags: u32,
     /// All nodes that votequorum knows, in ascending order of ids.
     pub nodes: Vec<NodeView>,

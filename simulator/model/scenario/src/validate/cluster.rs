@@ -59,8 +59,9 @@ pub(super) fn cluster(
     })
 }
 
-/// Returns the machine on which the scenario's corosync.conf is to be interpreted, according to the
-/// keys `hosts` and `other_machine`. Warnings about the hosts file go into `warnings`.
+/// Returns the `Machine` that resolves the host names and checks the paths in the scenario's
+/// corosync.conf, according to the keys `hosts` and `other_machine`. Warnings about the hosts file
+/// go into `warnings`.
 fn machine(
     source: &Source<'_>,
     cluster: &RawCluster,

@@ -16,8 +16,9 @@ use crate::toml_values::number;
 /// key is absent.
 pub(super) type RawEventList = Option<Spanned<Vec<Spanned<RawEvent>>>>;
 
-/// Validates the three lists of events that one `expect` table can have. `nodes` is the table's key
-/// `node`, or is empty for all nodes. `known` contains all nodes of the cluster.
+/// Validates the lists `callbacks`, `received` and `received_exactly` of one `expect` table.
+/// `nodes` is the table's key `node`, or is empty for all nodes. `known` contains all nodes of the
+/// cluster.
 pub(super) fn event_expectations(
     source: &Source<'_>,
     known: &NodeStates,
@@ -30,6 +31,8 @@ pub(super) fn event_expectations(
         let events = list.get_ref().iter();
         let events = events.map(|event| expected_event(source, known, event));
         let events = events.collect::<Result<Vec<_>, _>>()?;
+        // An empty `received_exactly` says that nothing was received. Any other empty list would
+        // always hold.
         if events.is_empty() && key != EventKey::ReceivedExactly {
             return source.fail(list, ScenarioErrorKind::NoExpectation);
         }

@@ -61,7 +61,7 @@ pub(super) fn conditions(
 
 /// Validates one table of a step's key `expect`. Returns what the table expects of the nodes'
 /// state, if anything, and what it expects of events. `outer` is the position of the key's whole
-/// value.
+/// value, at which errors point if the table has no position of its own.
 pub(super) fn expectation(
     source: &Source<'_>,
     situation: &Situation,
@@ -107,6 +107,7 @@ pub(super) fn expectation(
         (&expect.received_exactly, EventKey::ReceivedExactly),
     ];
     let events = event_expectations(source, &situation.nodes, &expectation.nodes, lists)?;
+    // The text of an expectation is empty if it checks nothing about the nodes' state.
     let says_nothing = expectation.to_string().is_empty();
     if says_nothing && events.is_empty() {
         return Err(source.error(span, ScenarioErrorKind::NoExpectation));

@@ -15,10 +15,12 @@ use crate::toml_schema::{RawCallTrigger, RawEventTrigger, RawFault};
 use crate::toml_values::Word;
 use crate::trigger::{ClusterEvent, EventTrigger, Since, Trigger};
 
-/// The largest value of a fault's key `burst`. More events would overflow any queue.
+/// The largest value of a fault's key `burst`, which says how often programs are sent their last
+/// events again. More events would overflow any queue.
 const BURST_MAX: u32 = 10_000;
 
-/// Validates faults and triggers against the nodes that the cluster has.
+/// Validates a scenario's tables `[[fault]]` and its steps' keys `on_call` and `on_event`, against
+/// the nodes that the cluster has.
 #[derive(Clone, Copy)]
 pub(super) struct FaultValidator<'a> {
     pub(super) source: &'a Source<'a>,
@@ -175,6 +177,7 @@ impl FaultValidator<'_> {
         let Some(name) = fault.function.as_ref().or(fault.service.as_ref()) else {
             return Ok(());
         };
+        // `name` is the function's name, or the service's name if the fault names no function.
         let is_of_sdk = function.map_or(&**name.get_ref() == NCSSDK, Function::is_of_sdk);
         let reason = match action {
             Action::SdkError(error) if function.map_or(is_of_sdk, |it| it.can_return(error)) => {

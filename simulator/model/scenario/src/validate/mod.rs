@@ -92,6 +92,7 @@ fn scenario(file: &str, text: &str, read: ReadFile<'_>) -> Result<Scenario, Scen
     scenario.name = raw.name.clone().unwrap_or_else(|| file.to_owned());
     scenario.file = file.to_owned();
 
+    // Faults and the table `[expect]` may name only the nodes that the cluster starts with.
     let state = if scenario.start {
         DaemonState::Up
     } else {
@@ -106,12 +107,15 @@ fn scenario(file: &str, text: &str, read: ReadFile<'_>) -> Result<Scenario, Scen
     let faults = raw.fault.iter().map(|fault| validator.fault(fault));
     scenario.faults = faults.collect::<Result<_, _>>()?;
 
+    // Follow the nodes' states through the setup and the steps, to refuse impossible operations.
     let situation = Situation {
         nodes: states.clone(),
         config: scenario.config.clone(),
         faults: scenario.faults.clone(),
     };
     (scenario.setup, scenario.steps) = steps::steps(source, &raw.setup, &raw.step, situation)?;
+    // If any operation sets a quorum device's vote or registration, corosync-qnetd decides no
+    // votes.
     let controls_device = scenario.operations().any(|operation| {
         matches!(operation, Operation::Qdevice(device) if device.action.replaces_qnetd())
     });

@@ -39,9 +39,9 @@ pub struct Situation {
 }
 
 impl Situation {
-    /// Parses one operation in the syntax of a scenario, such as `kill = 3`, and validates it
-    /// against this situation. `file` is the name that errors use for the text. `read` is called to
-    /// get the content of a file that the operation names.
+    /// Parses one operation in the syntax of a scenario, such as `kill = 3`, and checks that it is
+    /// possible with the nodes' present states and configuration. `file` is the name that errors
+    /// use for the text. `read` is called to get the content of a file that the operation names.
     ///
     /// # Errors
     ///
@@ -78,8 +78,9 @@ impl Situation {
         operation.ok_or_else(|| source.error(whole, ScenarioErrorKind::Empty))
     }
 
-    /// Validates the operation of a step, and updates the situation to the state after it. Returns
-    /// `None` if the step has no operation.
+    /// Validates the operation of a scenario step, and updates the nodes' states and the
+    /// configuration in `self` to what they are after it. Returns `None` if the step has no
+    /// operation.
     pub(super) fn operation(
         &mut self,
         source: &Source<'_>,
@@ -164,6 +165,7 @@ impl Situation {
                 let result = losses.validate(&nodes);
                 result.or_else(|error| source.fail(written, error.to_string()))?;
             }
+            // The conversion is made only to check that the value fits the key's type.
             Operation::SetKey(key) => drop(key.typed().map_err(placed)?),
             Operation::FaultOn(name) | Operation::FaultOff(name) => {
                 if name.is_empty() || !self.faults.iter().any(|fault| fault.name == *name) {
@@ -270,6 +272,7 @@ impl Situation {
         for node in self.config.nodes() {
             self.nodes.entry(node.id).or_insert(DaemonState::Down);
         }
+        // No node could be chosen to reload, for example because all nodes are paused.
         let Some(reloader) = reloader else {
             let first = self.nodes.first_key_value();
             let kind = first.map(|(&node, &state)| ScenarioErrorKind::State { node, state });

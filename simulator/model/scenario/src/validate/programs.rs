@@ -114,6 +114,7 @@ fn add_programs(
             let rest = line.split_once("&&").or(line.split_once(';'));
             program.name = rest.map_or(program.name, |(_, rest)| name_of_shell_command(rest));
         }
+        // Claim the name on each of the program's nodes. `insert` fails where the name is taken.
         let mut nodes = program.nodes.iter();
         if let Some(&node) = nodes.find(|&&node| !named.insert((node, program.name.clone()))) {
             let name = program.name;
@@ -241,8 +242,8 @@ fn positive_time(
     }
 }
 
-/// Validates a program's keys `private` and `users`. Returns `None` if the program needs no
-/// namespaces.
+/// Validates a program's keys `private` (the directories of which its node gets its own copy) and
+/// `users` (the accounts that exist there). Returns `None` if the program needs no namespaces.
 fn private(source: &Source<'_>, raw: &RawProgram) -> Result<Option<Private>, ScenarioError> {
     let list = |raw: &Spanned<Value>, is_valid: fn(&str) -> bool, reason: &str| {
         let texts = texts(raw.get_ref()).filter(|all| all.iter().all(|text| is_valid(text)));

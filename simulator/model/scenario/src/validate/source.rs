@@ -68,7 +68,8 @@ impl<'a> Source<'a> {
         }
     }
 
-    /// Returns an `Err` that points to the position of the value `at`.
+    /// Rejects the scenario: returns an `Err` with `reason` that points to the line and column of
+    /// the value `at`.
     pub(super) fn fail<T, U>(
         &self,
         at: &Spanned<U>,
@@ -163,6 +164,8 @@ impl<'a> Source<'a> {
 ///                         expect    votes
 /// ```
 fn key_of(text: &str, at: usize) -> Option<&str> {
+    // The trimming has shortened the text only if a `[` stands at `at`. A letter after the brackets
+    // makes it a table header such as `[[step]]`.
     let header = text.get(at..)?.trim_start_matches('[');
     if header.len() < text.len() - at && header.starts_with(char::is_alphabetic) {
         return header.split([']', '\n']).next();
@@ -229,6 +232,8 @@ fn rephrase_serde_error(message: &str, more_keys: &[&str]) -> ScenarioErrorKind 
             "{key}: also given by its old name; use only {key}"
         ));
     }
+    // What remains has the form `invalid type: FOUND, expected EXPECTED`, with Rust's names of
+    // types.
     let wrong = ["invalid type: ", "invalid value: ", "invalid length "];
     let wrong = wrong.iter().find_map(|start| message.strip_prefix(start));
     let Some((found, expected)) = wrong.and_then(|text| text.rsplit_once(", expected ")) else {

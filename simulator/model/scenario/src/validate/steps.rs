@@ -14,7 +14,8 @@ use crate::operation::Operation;
 use crate::scenario::{Step, When};
 use crate::toml_schema::RawStep;
 
-/// Validates one step after another, and remembers what the next step depends on.
+/// Validates a scenario's tables `[[step]]` in order. It remembers the nodes' states and the time,
+/// because these decide whether the next step is possible.
 struct StepValidator<'a> {
     source: &'a Source<'a>,
     /// The state of the cluster after the steps that have been validated so far.
@@ -60,6 +61,7 @@ pub(super) fn steps(
 /// validated:  { after = "1s", kill = 3 }  { pace = "idle", expect = { callbacks = [...] } }
 /// ```
 fn split_off_reaction(step: &mut Step) -> Option<Step> {
+    // Without an operation, the programs have nothing to react to.
     step.operation.as_ref()?;
     let is_paced = step.when == When::Idle;
     let events = std::mem::take(&mut step.received).into_iter();
