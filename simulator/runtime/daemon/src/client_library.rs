@@ -21,8 +21,8 @@ pub struct ClientLibraries {
     originals: CorosyncLibraryUsers,
     /// The vendor of each library file that was inspected, by path.
     by_file: BTreeMap<String, Option<Vendor>>,
-    /// The vendors of the clients that the last poll has admitted, by process id and service. They
-    /// are kept until the connections are logged.
+    /// Whose library each client uses that was accepted in the last poll of the sockets, by process
+    /// id and service. The entries are kept until the connections are logged.
     admitted: BTreeMap<(i32, &'static str), Vendor>,
     /// Earlier results, by the process's [`identity`] and the service. Some programs connect for
     /// each request, and their maps are long.
@@ -41,8 +41,9 @@ impl ClientLibraries {
         }
     }
 
-    /// Identifies the library of a connecting client, for [`Self::admitted_vendor`]. Must be called
-    /// before the handshake is answered, because the process may exit afterwards.
+    /// Finds out whether a connecting client uses Quorate's library or corosync's, and keeps the
+    /// result for [`Self::admitted_vendor`]. Must be called before the handshake is answered,
+    /// because the process may exit afterwards.
     pub(crate) fn admit(&mut self, client: &ClientInfo) {
         let process = client.credentials.pid;
         let service = client.service.name();
@@ -71,15 +72,15 @@ impl ClientLibraries {
         vendor
     }
 
-    /// Returns the vendor of a client's library, as [`Self::admit`] has found it during the
-    /// handshake.
+    /// Returns whether a client that has just connected uses Quorate's library or corosync's, as
+    /// [`Self::admit`] has found during the handshake.
     pub(crate) fn admitted_vendor(&self, client: &ClientInfo) -> Option<Vendor> {
         let key = (client.credentials.pid, client.service.name());
         self.admitted.get(&key).copied()
     }
 
-    /// Forgets the clients that the previous poll has admitted, whose connections have been logged
-    /// by now.
+    /// Forgets whose libraries the clients use that connected in the previous poll of the sockets.
+    /// Their connections have been logged by now.
     pub(crate) fn clear_admitted(&mut self) {
         self.admitted.clear();
     }

@@ -10,7 +10,8 @@ use quorate_scenario::client_event::NCSSDK;
 
 use crate::{Connection, SimDaemons};
 
-/// For how many of a connection's latest cpg messages the time of sending is kept.
+/// For how many of the latest cpg messages to a client the time of sending is kept. The times show
+/// which unread messages are too recent to blame the client for.
 const RECENT_MESSAGES: usize = 4096;
 
 /// How one process has used one service of its node, over all its connections to that service. All
@@ -31,8 +32,9 @@ pub struct ClientProcess {
     /// When the node's corosync last stopped while the process was subscribed to the service's
     /// events.
     pub subscription_lost: Option<Duration>,
-    /// The number of events that the service has sent to the process, and that the process had a
-    /// reason to read.
+    /// The number of events that the service has sent to the process. This leaves out those that it
+    /// had no reason to read: cpg's events before it joined a group, and the events for libncssdk
+    /// itself.
     pub events: usize,
     /// How many of the `events` the process has not read, on open and on closed connections.
     pub unread: usize,
@@ -50,7 +52,8 @@ pub struct NewProcess {
     pub lineage: Vec<u32>,
 }
 
-/// Records the use of every service by every process that connects.
+/// Records how each connecting process uses each service, so that a run can detect programs that do
+/// not reconnect, subscribe again or read their events.
 #[derive(Debug, Default)]
 pub(crate) struct ClientProcesses {
     /// One record for each pair of process and service. `None` until

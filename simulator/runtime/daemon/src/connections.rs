@@ -16,9 +16,10 @@ pub(crate) fn is_opened_by_ncssdk(client: &ClientInfo) -> bool {
     [MARKED_MESSAGE_SIZE, PROBE_MESSAGE_SIZE].contains(&client.requested_size)
 }
 
-/// Rewrites a request to join or leave the cpg group with which libncssdk tests the ring, so that
-/// the group is named after the connection's number. The library chooses a random name, which would
-/// make the log of each run different. Returns `None` for any other request.
+/// Rewrites a request to join or leave the cpg group with which libncssdk tests that corosync's
+/// ring works, so that the group is named after the connection's number. The library chooses a
+/// random name, which would make the log of each run different. Returns `None` for any other
+/// request.
 pub(crate) fn with_repeatable_probe_name(connection: &Connection, bytes: &[u8]) -> Option<Vec<u8>> {
     if !connection.is_probe {
         return None;
@@ -42,6 +43,7 @@ impl SimDaemons {
             self.server.close(conn);
             return;
         };
+        // The cluster model implements votequorum and cpg, so it must know their clients.
         let client = match service {
             Service::VoteQuorum => self.cluster.connect(node).ok(),
             Service::Cpg => self.cluster.connect_cpg(node).ok(),
@@ -53,6 +55,8 @@ impl SimDaemons {
             self.client_conns.insert(client, conn);
         }
         let process = self.process_of(conn);
+        // The model also numbers the connections to other services, so that the log has one
+        // sequence.
         let number = client.map_or_else(|| self.cluster.number(), |client| client.0);
         let connection = Connection {
             node,
@@ -132,7 +136,7 @@ impl SimDaemons {
     }
 
     /// Returns whether the daemons may have woken a client since the last call, or a client is
-    /// waiting to be served.
+    /// waiting to be served. If so, the programs cannot be assumed to be blocked any longer.
     pub fn take_activity(&mut self) -> bool {
         let has_sent = std::mem::take(&mut self.activity);
         // In lockstep, outputs are held, so sending them has woken nobody.

@@ -16,10 +16,11 @@ use quorate_scenario::{Behaviour, Counts, Coverage};
 use crate::coverage_feedback::Behaviours;
 use crate::{Connection, SimDaemons};
 
-/// The source and the name under which libncssdk's callbacks for a new membership are counted.
+/// The source and the name under which a run's coverage counts libncssdk's callback for a new
+/// membership, which that library calls an epoch.
 const EPOCH: (&str, &str) = (NCSSDK, "epoch");
-/// The source and the name under which libncssdk's callbacks are counted that tell a program that
-/// it is out of the cluster.
+/// The source and the name under which a run's coverage counts libncssdk's callback with no
+/// members, which tells a program that it is out of the cluster.
 const EVICTION: (&str, &str) = (NCSSDK, "epoch (Members == 0)");
 
 /// Counts the calls, errors and events of the programs on all nodes. The traffic on libncssdk's own
@@ -38,7 +39,8 @@ pub(crate) struct CallCounts {
     /// The hashes by which a search recognizes new behaviour. Present only if a search has asked
     /// for them.
     behaviours: Option<Behaviours>,
-    /// The test that [`SimDaemons::ignore_checks`] has set.
+    /// Tells from a process id whether the process is the command of a scenario's check or
+    /// property, whose calls are not counted. [`SimDaemons::ignore_checks`] sets it.
     is_check: Option<fn(u32) -> bool>,
 }
 
@@ -51,6 +53,8 @@ impl CallCounts {
 
     pub(crate) fn call(&mut self, connection: Connection, function: Function) {
         let node = connection.node;
+        // A call that subscribes or unsubscribes also enters the search's separate sequence of
+        // changes.
         let is_change = function.subscribes().is_some();
         match &mut self.behaviours {
             Some(behaviours) if is_change => behaviours.add_change(node, function.name),

@@ -23,7 +23,8 @@ use quorate_scenario::Behaviour;
 use quorate_scenario::api::Argument;
 use quorate_scenario::client_event::ClientEvent;
 
-/// Collects a hash for each distinct short sequence of calls, errors and events on a node.
+/// Collects a hash for each distinct short sequence of calls, errors and events on a node. A search
+/// tells from a new hash that a run has made the programs do something new.
 #[derive(Debug, Default)]
 pub(crate) struct Behaviours {
     pub(crate) seen: BTreeSet<Behaviour>,
@@ -42,7 +43,8 @@ struct RecentHistory {
 }
 
 impl Behaviours {
-    /// Records a call, an error or an event on a node, in the context of the two before it.
+    /// Records a call, an error or an event on a node, by hashing `what` together with the two
+    /// before it. An immediate repetition is ignored.
     pub(crate) fn add(&mut self, node: NodeId, what: impl Hash) {
         let what = hash(what);
         let order = &mut self.nodes.entry(node).or_default().order;
@@ -77,15 +79,17 @@ impl Behaviours {
         }
     }
 
-    /// Records a change of a membership, of quorum or of a subscription. The change is new
-    /// behaviour if it follows other changes than before, or if it interrupts the messages after
-    /// the previous change at another point.
+    /// Records a change of a membership, of quorum or of a subscription. It gives a new hash, and
+    /// so counts as new behaviour for a search, if it follows other changes than before, or if a
+    /// clearly different number of messages has arrived since the previous change.
     pub(crate) fn add_change(&mut self, node: NodeId, what: impl Hash) {
         let what = hash(what);
         self.add(node, what);
         let recent = self.nodes.entry(node).or_default();
         // Tell apart 0, up to 2, up to 6, up to 14, and more messages.
         let messages = (std::mem::take(&mut recent.messages) + 1).ilog2().min(4);
+        // One hash covers the last three changes. The other covers the last two, and the number of
+        // messages between them. The strings only keep the two kinds apart.
         let sequence = hash(("sequence", what, recent.changes));
         for behaviour in [sequence, hash(("round", what, recent.changes[0], messages))] {
             self.seen.insert(behaviour);

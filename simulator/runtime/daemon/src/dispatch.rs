@@ -21,18 +21,21 @@ use crate::services::votequorum;
 use crate::{Connection, DaemonError, SimDaemons};
 use quorate_cluster::{Output, OutputKind, with_event};
 
-/// The number of a node's votequorum messages that may wait for the token before further requests
-/// get `CS_ERR_NO_RESOURCES`. While programs run, virtual time may stand still, and the token with
-/// it, so the queue could otherwise grow without limit.
+/// The number of a node's votequorum messages that may wait for the ring's token, which permits
+/// sending, before further requests get `CS_ERR_NO_RESOURCES`. While programs run, virtual time may
+/// stand still, and the token with it, so the queue could otherwise grow without limit.
 const MAX_BACKLOG: usize = 4096;
 
 impl SimDaemons {
-    /// Sends clients all outputs of the cluster, and handles the delayed requests that are due.
-    /// Each request can cause new outputs, so this repeats until nothing is left.
+    /// Sends clients all replies and events that the cluster model has produced, and handles the
+    /// requests whose delay by flow control or a fault is over. Each request can cause new outputs,
+    /// so this repeats until nothing is left.
     pub(crate) fn dispatch_all(&mut self) -> Result<(), DaemonError> {
         loop {
             self.dispatch_outputs()?;
             self.activity |= self.flow_control.update(&mut self.server, &self.cluster);
+            // Handle one waiting request: one that flow control has let go, or else, inside
+            // `advance_faults`, a delayed one that is due. If there is neither, finish.
             if let Some((conn, bytes)) = self.flow_control.take_next(None) {
                 self.handle_request(conn, &bytes)?;
             } else if !self.advance_faults()? {
@@ -135,7 +138,7 @@ impl SimDaemons {
     }
 
     /// Opens the sockets of a node whose corosync has started, and decides whether the start is
-    /// slow.
+    /// slow, so that the node refuses its first connection.
     fn start_node(&mut self, node: NodeId) -> Result<(), DaemonError> {
         let dir = self.run_dir(node);
         let config = self.cluster.running_config(node);
@@ -243,8 +246,8 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Answers a request to votequorum with an error, and logs the refusal. The model logs only the
-    /// requests that reach it.
+    /// Answers a request to votequorum with an error without passing it to the cluster model, and
+    /// logs the refusal. The model logs only the requests that reach it.
     fn refuse(&mut self, conn: ConnId, connection: Connection, bytes: &[u8], error: CsError) {
         self.server.reply(conn, status(0, error));
         if let Some(function) = Function::of_request(connection.service, bytes) {
@@ -268,6 +271,8 @@ impl SimDaemons {
         match (connection.service, connection.client) {
             (Service::VoteQuorum, Some(client)) => {
                 let request = votequorum::decode(bytes)?;
+                // Versions of votequorum before 8.1 lack the calls for a quorum device's extra
+                // information.
                 let lacks_8_1 = self.cluster.compat().no_extra_info;
                 let is_full = self.cluster.backlog(connection.node) >= MAX_BACKLOG;
                 if lacks_8_1 && votequorum::requires_8_1(&request) {

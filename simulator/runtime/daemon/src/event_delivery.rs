@@ -24,11 +24,12 @@ use zerocopy::{FromBytes as _, IntoBytes as _};
 use crate::{Connection, SimDaemons};
 
 /// Records the events that were sent to programs, and in which step of the scenario each event was
-/// read.
+/// read, so that a scenario can expect a callback to have run.
 #[derive(Debug, Default)]
 pub(crate) struct Deliveries {
-    /// All events so far. The trace lists every service as [`Usage::Closed`];
-    /// [`SimDaemons::client_trace`] adds the usage of the open connections from `receivers`.
+    /// All events that were sent to programs so far. The trace lists every service as
+    /// [`Usage::Closed`]; [`SimDaemons::client_trace`] adds from `receivers` whether open
+    /// connections are subscribed.
     trace: ClientTrace,
     receivers: BTreeMap<ConnId, Receiver>,
 }
@@ -96,8 +97,8 @@ impl Deliveries {
         };
     }
 
-    /// Inspects a reply of cmap. If it confirms that a tracker is deleted, notes that the tracker's
-    /// unread events will run no callback.
+    /// Inspects a reply of cmap. If it confirms that a tracker (a subscription to changes of keys)
+    /// is deleted, notes that the tracker's unread events will run no callback.
     pub(crate) fn cmap_replied(&mut self, conn: ConnId, reply: &[u8]) {
         let Some((receiver, cookie)) = self.receivers.get(&conn).zip(deleted_tracker(reply)) else {
             return;
@@ -115,6 +116,8 @@ impl Deliveries {
         let Some(receiver) = self.receivers.get_mut(&sent.conn) else {
             return;
         };
+        // A callback's index among its service's events is also its index in the set of the
+        // handshake.
         let callback = events_of(Some(event.service))
             .iter()
             .position(|name| *name == event.name);
@@ -142,8 +145,9 @@ impl Deliveries {
         });
     }
 
-    /// Records that libncssdk has begun to run a program's epoch callback during scenario step
-    /// `step`. The library reports that itself, because epochs are not events of a daemon.
+    /// Records that libncssdk has begun to run a program's callback for an epoch (a new membership)
+    /// during the scenario step with the number `step`. The library reports that itself, because
+    /// epochs are not events of a daemon.
     pub(crate) fn called_back(&mut self, node: NodeId, event: ClientEvent, step: usize) {
         self.trace.events.push(Delivered {
             node,

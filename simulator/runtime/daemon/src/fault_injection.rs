@@ -6,6 +6,11 @@
 //! The queue of delayed requests also serves `retries` and `query_rate_limit`, which slow down busy
 //! loops. A request that arrives while an earlier request of its connection is delayed waits behind
 //! that request.
+//!
+//! A *fault* is a rule of the scenario that makes the calls of a client function misbehave: it can
+//! return an error, delay the request, close the connection before or after the service has handled
+//! it, withhold the reply (a *stall*), withhold events, or repeat the last events (a *burst*). A
+//! fault acts only while the scenario has it switched *on*.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -20,21 +25,22 @@ use quorate_scenario::log::LogEvent;
 use crate::{Connection, DaemonError, SimDaemons};
 use quorate_cluster::Cluster;
 
-/// The state of the faults that are in progress: delayed requests, withheld replies, and the events
-/// that a burst would repeat.
+/// What the daemons must remember to inject a scenario's faults into clients' calls: the delayed
+/// requests, the connections whose replies are withheld, and the last events, which a fault can
+/// send again.
 #[derive(Debug, Default)]
 pub(crate) struct FaultInjector {
     /// The delayed requests, by the virtual time at which they are due and then by a serial number,
     /// which keeps requests with equal times in order.
     delayed: BTreeMap<(Duration, u64), DelayedRequest>,
     last_serial: u64,
-    /// The connections whose replies are withheld, each with the index of the fault that must be
-    /// switched off to release them.
+    /// The connections whose replies a fault withholds, each with that fault's index among the
+    /// scenario's faults. The replies are sent once the scenario switches the fault off.
     stalled: BTreeMap<ConnId, usize>,
     /// The connections that a fault will close in place of sending their next reply.
     dropping: BTreeSet<ConnId>,
-    /// The value of the cluster's `faults.changes` when the connections were last updated. That
-    /// counter rises whenever a fault is switched on or off.
+    /// The value of the cluster's `faults.changes` when the daemons last adjusted which replies and
+    /// events they withhold. That counter rises whenever the scenario switches a fault on or off.
     applied_changes: u64,
     /// The last event of each kind on each connection, which [`Action::Burst`] sends again.
     last_events: BTreeMap<ConnId, Vec<Vec<u8>>>,
@@ -58,8 +64,8 @@ impl FaultInjector {
         self.last_events.remove(&conn);
     }
 
-    /// Keeps an event for later bursts, in place of the connection's previous event of the same
-    /// kind.
+    /// Keeps an event that was sent to a client, in place of the connection's previous event of the
+    /// same kind, so that a `burst` fault can send it again.
     pub(crate) fn remember_event(&mut self, sent: &Sent) {
         let last = self.last_events.entry(sent.conn).or_default();
         // The first four bytes of an event are the id of its kind.
@@ -95,8 +101,9 @@ impl FaultInjector {
     }
 }
 
-/// Counts a call for the scenario's faults. If a fault applies to the call, logs the fault and
-/// returns its index and its action.
+/// Counts a client's call towards the scenario's faults, which may apply only to some calls. If a
+/// fault applies to this call, logs it under the connection number `client`, and returns the
+/// fault's index and its action.
 fn find_fault(cluster: &mut Cluster, call: Call, client: Option<u64>) -> Option<(usize, Action)> {
     let (fault, action) = cluster.faults.apply(&call)?;
     let text = format!("{} {action}", call.function.name);
@@ -131,6 +138,7 @@ impl SimDaemons {
         bytes: &[u8],
     ) -> Result<(), DaemonError> {
         let now = self.cluster.now();
+        // Slow down a busy loop of retries, or else one of queries.
         let delay = self
             .retries
             .delay(conn, now)
@@ -145,9 +153,10 @@ impl SimDaemons {
         self.apply_fault(conn, bytes)
     }
 
-    /// Charges a query to its node's rate limit. Returns a delay if the node is over the limit, or
-    /// if the connection is too new to get answers. Requests other than queries are free, as are
-    /// the queries of checks.
+    /// Counts a query (a request that only reads state) towards its node's rate limit, which slows
+    /// down busy loops. Returns a delay if the node is over the limit, or if the connection is too
+    /// new to get answers. Other requests are free, as are the queries of a scenario's check
+    /// commands.
     fn charge_query(&mut self, conn: ConnId, bytes: &[u8]) -> Option<Duration> {
         let connection = self.connections.get(&conn)?;
         let is_free = connection.is_check || !self.retries.are_delayed;
@@ -180,6 +189,7 @@ impl SimDaemons {
         let Some(function) = Function::of_request(connection.service, bytes) else {
             return self.handle_or_queue(conn, bytes);
         };
+        // Faults do not apply to the connection on which libncssdk tests the ring.
         if connection.is_probe {
             return self.handle_or_queue(conn, bytes);
         }
@@ -233,8 +243,8 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Sends every client of this connection's service and node its last event of each kind again,
-    /// `times` times.
+    /// Carries out a `burst` fault, which floods clients with duplicate events: sends every client
+    /// of this connection's service and node its last event of each kind again, `times` times.
     fn burst(&mut self, connection: Connection, times: u32) {
         for (conn, other) in &self.connections {
             if other.node != connection.node || other.service != connection.service {
@@ -252,6 +262,8 @@ impl SimDaemons {
     /// drops, and handles at most one delayed request that is due. Returns whether it has handled a
     /// request; the caller must then call it again.
     pub(crate) fn advance_faults(&mut self) -> Result<bool, DaemonError> {
+        // If a fault was switched on or off since the last call, update whose events are withheld,
+        // and send the replies that are no longer withheld.
         let changes = self.cluster.faults.changes;
         if std::mem::replace(&mut self.injector.applied_changes, changes) != changes {
             for conn in self.connections.keys().copied().collect::<Vec<_>>() {
@@ -264,11 +276,14 @@ impl SimDaemons {
                 self.server.hold_replies(conn, false);
             }
         }
+        // Close the connections whose reply is to be dropped, once the service has produced that
+        // reply.
         for conn in self.injector.dropping.clone() {
             if self.server.has_held_reply(conn) {
                 self.close(conn);
             }
         }
+        // Handle the earliest delayed request if it is due. The first part of its key is its time.
         let due = self.injector.delayed.first_entry();
         let Some(due) = due.filter(|next| next.key().0 <= self.cluster.now()) else {
             return Ok(false);
@@ -283,8 +298,9 @@ impl SimDaemons {
         Ok(true)
     }
 
-    /// Holds or releases a connection's events, according to whether a fault that holds events is
-    /// on for its node and service.
+    /// Withholds a connection's events from its client while the scenario has a fault switched on
+    /// that holds the events of this node and service. Otherwise lets them through, including those
+    /// withheld so far.
     pub(crate) fn hold_events_of(&mut self, conn: ConnId) {
         if let Some(Connection { node, service, .. }) = self.connections.get(&conn) {
             let hold = self.cluster.faults.holds_events(*node, *service);

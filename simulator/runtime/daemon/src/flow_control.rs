@@ -20,8 +20,9 @@ use quorate_scenario::fault::Function;
 
 use quorate_cluster::Cluster;
 
-/// The values of libqb's flow control word, which the client reads from shared memory. While it is
-/// `ON`, `cpg_mcast_joined` returns `CS_ERR_TRY_AGAIN` and all other functions block.
+/// The values that turn libqb's flow control on and off, in a word that the client reads from
+/// shared memory. While it is `ON`, `cpg_mcast_joined` returns `CS_ERR_TRY_AGAIN` and all other
+/// functions block.
 const ON: u32 = 2;
 const OFF: u32 = 0;
 
@@ -29,8 +30,9 @@ const OFF: u32 = 0;
 /// services of one node.
 type Scope = (NodeId, Services);
 
-/// Separates votequorum from the other services, because a synchronization starts flow control only
-/// for the others.
+/// Divides a node's services into two groups with separate flow control. While the node
+/// synchronizes after a change of membership, flow control applies only to the services other than
+/// votequorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Services {
     Others,
@@ -40,9 +42,10 @@ enum Services {
 /// The state of flow control on all nodes, and the requests that it delays.
 #[derive(Debug, Default)]
 pub(crate) struct FlowControl {
-    /// The open connections of each scope. A scope without connections has no entry.
+    /// The open connections of each scope (a node and a group of its services). A scope without
+    /// connections has no entry.
     connections: BTreeMap<Scope, BTreeSet<ConnId>>,
-    /// The scopes in which flow control is on.
+    /// The nodes and groups of services for which flow control is in force.
     active: BTreeSet<Scope>,
     /// How often flow control has begun on a node that had clients of services other than
     /// votequorum.
@@ -137,8 +140,9 @@ impl FlowControl {
         self.queued.remove(found?)
     }
 
-    /// Switches flow control on and off, as the state of each node requires. Returns whether it has
-    /// released a connection, which may wake a client.
+    /// Switches flow control on and off for all connections, as the state of each node in the
+    /// cluster model requires. Returns whether it has ended for any connection, which may wake a
+    /// client.
     pub(crate) fn update(&mut self, server: &mut Server, cluster: &Cluster) -> bool {
         let mut has_ended = false;
         self.active
@@ -173,7 +177,8 @@ impl FlowControl {
     }
 }
 
-/// Returns whether the cluster model requires flow control for a scope now.
+/// Returns whether a node must hold back the requests to a group of its services now: because its
+/// send queue is full or, except for votequorum, because it is synchronizing.
 fn is_flow_controlled(cluster: &Cluster, (node, services): Scope) -> bool {
     match services {
         Services::VoteQuorum => cluster.has_full_queue(node),

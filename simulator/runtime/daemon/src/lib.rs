@@ -158,9 +158,9 @@ struct Connection {
     /// Whether libncssdk has opened the connection for its own use, without the program knowing of
     /// it.
     is_internal: bool,
-    /// Whether libncssdk uses the connection only to test that the ring works. Faults and `on_call`
-    /// steps ignore the calls on such a connection, so that they hit the calls that a scenario's
-    /// author knows of.
+    /// Whether libncssdk uses the connection only to test that corosync's ring works. A scenario's
+    /// faults and `on_call` steps ignore the calls on such a connection, so that they hit the calls
+    /// that the scenario's author knows of.
     is_probe: bool,
     /// Whether the client has asked for events (by tracking, or by joining a group), and has not
     /// cancelled that since.
@@ -168,7 +168,8 @@ struct Connection {
     /// Whether the client has a reason to read the connection's events. A client of cpg has none
     /// before it joins a group, although corosync already sends it the changes of the ring.
     expects_events: bool,
-    /// The virtual time before which the node does not answer the client's queries; see
+    /// The virtual time before which the node does not answer the client's queries, so that
+    /// messages in flight when it connected arrive first; see
     /// [`query_rate_limit::first_answer_time`].
     answers_from: Duration,
     /// The number of requests that were handled on the connection, for cmap's map `stats`.
@@ -206,8 +207,8 @@ pub struct SimDaemons {
     /// The name of the first counter in cmap's map `stats` that a program has asked for although
     /// the simulation does not measure it.
     unmeasured_key: Option<String>,
-    /// The replies, events and disconnects that lockstep has held since the last
-    /// [`Self::take_outputs`].
+    /// The replies, events and disconnects that were held back for the seeded schedule since the
+    /// last [`Self::take_outputs`].
     held_outputs: Vec<HeldOutput>,
     /// Whether anything has happened since the last [`Self::take_activity`] that may have woken a
     /// client.
@@ -215,8 +216,8 @@ pub struct SimDaemons {
     /// Whether the last poll of the sockets has refused a connection. The server reports no event
     /// for a refusal, but the caller must learn that the log may have grown.
     has_refused: bool,
-    /// Whether a node has refused a connection, and thereby ended its slow start, since the last
-    /// [`Self::take_readiness`].
+    /// Whether a node has refused the first connection after its start, and so accepts clients from
+    /// now on, since the last [`Self::take_readiness`].
     has_become_ready: bool,
     /// A message for the user about the last time that a node dropped multicasts because their
     /// sender had closed its connection.

@@ -10,14 +10,16 @@ use quorate_ipc::server::{ConnId, Held};
 
 use crate::SimDaemons;
 
-/// A reply, an event or the end of a connection that waits for [`SimDaemons::release`].
+/// A daemon's reply, event or disconnect that is held back from its client in a seeded run, until
+/// the scheduler chooses it and [`SimDaemons::release`] sends it.
 #[derive(Clone, Copy, Debug)]
 pub struct HeldOutput {
     /// The connection on which the output is held, and the kind of output.
     pub held: Held,
     /// The virtual time at which the daemon produced the output.
     pub at: Duration,
-    /// The id and the token timeout of the sending node, or `None` if the connection has ended.
+    /// The id and the token timeout of the sending node, from which the scheduler derives an
+    /// event's delay, or `None` if the connection has ended.
     pub sender: Option<(u32, Duration)>,
 }
 
@@ -31,8 +33,8 @@ impl SimDaemons {
         self.cluster.stop_logging_notifications();
     }
 
-    /// Takes the outputs that the server has newly held, and records their virtual time and sending
-    /// node.
+    /// Takes the replies, events and disconnects that the IPC server has newly held back, and
+    /// stores them for `take_outputs` with their virtual time and sending node.
     pub(crate) fn stamp_outputs(&mut self) {
         for held in self.server.take_held() {
             let node = self.connections.get(&held.conn).map(|open| open.node);
@@ -45,20 +47,23 @@ impl SimDaemons {
         }
     }
 
-    /// Returns the outputs that lockstep has held since the last call, the oldest first.
+    /// Returns the replies, events and disconnects that were held back from clients since the last
+    /// call, the oldest first. The scheduler decides when each is sent.
     pub fn take_outputs(&mut self) -> Vec<HeldOutput> {
         std::mem::take(&mut self.held_outputs)
     }
 
-    /// Sends the oldest held output of a connection. A fault that waits for this output takes
-    /// effect in the next [`with_cluster`](Self::with_cluster).
+    /// Sends a client the oldest reply, event or disconnect that is held back on its connection. An
+    /// injected fault that waits for this output takes effect in the next
+    /// [`with_cluster`](Self::with_cluster).
     pub fn release(&mut self, conn: ConnId) {
         self.trace_release(conn);
         self.server.release(conn);
     }
 
-    /// Returns the id of the process that serving clients in lockstep has woken, if any: by
-    /// answering its handshake or its call of libncssdk, or by refilling its ring buffer.
+    /// Returns the id of the process, if any, that the daemons have woken although they hold back
+    /// all replies and events: by answering its handshake or its call of libncssdk, or by refilling
+    /// its ring buffer. The scheduler must wait for that process to block again.
     pub fn take_woken(&mut self) -> Option<u32> {
         self.server.take_woken().or(self.sdk_calls.woken.take())
     }

@@ -17,8 +17,9 @@ use crate::{DaemonError, SimDaemons};
 const LOSS_PERCENT: usize = 50;
 
 impl SimDaemons {
-    /// Removes from the events of a poll the multicasts that are lost because their sender has hung
-    /// up. In lockstep, the last requests of a connection stand right before its disconnect.
+    /// Removes from the `events` of one poll of the sockets the multicasts that are lost because
+    /// their sender has hung up. Only a seeded run loses any, and there the last requests of a
+    /// connection stand right before its disconnect.
     pub(crate) fn drop_lost_multicasts(&mut self, events: Vec<ServerEvent>) -> Vec<ServerEvent> {
         let mut kept = Vec::with_capacity(events.len());
         for event in events {
@@ -50,7 +51,9 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Decides how many of a closed connection's last requests are lost, and logs the loss.
+    /// Decides at random how many of a closed connection's last requests corosync never reads, and
+    /// logs the loss. `newest_first` yields the unread requests, of which only the multicasts at
+    /// the end can be lost.
     fn draw_loss<'a>(
         &mut self,
         conn: ConnId,

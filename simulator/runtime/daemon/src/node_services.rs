@@ -29,8 +29,8 @@ pub(crate) struct NodeServices {
     listeners: Vec<ListenerId>,
     /// The number of connections that have ended since the node's start, for cmap's map `stats`.
     pub(crate) closed_connections: u64,
-    /// The virtual time at which the node completed its first synchronization. Until then,
-    /// connecting fails with `EAGAIN`.
+    /// The virtual time at which the node completed its first synchronization, the exchange of
+    /// state that follows each new membership. Until then, connecting fails with `EAGAIN`.
     pub(crate) ready_since: Option<Duration>,
     /// The members of the node's latest ring, even if the services have not yet synchronized on
     /// that ring.
@@ -105,8 +105,8 @@ impl NodeServices {
         self.members = members;
     }
 
-    /// Passes votequorum's decision on to the quorum service. The first decision with members makes
-    /// the node ready for connections.
+    /// Passes votequorum's decision whether the `members` of a ring are quorate on to the node's
+    /// quorum service. After the first decision with members, the node accepts connections.
     pub(crate) fn update_quorum(
         &mut self,
         server: &mut Server,
@@ -145,6 +145,8 @@ impl NodeServices {
     ) {
         const RELOADING: &str = "config.reload_in_progress";
         const TOTEM: &str = "config.totemconfig_reload_in_progress";
+        // Clients that track keys see each write, so the flags that mark a reload in progress are
+        // set first, and cleared last.
         let map = &mut self.cmap.map;
         map.set(server, TOTEM.as_bytes(), Some(Value::U8(1)));
         // As in corosync 3.1.7, the key `TOTEM` stays 1 if the file is invalid.
@@ -163,6 +165,7 @@ impl NodeServices {
                 last = Some(name);
             }
         }
+        // Set the new keys and the node's position, and then the result of the reload.
         let status = if accepted {
             CS_OK
         } else {

@@ -21,15 +21,17 @@ use quorate_ipc::Service;
 
 use quorate_cluster::Cluster;
 
-/// How long the queries on a new connection wait while messages are in flight. This is about the
-/// real time in which a process starts and connects, and the token rotates many times in it.
+/// How long the queries on a new connection wait while messages between nodes are in flight, so
+/// that they see the result. This is about the real time in which a process starts and connects,
+/// and the ring's token rotates many times in it.
 const CONNECT_TIME: Duration = Duration::from_millis(2);
 
 /// The virtual time that the rate limit charges for one query. It is several times the real time of
 /// a query, so that busy loops on several nodes keep up with the clock.
 const QUERY_COST: Duration = Duration::from_micros(500);
 
-/// The total cost of the queries that a node answers in a burst without any delay: 10,000 queries.
+/// How much virtual time a node's queries may be charged before the rate limit delays any. At
+/// `QUERY_COST` each, this allows 10,000 queries in a row.
 const BURST_ALLOWANCE: Duration = Duration::from_secs(5);
 
 /// How long a query waits once its node is over the rate limit. A delay takes more real time to

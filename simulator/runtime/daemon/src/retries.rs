@@ -17,11 +17,12 @@ use std::time::Duration;
 
 use quorate_ipc::server::ConnId;
 
-/// The number of the first retry in a row that is delayed. Earlier retries are answered at once.
+/// The number of the first retry that the daemon delays, when a client repeats a refused request
+/// without a pause. Earlier retries are answered at once.
 const FIRST_DELAYED_RETRY: u32 = 16;
 
-/// The delay of the first retry that is delayed. It doubles with each further retry, up to
-/// [`LONGEST_DELAY`].
+/// The first virtual delay for a client that keeps repeating a refused request. It doubles with
+/// each further retry, up to [`LONGEST_DELAY`].
 const FIRST_DELAY: Duration = Duration::from_micros(100);
 const LONGEST_DELAY: Duration = Duration::from_millis(50);
 
@@ -58,6 +59,7 @@ impl Retries {
     /// retries. Any request that is not a retry ends the series.
     pub(crate) fn delay(&mut self, conn: ConnId, now: Duration) -> Option<Duration> {
         let Refusals { at, retries } = self.refused.get_mut(&conn)?;
+        // `take` forgets the refusal, so the series continues only if this request is refused too.
         if at.take() != Some(now) || !self.are_delayed {
             self.refused.remove(&conn);
             return None;

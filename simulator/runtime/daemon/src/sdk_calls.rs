@@ -32,17 +32,20 @@ pub(crate) struct SdkCalls {
     watched: Vec<WatchedCall>,
     /// The listening socket of each watched function on each node.
     sockets: Vec<(Call, UnixListener)>,
-    /// The callers to which the faults and steps have not yet been applied, the oldest first.
+    /// The programs that wait at the start of a call of libncssdk, to which the scenario's faults
+    /// and `on_call` steps have not yet been applied, the oldest first.
     undecided: VecDeque<(Call, UnixStream)>,
-    /// The caller that gets its answer in the next pass, and the name of the error that its call
-    /// must return, if any.
+    /// The connection of the program whose call of libncssdk is answered in the next pass of the
+    /// event loop, and the name of the error that the call must return, if any.
     decided: Option<(UnixStream, Option<&'static str>)>,
-    /// The id of the process that the last answer has woken.
+    /// The id of the process that was last allowed to continue its call of libncssdk, until the
+    /// scheduler is told that it is running.
     pub(crate) woken: Option<u32>,
 }
 
-/// A function of libncssdk on one node that a fault or a step names, with the counts that reveal a
-/// library that does not ask before its calls.
+/// A function of libncssdk on one node that a scenario's fault or `on_call` step names. The library
+/// must ask the cluster before each such call, so more returns than questions reveal a library that
+/// does not ask.
 #[derive(Debug)]
 struct WatchedCall {
     call: Call,
@@ -53,8 +56,8 @@ struct WatchedCall {
 }
 
 impl SdkCalls {
-    /// Accepts the connections of all programs that have begun a watched call, and queues them for
-    /// a decision.
+    /// Accepts the connections of all programs that have begun a call of libncssdk which the
+    /// scenario names, and queues them until its faults and steps are applied to the call.
     pub(crate) fn accept(&mut self) {
         for (call, socket) in &self.sockets {
             while let Ok((caller, _)) = socket.accept() {
@@ -131,8 +134,9 @@ impl SimDaemons {
             .filter(|fault| matches!(fault.action, Action::SdkError(_)))
     }
 
-    /// Answers the call of libncssdk that was decided last, or else decides the next waiting call
-    /// by running `on_call` and applying the faults. Returns whether a call was waiting.
+    /// Advances one program's call of libncssdk by one of two stages: runs the scenario's `on_call`
+    /// steps and chooses the error that a fault injects, if any, or sends the answer that was
+    /// chosen last time. Returns whether a call was waiting.
     pub(crate) fn serve_sdk_call<E: From<DaemonError>>(
         &mut self,
         on_call: &mut impl FnMut(&mut Cluster, &Call) -> Result<(), E>,

@@ -59,8 +59,9 @@ impl SimDaemons {
         Ok(!self.closed.is_empty() || self.can_serve_sdk_call() || self.server.receive_input()?)
     }
 
-    /// Returns whether a call of libncssdk is waiting that may be served at once. In lockstep, such
-    /// a call has to wait until all programs are blocked.
+    /// Returns whether a program waits at the start of a libncssdk call for the cluster's answer,
+    /// and may get it at once. In lockstep (a seeded run), such a call has to wait until all
+    /// programs are blocked.
     fn can_serve_sdk_call(&self) -> bool {
         self.sdk_calls.are_waiting() && !self.server.is_in_lockstep()
     }
@@ -102,12 +103,14 @@ impl SimDaemons {
         let may_have_reports = !self.server.is_in_lockstep()
             || self.server.is_side_channel_readable()
             || self.ncs_reports.has_unhandled();
+        // Collect what clients have done, and libncssdk's reports.
         let events = self.poll(limit)?;
         let events = self.drop_lost_multicasts(events);
         let has_refused = std::mem::take(&mut self.has_refused);
         let has_reports = may_have_reports && self.handle_ncs_reports();
         let has_served =
             some_closed || has_served_sdk || has_reports || !events.is_empty() || has_refused;
+        // Nothing has arrived, so the series of disconnects is over.
         if events.is_empty() {
             self.reap_closed()?;
         }
@@ -157,13 +160,16 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Returns whether a node has ended its [slow start](super::SlowStarts) by refusing a
-    /// connection since the last call. Programs then need their time to settle again.
+    /// Returns whether, since the last call, a node has ended its [slow start](super::SlowStarts)
+    /// by refusing a first connection, and so now accepts clients. Programs must then be given time
+    /// to react to that.
     pub fn take_readiness(&mut self) -> bool {
         std::mem::take(&mut self.has_become_ready)
     }
 
-    /// Removes closed connections in the order in which they were opened.
+    /// Removes the connections that clients have closed, after handling their delayed requests.
+    /// They are removed in the order in which they were opened, so that the kernel's order of
+    /// closing does not reach the log.
     pub(crate) fn reap_closed(&mut self) -> Result<(), DaemonError> {
         let mut closed = std::mem::take(&mut self.closed);
         closed.sort_by_key(|(conn, _)| Some(self.connections.get(conn)?.number));
@@ -176,8 +182,8 @@ impl SimDaemons {
     }
 
     /// Counts a client's call, passes it to `on_call`, and sends clients what `on_call` has caused,
-    /// all before the call itself is handled. Skips unknown requests and the calls of libncssdk's
-    /// probe connections.
+    /// all before the call itself is handled. Skips unknown requests (`function` is `None`), and
+    /// the connections on which libncssdk only tests the ring.
     fn before_call<E: From<DaemonError>>(
         &mut self,
         conn: ConnId,

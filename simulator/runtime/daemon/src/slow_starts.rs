@@ -32,8 +32,9 @@ impl SlowStarts {
         self.is_enabled = true;
     }
 
-    /// Decides whether the start of a node's corosync is slow. Draws a random number even while
-    /// slow starts are disabled, so that enabling them does not shift later draws.
+    /// Decides at random whether a node's corosync that starts at `now` is slow, and so refuses the
+    /// first connection. Draws a random number even while slow starts are disabled, so that
+    /// enabling them does not shift later draws.
     pub(crate) fn draw(&mut self, node: NodeId, now: Duration, rng: &mut Rng) {
         let is_slow = rng.one_in(SLOW_START_ONE_IN);
         if self.is_enabled && is_slow {
@@ -46,8 +47,8 @@ impl SlowStarts {
         self.ends.get(&node).is_some_and(|end| now < *end)
     }
 
-    /// Ends a node's slow start, because a client has tried to connect, or a program has waited for
-    /// the node.
+    /// Ends a node's slow start, in which it would refuse the next connection, because a client has
+    /// tried to connect, or a program has waited for the node.
     pub fn end(&mut self, node: NodeId) {
         self.ends.remove(&node);
     }

@@ -82,11 +82,13 @@ impl SimDaemons {
         let Some(services) = self.nodes.get_mut(&node) else {
             return keys;
         };
+        // Add the pauses of the node's corosync that no client has cleared, with their dates.
         let misses = self.cluster.scheduling_misses(node);
         let cleared = services.cmap.cleared.clear_misses(misses.len());
         let latest_first = misses[cleared..].iter().rev();
         let dated = latest_first.map(|&(end, length)| (self.start_date + end, length));
         add_scheduling_misses(&mut keys, dated);
+        // Add the keys of each open connection to the node, and the totals.
         let mut active = 0;
         for connection in self.connections.values().filter(|other| other.node == node) {
             active += 1;

@@ -1,5 +1,9 @@
 //! Defines what the event loop tells the scheduler ([`Agenda`]: what is due), and what the
 //! scheduler answers ([`Next`]: what happens next).
+//!
+//! A scenario *step* is one entry of the test's script, such as stopping a node. An *action* is
+//! done to programs: a start, a signal, or the command of a property. Programs have *settled* once
+//! they have finished reacting to the last change of the cluster.
 
 use std::time::Duration;
 
@@ -23,8 +27,8 @@ pub struct Agenda {
     pub now: Duration,
     /// The time of the cluster's next event.
     pub event: Option<Duration>,
-    /// Whether time should skip to the cluster's next event even if nothing else is due. An idle
-    /// cluster may have periodic events that nobody waits for.
+    /// Whether time should skip to the cluster's next event even if nothing else is due. This is
+    /// false if only periodic events are left that nobody waits for.
     pub is_event_awaited: bool,
     pub step: StepDue,
     /// The time of the next action on programs, such as starting or signalling one. Virtual time
@@ -70,14 +74,15 @@ pub enum TimeRequest {
 /// at equal times: `Event` comes first, then `Time`, `Step` and `Deadline`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Next {
-    /// Run the cluster's next event.
+    /// Run the next event of the cluster model, such as the arrival of a message or a timeout.
     Event,
     /// Advance to this virtual time, at which a delayed message of a daemon or an action on
     /// programs is due.
     Time(Duration),
     /// Begin the next step of the scenario.
     Step,
-    /// Advance to this virtual time, and [end a program's wait](crate::Scheduler::wake).
+    /// Advance to this virtual time, at which a program's timeout or timer expires, and [end that
+    /// wait](crate::Scheduler::wake).
     Deadline(Duration),
     /// Run the next scenario step, and skip time until its expectations can be checked. This is
     /// chosen when time would not get there otherwise, or no program would notice the skip.

@@ -1,5 +1,6 @@
 //! Detects whether selected threads of a process are blocked, for a process whose other threads may
-//! keep running while virtual time advances.
+//! keep running while virtual time advances. For example, in the process of a test that contains
+//! its own cluster, time waits only for libncssdk's threads and the threads inside its calls.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

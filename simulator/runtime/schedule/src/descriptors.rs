@@ -1,6 +1,10 @@
 //! [Watches](quorate_preload_protocol::waits::WaitKind::Watches) file descriptors on behalf of
-//! waiting threads. Each thread passes the simulation an epoll instance that contains its
-//! descriptors.
+//! waiting threads.
+//!
+//! In a seeded run, threads run one at a time, and the simulation must learn whom each of them has
+//! woken. Checking every waiting thread would be slow. So each thread passes the simulation an
+//! epoll instance that contains its descriptors, tagged with the sequence number of its wait. One
+//! poll then shows which waits can end.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -17,6 +21,7 @@ pub(crate) struct Descriptors {
     /// An epoll instance that contains the epoll instances of all threads. The event loop does not
     /// add it to its own, because the kernel limits how deeply epoll instances nest.
     all: OwnedFd,
+    /// The epoll instance of each thread, by the thread's connection to the virtual clock.
     pollers: BTreeMap<WaitId, OwnedFd>,
 }
 
@@ -57,6 +62,8 @@ impl Descriptors {
     /// of the wait that the descriptor ends.
     pub(crate) fn take_ready(&self) -> Vec<ReadyWait> {
         let mut ready = Vec::new();
+        // Find the threads with an event, and then read the events of each. A full batch means that
+        // more events may follow.
         while !self.is_empty() {
             let threads = pending(&self.all).unwrap_or_default();
             for (id, poller) in threads

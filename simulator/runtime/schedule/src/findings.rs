@@ -14,8 +14,8 @@ pub trait Findings {
         None
     }
 
-    /// Takes the name of a program in which two threads have sent on one libcpg handle at once.
-    /// Each process is reported once.
+    /// Takes the name of a program in which two threads have multicast on one libcpg handle at
+    /// once, which can corrupt their messages. Each process is reported once.
     fn take_concurrent_sender(&mut self) -> Option<String> {
         None
     }
@@ -42,8 +42,8 @@ pub trait Findings {
         Vec::new()
     }
 
-    /// Returns the exhausted resource, such as file descriptors, that kept threads from being
-    /// examined.
+    /// Returns the exhausted resource, such as file descriptors, that kept the simulator from
+    /// reading the state of the programs' threads in `/proc`.
     fn shortage(&self) -> Option<&Shortage> {
         None
     }

@@ -2,7 +2,8 @@
 
 use std::ops::RangeInclusive;
 
-/// Identifies a thread's connection to the virtual clock. Ids are never reused.
+/// Identifies a thread's connection to the virtual clock, over which the thread tells the
+/// simulation of all its waits. Ids are never reused.
 pub(crate) type WaitId = u64;
 
 /// Identifies a thread by the ids that the kernel has given to it and to its process.

@@ -65,8 +65,10 @@ impl KernelTimers {
         self.processes.remove(&id);
     }
 
-    /// Records that a process has run, and so may have set a kernel timer. `is_connected` says that
-    /// the process has announced a wait, which proves that it has the preload library.
+    /// Records that the process `id` has run, and so may have set a kernel timer. With
+    /// `may_have_executed`, it may have called `exec`, and its executable is identified again.
+    /// `is_connected` says that the process has announced a wait, which proves that it has the
+    /// preload library.
     pub(crate) fn has_run(&mut self, id: u32, may_have_executed: bool, is_connected: bool) {
         let process = self.processes.entry(id).or_default();
         if may_have_executed || process.runs == 0 {
@@ -86,6 +88,8 @@ impl KernelTimers {
         now: Duration,
         until: Duration,
     ) -> Deadlines {
+        // Add the processes that have run since their last scan, if that scan would be too old at
+        // `until`.
         while self
             .unscanned
             .first()
@@ -94,6 +98,7 @@ impl KernelTimers {
             self.due
                 .extend(self.unscanned.pop_first().map(|(_, id)| id));
         }
+        // Scan the processes that are due. One that has a timer stays due.
         let mut deadlines = Deadlines::Known;
         for id in std::mem::take(&mut self.due) {
             let Some(process) = self.processes.get_mut(&id) else {
@@ -141,6 +146,7 @@ impl ScannedProcess {
         if let Some(timer) = descriptor_with_timer(id) {
             return Some(timer);
         }
+        // Only the timers beyond those that the simulation keeps for the process run in real time.
         if posix_timers(id) > timers.posix_timers(id) {
             return Some("a timer");
         }
@@ -170,6 +176,8 @@ fn descriptor_with_timer(process: u32) -> Option<&'static str> {
                 )
             };
             let count = |name| field(name)?.parse::<u32>().ok();
+            // `it_value` is the time left on a timerfd. `SqHead` counts the requests that the
+            // kernel has taken from an io_uring, and `CqTail` those that it has completed.
             match readlinkat(&directory, fd, Vec::new()).ok()?.to_str().ok()? {
                 "anon_inode:[timerfd]" => (field("it_value:")? != "(0, 0)").then_some("a timerfd"),
                 "anon_inode:[io_uring]" => {
@@ -197,6 +205,8 @@ fn posix_timers(process: u32) -> usize {
 /// contains such code.
 fn can_set_alarm(file: &[u8]) -> bool {
     let contains = |pattern: &[u8]| after_each(file, pattern).next().is_some();
+    // A dynamically linked file has the names of its imports as strings between NULs. The mode 0
+    // and the flags make the test ignore set-user-ID bits.
     if Obstacle::of(0, [true; 2], file) != Some(Obstacle::Static) {
         return [&b"\0alarm\0"[..], b"\0ualarm\0", b"\0setitimer\0"]
             .into_iter()

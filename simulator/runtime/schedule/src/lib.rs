@@ -7,6 +7,20 @@
 //! [`Scheduler`] makes the decisions. It sees the programs through [`Threads`]: the clock that they
 //! read, their waits and timers, and whether they are blocked. `simulator/runtime/README.md`
 //! explains how that works.
+//!
+//! The modules have these jobs:
+//!
+//! ```text
+//! scheduler, agenda      decide what happens next, from what the event loop says is due
+//! outputs                orders and delays the daemons' replies and events by the seed
+//! threads                is the scheduler's view of programs, which linux_threads implements
+//! block_detector         finds out from /proc whether all threads are blocked
+//! virtual_clock, page    take the preload library's messages, and publish the time
+//! waits, turns           queue the waiting threads, and draw the delay of each from the seed
+//! timers, kernel_timers  run timers in virtual time, and find those that the kernel runs
+//! disk, node_hardware    simulate power cuts, disk errors and jumps of a node's date
+//! findings, notices      tell the user what programs do, and why they take real time
+//! ```
 #![deny(unsafe_code)]
 
 mod agenda;

@@ -1,5 +1,11 @@
 //! Observes and wakes the threads of Linux processes for the scheduler, using `/proc` and the
 //! messages of the preload library.
+//!
+//! There are two sources of knowledge. `VirtualClock` has the waits and timers that threads have
+//! *announced* through the preload library. `BlockDetector` reads `/proc`, which is slower, but
+//! also sees the threads that announce nothing. In a seeded run, threads run one at a time, and a
+//! *turn* lasts until that thread blocks. A turn that ends in an announced wait mostly needs no
+//! full examination of `/proc`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -29,6 +35,9 @@ use crate::waits::{Announced, Waits};
 /// process, which is then allowed to run concurrently. The first time, the thread may only be
 /// computing, so it gets nearly the full second after which virtual time stops waiting anyway.
 const FIRST_PATIENCE: Duration = Duration::from_millis(900);
+/// The least CPU time for which a thread may spin-wait before the other threads of its process are
+/// let run. The allowance shrinks to an eighth each time that the process is caught, down to this
+/// limit.
 const LEAST_PATIENCE: Duration = Duration::from_millis(2);
 
 /// The shortest sleep that counts as a pause in a computation. If shorter sleeps counted, a second
@@ -58,8 +67,11 @@ pub struct LinuxThreads {
     last_spinner: Option<u32>,
     /// Whether a thread is still running although virtual time has stopped waiting for it.
     is_one_running: bool,
-    /// Whether the event loop has started a process since a thread last finished its turn to run.
+    /// Whether the event loop has just started a process. The action that it reports next is then
+    /// that start, and has woken no other process. The end of a thread's turn to run resets this.
     has_started: bool,
+    /// The progress of a check command that runs while all programs are blocked, so that they need
+    /// not be examined meanwhile; `None` if there is no such command.
     lone_check: Option<LoneCheck>,
 }
 
@@ -137,6 +149,7 @@ impl LinuxThreads {
     /// be examined.
     fn examine_turn(&mut self, processes: &dyn Fn() -> Processes) -> Option<Examined> {
         let waits = &mut self.clock.as_mut()?.waits;
+        // While a check command runs alone, its own progress gives the answer.
         if let Some(check) = self.lone_check {
             let is_patient = self.active_at.elapsed() < PATIENT_POLL;
             self.lone_check = check.next(waits, is_patient, processes);
@@ -148,6 +161,7 @@ impl LinuxThreads {
         if !self.is_in_turns {
             return None;
         }
+        // The holder is the one thread that may run at present.
         let holder = waits.holder();
         // The announcements prove nothing until the scheduled thread has announced its next wait.
         let is_silent = holder.is_some_and(|holder| waits.announced(holder) == Announced::Nothing);
@@ -168,8 +182,9 @@ impl LinuxThreads {
         }
     }
 
-    /// Releases the threads that the running thread may be waiting for: its debugger, or the other
-    /// threads of its process if it seems to be spin-waiting.
+    /// In a seeded run, wakes the threads that the running thread may be waiting for, ahead of the
+    /// seeded order: its debugger, or the other threads of its process if it seems to be
+    /// spin-waiting. Otherwise each would wait for the other for ever.
     fn help_running(&mut self) {
         let Some(VirtualClock { waits, page, .. }) =
             self.clock.as_mut().filter(|_| self.is_in_turns)
@@ -190,6 +205,7 @@ impl LinuxThreads {
                 .get(&spinner)
                 .copied()
                 .unwrap_or(FIRST_PATIENCE);
+            // `release_early` wakes the process's other threads, and says whether there were any.
             if used > patience && waits.release_early(page, |process| process == spinner) {
                 self.spinners
                     .insert(spinner, (patience / 8).max(LEAST_PATIENCE));
@@ -198,7 +214,8 @@ impl LinuxThreads {
         }
     }
 
-    /// Returns whether the next wait ends too soon to count as a pause in a computation.
+    /// Returns whether the earliest wait of any thread ends within `SHORTEST_PAUSE` of virtual
+    /// time. Such a sleep does not reset the CPU time by which long computations are detected.
     fn has_brief_sleep(&self) -> bool {
         self.clock.as_ref().is_some_and(|clock| {
             let soon = clock.page.now().saturating_add(nanoseconds(SHORTEST_PAUSE));
@@ -376,6 +393,7 @@ impl Threads for LinuxThreads {
                 self.active_at = Instant::now();
                 clock.waits.expect_process(origin, &clock.page);
             }
+            // The action was the start of a process, which has woken nobody else.
             (Influence::Acted, _) if self.has_started => self.has_started = false,
             (Influence::Acted | Influence::Disturbed, Some(clock)) => clock.waits.disturb(),
             (Influence::ChecksEnded, Some(clock)) => {

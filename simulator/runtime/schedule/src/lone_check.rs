@@ -12,7 +12,9 @@ use crate::process::parent_of;
 use crate::threads::{Examined, Processes};
 use crate::waits::{Announced, Waits};
 
-/// The progress of a check command, as long as no other process has run since its launch.
+/// The progress of a check command, which tests a scenario's expectation or property, as long as no
+/// other process has run since its launch. Meanwhile the programs are known to be blocked, and need
+/// not be examined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LoneCheck {
     /// The check command was launched, but has not contacted the simulation yet.
@@ -32,6 +34,8 @@ impl LoneCheck {
         is_patient: bool,
         processes: &dyn Fn() -> Processes,
     ) -> Option<Self> {
+        // These are the processes that may have run since the last call. Only the command itself
+        // may be among them.
         let dirty = &waits.dirty.processes;
         if waits.dirty.includes_all || dirty.len() > 1 {
             return None;

@@ -28,7 +28,8 @@ impl<'a> NodeHardware<'a> {
         &mut self.0.disks
     }
 
-    /// Adds nanoseconds to a node's `CLOCK_REALTIME`.
+    /// Makes the date that a node's programs see (`CLOCK_REALTIME`) jump by `by` nanoseconds,
+    /// backwards if negative. Waits and timers that end at a date follow the jump.
     pub fn step_clock(&mut self, node: u32, by: i64) -> io::Result<()> {
         let skew = &self.0.page.machine(node)?.skew;
         skew.store(skew.load(Acquire).saturating_add(by), Release);

@@ -34,7 +34,8 @@ pub struct Notices {
 }
 
 impl Notices {
-    /// Warns about a process whose threads run concurrently in spite of a seeded schedule.
+    /// Warns about a process in which one thread never blocks, so that its other threads had to run
+    /// beside it, although a seeded schedule runs one thread at a time.
     pub(crate) fn add_spinner(&mut self, process: u32) {
         let what = "has a thread that keeps running without a pause, so its other threads run out of turn, and this run may not be repeatable";
         let notice = WallClockNotice {
@@ -112,6 +113,8 @@ fn mappings(process: u32) -> io::Result<String> {
 /// Returns whether the preload library intercepts the waits of a process.
 pub(crate) fn is_intercepted(process: u32) -> bool {
     let maps = mappings(process).unwrap_or_default();
+    // The library is active once the process has mapped the clock page. Go makes its own system
+    // calls even then.
     maps.contains(&format!("/{PAGE}\n")) && !is_go(process)
 }
 

@@ -23,8 +23,8 @@ const MAX_DELAY: Duration = Duration::from_millis(20);
 /// draws one limit.
 const NODE_DELAYS: [u32; 4] = [0, 1, 10, 100];
 
-/// The possible probabilities, in percent, that a process receives all its pending events in one
-/// batch. Each run draws one probability.
+/// The possible probabilities, in percent, that a process receives all the events that daemons hold
+/// back for it in one batch, rather than one event. Each run draws one probability.
 const TOGETHER: [usize; 3] = [0, 25, 75];
 
 /// The replies, events and disconnects that the daemons are holding back from their clients.
@@ -77,7 +77,8 @@ impl Outputs {
         }
     }
 
-    /// Returns the longest delay with which a node's events reach its clients.
+    /// Returns the longest delay with which a node's events reach its clients. `token` is the
+    /// node's token timeout, of which the delay is at most a hundredth.
     fn delay_of(&self, node: u32, token: Duration) -> Duration {
         let percent = Rng::new(self.seed ^ u64::from(node)).pick(&NODE_DELAYS);
         (token / 100).min(MAX_DELAY) * percent / 100
@@ -95,11 +96,13 @@ impl Outputs {
         // Events sent on one connection at the same virtual time share one delay.
         let is_first = queue.last_at.replace(now) != Some(now);
         let mut due = now;
+        // A disconnect makes all earlier messages of its connection due at once.
         match held.kind {
             HeldKind::Event if is_first => due += self.rng.below(longest),
             HeldKind::Close => queue.outputs.iter_mut().for_each(|output| output.0 = now),
             HeldKind::Event | HeldKind::Reply | HeldKind::Switch => {}
         }
+        // A message never overtakes an earlier one of its connection.
         let due = queue.outputs.back().map_or(due, |last| last.0.max(due));
         queue.outputs.push_back((due, held.kind));
     }
@@ -123,9 +126,9 @@ impl Outputs {
         self.choose(is_due, |rng| rng.chance(together))
     }
 
-    /// Dequeues the first message of a random connection that `is_ready`. If `with_all` returns
-    /// true, or the message is a disconnect, each connection of the same process is first drained
-    /// up to its first reply.
+    /// Chooses at random a connection that `is_ready`, and dequeues its first held-back message for
+    /// delivery. If `with_all` returns true, or the message is a disconnect, each connection of the
+    /// same process is first drained up to its first reply.
     fn choose(
         &mut self,
         is_ready: impl Fn(&Queue) -> bool,

@@ -33,6 +33,8 @@ pub(crate) struct Page {
     now: u64,
     /// The nanoseconds by which the programs' clock is ahead of the cluster's clock.
     lead: u64,
+    /// The number of the current turn (one thread's time to run in a seeded run). A thread that
+    /// finds a later number in the page must ask for permission to continue.
     turn: u64,
 }
 
@@ -105,8 +107,9 @@ impl Page {
         self.mapped.time.store(self.shown(), Release);
     }
 
-    /// Converts a deadline on the programs' clock, which runs slightly ahead, to the cluster's
-    /// time. Rounding up keeps the offset from showing in whole microseconds.
+    /// Converts a deadline on the programs' clock, which runs slightly ahead, to the cluster's time
+    /// at which the wait ends. Rounding up keeps the offset from showing in whole microseconds. For
+    /// example, with the programs' clock 3 ns ahead, a deadline of 1 s + 3 ns is due at 1 s.
     pub(crate) fn due(&self, deadline: u64) -> u64 {
         let due = deadline
             .saturating_sub(self.lead)
@@ -115,7 +118,8 @@ impl Page {
     }
 
     /// Moves the programs' clock just past a deadline that is [due](Self::due), without advancing
-    /// the cluster's time.
+    /// the cluster's time. The woken thread then reads a time after its deadline, as it would on a
+    /// real kernel.
     pub(crate) fn pass(&mut self, deadline: u64) {
         self.lead = self
             .lead

@@ -1,5 +1,10 @@
 //! Reads the ancestry, names and states of processes from `/proc`, and stops and signals process
 //! trees.
+//!
+//! All functions take the kernel's ids of processes and threads, as the simulator sees them. A
+//! process can exit at any moment, so most of them return `None`, false or an empty result for a
+//! process that is gone. A process *on a node* is one that was started with that node's directory
+//! in `QUORATE_RUN_DIR`.
 
 use std::ffi::{OsStr, OsString};
 use std::io::Read as _;
@@ -48,7 +53,9 @@ pub fn own_thread() -> Option<u32> {
 /// The children that this process had before its `exec`, such as the reader of `> >(tee log)`.
 static INHERITED: OnceLock<Vec<u32>> = OnceLock::new();
 
-/// Hides the present children of this process from [`children`], so that nothing ends them.
+/// Hides the present children of this process from [`children`], so that the cleanup after a run
+/// does not kill them. Call this at startup, when the only children are those inherited across
+/// `exec`.
 pub fn disown_children() {
     INHERITED.get_or_init(|| children(std::process::id()));
 }
@@ -159,8 +166,8 @@ pub(crate) fn has_frozen_tracer(process: u32) -> bool {
 }
 
 /// Returns whether an exited thread has yet to be reaped by its debugger, which must happen before
-/// the parent is woken. The kernel reports a main thread's exit only after all other threads have
-/// exited.
+/// the parent process learns of the exit. The kernel reports a main thread's exit only after all
+/// other threads have exited.
 pub(crate) fn is_exit_held(process: u32, thread: u32) -> bool {
     tracer(process, thread).is_some_and(|tracer| parent_of(process) != Some(tracer))
         && (thread != process || is_zombie(process))
@@ -403,8 +410,8 @@ pub(crate) fn status(process: u32, thread: u32, field: &str) -> Option<String> {
     Some(value.trim().to_owned())
 }
 
-/// Returns whether a signal is in a signal mask, such as `SigPnd`, of a thread's `status` in
-/// `/proc`.
+/// Returns whether the signal with this number is in one of the signal masks in a thread's `status`
+/// in `/proc`. `set` names the mask, such as `SigPnd` for the pending signals.
 pub fn has_signal(process: u32, thread: u32, set: &str, signal: u32) -> bool {
     let set = status(process, thread, set).and_then(|set| u64::from_str_radix(&set, 16).ok());
     set.and_then(|set| set.checked_shr(signal.checked_sub(1)?))
@@ -421,6 +428,7 @@ pub(crate) fn own_id(process: u32, thread: u32) -> u32 {
 /// Translates a thread id from a process's own PID namespace to the simulator's namespace.
 pub(crate) fn thread_with_own_id(process: u32, id: u32) -> Option<u32> {
     let has_id = |&thread: &u32| own_id(process, thread) == id;
+    // Try the same id first, which is right unless the process has a PID namespace of its own.
     let same = Some(id)
         .filter(|&id| read(process, id, "comm").is_some())
         .filter(has_id);

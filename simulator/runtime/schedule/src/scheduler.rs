@@ -12,6 +12,11 @@
 //! threads are blocked, the daemons hold back their [outputs](Outputs), and the seed chooses which
 //! process receives its outputs next. Threads run one at a time, in *turns*: a woken thread
 //! continues some virtual microseconds later, and runs until it blocks or yields.
+//!
+//! In each pass, the event loop calls `examine` to learn whether the programs are blocked. If they
+//! are, it calls `examine_deadlines` to learn whether time may skip. Then `next` says what happens
+//! next. The *pace* is the rule by which time advances: by skipping, with the wall clock, or at the
+//! request of a control client such as `quorate ctl`.
 
 use std::io;
 use std::ops::Range;
@@ -35,9 +40,9 @@ pub const POLL: Duration = Duration::from_millis(1);
 /// usually sends its next request sooner.
 pub const FIRST_POLL: Duration = Duration::from_micros(30);
 
-/// The polling interval for a running thread that will most likely report by itself that it blocks.
-/// A shorter timeout would make the kernel program the CPU's timer, which takes longer than the
-/// thread usually runs.
+/// The real time between two polls of a running thread that will most likely report by itself when
+/// it blocks. A shorter timeout would make the kernel program the CPU's timer, which takes longer
+/// than the thread usually runs.
 pub(crate) const PATIENT_POLL: Duration = Duration::from_millis(4);
 
 /// The real interval at which the descriptors of waiting threads are polled for input from outside
@@ -51,7 +56,7 @@ const LONGEST_POSTPONEMENT: Duration = Duration::from_secs(1);
 /// The combined state of all programs, which determines whether virtual time may advance.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ProgramsState {
-    /// A program runs, and everything else waits until it blocks.
+    /// A program is running, and virtual time stands still until it blocks.
     Running,
     /// All programs are blocked, so that time may skip.
     Blocked,
@@ -63,7 +68,8 @@ pub enum ProgramsState {
     Busy,
 }
 
-/// One moment on both clocks, from which virtual time follows the wall clock.
+/// A real time and the virtual time at that same moment. While virtual time follows the wall clock,
+/// it is computed from the real time that has passed since this moment.
 #[derive(Clone, Copy, Debug)]
 struct Anchor {
     real: Instant,
@@ -185,8 +191,9 @@ impl Scheduler {
         outputs.add(held, sent_at, sender);
     }
 
-    /// Chooses the process that receives a held-back reply or event next, and dequeues what it
-    /// receives. Returns `None` if no output of the given kind is due.
+    /// Chooses the process that receives one of the replies or events that the daemons hold back in
+    /// a seeded run, and dequeues what it receives. The caller then delivers that. Returns `None`
+    /// if no output of the given kind is due.
     pub fn release(&mut self, kind: Output, now: Duration) -> Option<Release> {
         let outputs = self.outputs.as_mut()?;
         match kind {
@@ -205,9 +212,9 @@ impl Scheduler {
         })
     }
 
-    /// Returns the latest start time for a scenario step or check command that is due, but must see
-    /// the programs' complete reaction. The start is postponed only while threads are waiting to
-    /// run.
+    /// Returns the virtual time until which a scenario step or check command that is due at `due`
+    /// may be postponed, so that it sees the programs' complete reaction. That is a second later
+    /// while woken threads are still waiting to run, and otherwise `due` itself.
     #[must_use]
     pub fn after_turns(&self, due: Duration) -> Duration {
         if self.threads.has_ready() {
@@ -278,7 +285,9 @@ impl Scheduler {
         self.examined == Examined::Spinning
     }
 
-    /// Returns whether virtual time will skip ahead once the programs are blocked.
+    /// Returns whether virtual time will skip ahead once the programs are blocked: always under
+    /// `Pace::Idle`, and under `Pace::Manual` while a control client is waiting for time to
+    /// advance.
     #[must_use]
     pub fn is_skipping(&self, agenda: &Agenda) -> bool {
         match (self.pace, agenda.time_request) {
@@ -336,8 +345,10 @@ impl Scheduler {
         std::mem::replace(&mut self.poll, next)
     }
 
-    /// Determines whether the programs are running or blocked, unless no decision depends on that.
-    /// Virtual time may skip only after [`Self::examine_deadlines`] has been called too.
+    /// Determines whether the programs are running or blocked. Returns `Busy` without looking if
+    /// nothing in the `agenda` depends on the answer. `processes` lists the programs, and is called
+    /// only when needed. Virtual time may skip only after [`Self::examine_deadlines`] has been
+    /// called too.
     ///
     /// # Errors
     ///
@@ -353,6 +364,8 @@ impl Scheduler {
         if !(is_skipping || is_action_due || (agenda.awaits_settling && agenda.is_settled)) {
             return Ok(ProgramsState::Busy);
         }
+        // Examine the threads, and collect warnings about programs that never block or escape the
+        // seeded order.
         if let Some(process) = self.threads.take_busy_process() {
             self.notices.add(WallClockProgram::Computes { process });
         }
@@ -370,6 +383,7 @@ impl Scheduler {
             self.threads.note_blocked();
             return Ok(ProgramsState::Blocked);
         }
+        // Stop waiting for a thread that computes for long, so that other threads can be scheduled.
         if let Examined::Computing(_) = self.examined {
             self.threads.end_turn(true);
         }
@@ -390,6 +404,7 @@ impl Scheduler {
         if let Pace::Real(_) = self.pace {
             return ProgramsState::WallClock;
         }
+        // Check the threads' waits first, and then the timers that the kernel runs in real time.
         let deadlines = self.threads.deadlines();
         if !matches!(deadlines, Deadlines::Awaited) {
             self.threads.end_turn(self.has_spinning());
@@ -411,6 +426,7 @@ impl Scheduler {
                     .or(self.anchor);
                 return self.follow(program);
             }
+            // Time is not advancing, so leave open whether it follows the wall clock.
             Deadlines::WallClock(..) if !self.is_skipping(agenda) => {}
             Deadlines::WallClock(..) | Deadlines::Known => {
                 (self.is_following, self.anchor) = (false, None);
@@ -455,6 +471,8 @@ impl Scheduler {
         };
         // The programs count as settled as soon as they block, which only polling can detect.
         let poll = (agenda.awaits_settling && agenda.is_settled).then_some(POLL);
+        // The horizon is the latest virtual time that may be reached now. Without one, time stands
+        // still.
         let Some(horizon) = self.horizon(state, agenda) else {
             // Real time between two requests to advance the clock must not become virtual time.
             self.anchor = None;
@@ -467,6 +485,8 @@ impl Scheduler {
             };
         };
         self.expect_activity();
+        // Find what is due first. A program that is not blocked may notice any event of the
+        // cluster.
         let is_event_awaited = agenda.is_event_awaited || state != ProgramsState::Blocked;
         let first = self.first(
             &Agenda {
@@ -497,6 +517,7 @@ impl Scheduler {
                     timeout: rest.into_iter().chain(poll).min(),
                 }
             }
+            // Nothing is due at all, so only input from outside can wake a program.
             (None, _, ProgramsState::Blocked) if horizon == Duration::MAX => Next::Wait {
                 until: now,
                 timeout: self.threads.watches_descriptors().then_some(INPUT_POLL),
@@ -512,7 +533,9 @@ impl Scheduler {
         }
     }
 
-    /// Returns how far virtual time may advance now; `None` if nothing may happen yet.
+    /// Returns the latest virtual time to which the clock may advance now, according to the pace,
+    /// the programs' `state` and the requests of control clients. Returns `None` if time must stand
+    /// still.
     fn horizon(&mut self, state: ProgramsState, agenda: &Agenda) -> Option<Duration> {
         let limit = match agenda.time_request {
             TimeRequest::Time(limit) => Some(limit),
@@ -567,7 +590,8 @@ impl Scheduler {
         anchor.virtual_time + moment.saturating_duration_since(anchor.real).mul_f64(speed)
     }
 
-    /// Ends one wait or timer whose deadline has been reached.
+    /// Ends one wait or timer of a program whose deadline virtual time has reached, which wakes its
+    /// thread. Call this after `Next::Deadline`.
     pub fn wake(&mut self) {
         self.threads.wake_next();
     }

@@ -109,7 +109,8 @@ pub(crate) fn has_unread(socket: BorrowedFd<'_>) -> bool {
     bytes > 1
 }
 
-/// Returns whether a descriptor is a terminal on which `read` times out without input (`VTIME`).
+/// Returns whether a descriptor is a terminal on which `read` times out without input (`VTIME`). A
+/// thread that reads such a terminal waits in real time.
 pub(crate) fn has_read_timeout(terminal: BorrowedFd<'_>) -> bool {
     // SAFETY: all zeros are a valid `termios`, and `tcgetattr` gets a writable pointer to it.
     let settings = unsafe {

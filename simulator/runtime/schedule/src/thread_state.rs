@@ -5,6 +5,10 @@
 //! blocked only if it has a `wchan`, which it lacks on a run queue. Kernels before 5.16 may show no
 //! `wchan`; then the file `syscall` tells whether the thread is running. Where both are hidden, a
 //! thread counts as blocked after [`GRACE`] in state S.
+//!
+//! A thread's `wchan` is the name of the kernel function in which it sleeps. Its state letter is R
+//! (runnable), S (asleep), D (in an uninterruptible wait), T (stopped by a signal), t (stopped by a
+//! debugger), or Z or X (exited).
 
 use std::fs::File;
 use std::io;
@@ -20,9 +24,9 @@ use crate::timed_calls::{awaits_reader, call_name, is_sanitizer_thread, is_vfork
 /// call.
 const GRACE: Duration = Duration::from_millis(5);
 
-/// How long an ambiguous thread state must last to count as blocked. A thread in state S without a
-/// `wchan` is assumed to be on a run queue until then. A thread in state D is afterwards assumed to
-/// wait for a kernel lock that a FUSE client holds.
+/// How long an ambiguous thread state must last to count as blocked. A sleeping thread (state S)
+/// without a `wchan` is assumed to wait for a CPU until then. A thread in an uninterruptible wait
+/// (state D) is afterwards assumed to wait for a kernel lock that a FUSE client holds.
 const LONG_GRACE: Duration = Duration::from_millis(200);
 
 /// Substrings of `wchan` that show a thread waiting for the child of a `vfork`.
@@ -36,7 +40,8 @@ const DISK: [&str; 10] = [
 /// Substrings of `wchan` that show a thread in a wait that may have a timeout.
 const TIMED: [&str; 6] = ["sleep", "poll", "select", "futex", "timed", "timer"];
 
-/// Whether the kernel has shown a `wchan` for any thread, which makes a missing `wchan` meaningful.
+/// Whether the kernel has ever shown a `wchan`, the function in which a thread sleeps. If so, a
+/// thread without one is not really asleep; otherwise the kernel may just hide it.
 static HAS_WCHAN: AtomicBool = AtomicBool::new(false);
 
 /// The number of the field `startcode` in `/proc/PID/stat`. The field reads 1 if the reader may not
@@ -131,15 +136,16 @@ impl Thread {
         wchan.inspect(|_| HAS_WCHAN.store(true, Relaxed))
     }
 
-    /// Returns whether a thread that announced a wait in a seeded run is still asleep. The state
-    /// letter is enough here, because nothing that the thread waits for was ready when it began to
-    /// wait.
+    /// Returns whether a thread that announced a wait in a seeded run is still asleep or stopped.
+    /// The state letter in `/proc` is enough here, because nothing that the thread waits for was
+    /// ready when it began to wait.
     pub(crate) fn is_asleep(&self) -> bool {
         matches!(self.present_state(), Some('S' | 'T'))
     }
 
     /// Reads the thread's current state letter from `stat`; `None` if the thread is gone.
     pub(crate) fn present_state(&self) -> Option<char> {
+        // The file begins like `4711 (name) S 4710`, and the name may itself contain parentheses.
         let mut text = [0; 64];
         let size = self.stat.read_at(&mut text, 0).ok()?;
         let rest = text[..size].rsplit(|byte| *byte == b')').next()?;
@@ -161,6 +167,7 @@ impl Thread {
             self.last = statistics;
             self.woken();
         }
+        // A thread that was asleep and has not run since needs no further reads.
         let still_sleeps = self.sleeps && wchan.is_some();
         if !still_sleeps && !self.is_blocked(wchan.as_deref(), has_fuse) {
             ThreadState::Running
@@ -185,6 +192,7 @@ impl Thread {
         if self.state == Some('Z') && process::is_exit_held(self.process, self.id) {
             self.state = Some('t');
         }
+        // The iterator stands at field 4, after the state.
         let is_untraceable = fields.nth(START_CODE - 4) == Some("1");
         (self.sleeps, self.awaits_signal, self.call) = (false, false, BlockingCall::Untimed);
         let is_in = |functions: &[&str]| {
@@ -329,6 +337,8 @@ impl Thread {
     /// Returns the CPU time that the thread had used when it was last examined; 0 if the kernel
     /// does not count CPU time.
     pub(crate) fn cpu_time(&self) -> Duration {
+        // `schedstat` has three numbers, of which the first is the CPU time in nanoseconds. The
+        // text of `status`, which is read where that file is missing, does not match.
         let mut numbers = self.last.split_whitespace().map(str::parse);
         match (numbers.next(), numbers.next(), numbers.next()) {
             (Some(Ok(used)), Some(Ok(_)), Some(Ok(_))) => Duration::from_nanos(used),

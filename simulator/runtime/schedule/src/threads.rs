@@ -48,10 +48,13 @@ pub trait Threads: Findings + Debug {
     }
 
     /// Records that all threads are blocked, and that all their announced waits are registered.
+    /// This counts as a pause in the programs' computations, whose CPU time may then be counted
+    /// afresh.
     fn note_blocked(&mut self) {}
 
     /// Ends the current turn (one thread's time to run), and schedules the threads woken during it.
-    /// The argument says that a thread is still running and cannot be waited for.
+    /// The argument says that a thread has not blocked, because it computes for long or retries in
+    /// a busy loop, so that others must run beside it.
     fn end_turn(&mut self, _is_one_running: bool) {}
 
     /// Returns whether a woken thread is waiting for the scheduler to let it run.
@@ -65,13 +68,14 @@ pub trait Threads: Findings + Debug {
         Range::default()
     }
 
-    /// Wakes a thread that runs without a virtual delay, such as a thread of a check command.
-    /// Returns whether there was such a thread.
+    /// Wakes a thread that is to run before virtual time advances at all, such as a thread of a
+    /// command that checks the scenario's expectations. Returns whether there was such a thread.
     fn wake_urgent(&mut self) -> bool {
         false
     }
 
-    /// Determines whether the deadline of each blocked thread is known.
+    /// Determines whether the simulation knows when the wait of each blocked thread times out. Only
+    /// then may virtual time skip.
     fn deadlines(&mut self) -> Deadlines {
         Deadlines::Known
     }
@@ -100,8 +104,8 @@ pub trait Threads: Findings + Debug {
         false
     }
 
-    /// Returns whether threads have handed descriptors to the simulation to watch. Only
-    /// [`Self::end_turn`] polls these descriptors.
+    /// Returns whether waiting threads have handed their file descriptors to the simulation, which
+    /// must wake them when one becomes ready. Only [`Self::end_turn`] polls these descriptors.
     fn watches_descriptors(&self) -> bool {
         false
     }
@@ -139,12 +143,12 @@ pub enum Influence {
     Woke(u32),
     /// The event loop may have woken any thread, for example by sending a signal.
     Disturbed,
-    /// An action on the programs was carried out, and may have woken any thread. If the action
-    /// started a process, it is assumed to have woken no other process.
+    /// An action on the programs, such as a start or a signal, was carried out, and may have woken
+    /// any thread. If the action started a process, it is assumed to have woken no other process.
     Acted,
     /// The event loop is starting a process.
     Starts(Origin),
-    /// All of the scenario's running check commands have finished.
+    /// All running commands that check the scenario's expectations or properties have finished.
     ChecksEnded,
     /// The event loop has waited for a debugger. The real time and CPU time spent meanwhile must
     /// not count against the programs.
@@ -204,7 +208,8 @@ pub enum WallClockProgram {
 pub enum Deadlines {
     /// Each thread has registered its deadline, or has none.
     Known,
-    /// A thread is about to register its deadline, or to notice that it has been reached.
+    /// A thread is about to register its deadline, or to notice that it has been reached, so the
+    /// scheduler must ask again shortly.
     Awaited,
     /// A thread waits in real time. If the wait is newly detected, the instant says when it was
     /// first seen.

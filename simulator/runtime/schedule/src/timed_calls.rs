@@ -3,6 +3,14 @@
 //! The preload library makes no system call with a timeout, apart from short ones. So a thread in
 //! such a call belongs to a program without the library, or is in a function that the library does
 //! not interpose.
+//!
+//! The source is a blocked thread's file `syscall` in `/proc`. It has the number of the system
+//! call, its six arguments, the stack pointer and the program counter. On x86-64, this is a `poll`
+//! (7) of one descriptor with a timeout of 1000 ms (0x3e8):
+//!
+//! ```text
+//! 7 0x7ffc5a10 0x1 0x3e8 0x0 0x0 0x0 0x7ffc59f8 0x7f31c4d7
+//! ```
 
 use std::fs;
 use std::os::fd::{AsFd as _, OwnedFd};

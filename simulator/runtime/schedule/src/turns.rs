@@ -5,6 +5,10 @@
 //! Each thread draws from its own random number stream, derived from the thread that started it. So
 //! the choices for one program mostly stay the same when `quorate search` removes a step that
 //! concerns another program.
+//!
+//! Each turn, each start of a program and each expiration of a timer sets the *origin*, from which
+//! the threads that appear next derive their streams. For each wait of a thread, `draw` chooses the
+//! delay after it, and `begin` then plans the turn that follows.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -27,8 +31,8 @@ const TURN_COST: u32 = 10;
 /// The upper bound of the simulated CPU time with which a process starts, in microseconds.
 const LONGEST_START: u32 = 200_000;
 
-/// The shortest stall (injected pause of a thread). Each doubling of this length up to
-/// [`LONGEST_STALL`] is equally likely.
+/// The shortest stall (injected pause of a thread), in nanoseconds. A stall falls with equal
+/// probability into each range from 10 to 20 µs, 20 to 40 µs and so on, up to [`LONGEST_STALL`].
 const SHORTEST_STALL: u64 = 10 * MICROSECOND;
 const LONGEST_STALL: u64 = 80_000 * MICROSECOND;
 
@@ -49,7 +53,9 @@ const CHILDREN_PER_SLOW_ONE: u64 = 4;
 const SHORTEST_SLOW_START: u64 = SECOND / 5;
 const SLOW_START_DOUBLINGS: u32 = 4;
 
-/// Identifies what started a thread or process, to derive the new thread's random choices.
+/// Identifies what started a thread or process: the run, a timer, or another thread. The new
+/// thread's random delays and pauses are derived from it, so that they do not depend on unrelated
+/// programs.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Origin {
     /// A number that distinguishes this starter from others, and seeds the new thread's choices.
@@ -86,7 +92,8 @@ pub(crate) struct Stream {
     pub(crate) key: u64,
     /// The simulated CPU time in microseconds to charge when the thread next runs.
     cost: u32,
-    /// The length of the pause to inject if the thread reaches the call chosen for a pause.
+    /// The length of the pause to inject if the thread reaches the call, such as taking a lock, at
+    /// which the schedule has planned to pause it.
     stall: u64,
     /// How often the thread has yielded in a row, without another wait in between.
     yields: u32,
@@ -123,13 +130,14 @@ impl SeededProcess {
     }
 }
 
-/// What a thread is told when the seeded schedule lets it run.
+/// What a thread is told when the seeded schedule lets it run: how much CPU time to account, and
+/// where to pause.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct TurnPlan {
     /// The microseconds to add to the CPU time that the thread's process sees.
     pub(crate) cpu_time: u32,
-    /// At which of its next pausable calls the thread is paused, counted from 1. With 0 it is not
-    /// paused.
+    /// At which of its next pausable calls, such as taking a lock, the thread is paused, counted
+    /// from 1. With 0 it is not paused.
     pub(crate) stall_point: u32,
 }
 
@@ -165,7 +173,9 @@ impl Turns {
         }
     }
 
-    /// Sets the origin from which the next new threads derive their random number streams.
+    /// Records who starts the next new threads, which derive their random number streams from that
+    /// `origin`. If it is a check command, threads that are woken at the virtual time `now` run
+    /// without a delay.
     pub(crate) fn set_origin(&mut self, origin: Origin, now: u64) {
         self.origin = origin;
         self.is_origin_a_program = false;
@@ -207,7 +217,9 @@ impl Turns {
         length
     }
 
-    /// Creates the random number stream of a new thread.
+    /// Creates the random number stream of a new thread of `process`, from which all its delays and
+    /// pauses are drawn. For a process's first thread, also decides whether the process starts
+    /// late.
     pub(crate) fn stream(&mut self, process: u32, now: u64) -> Stream {
         self.origin.key = Rng::new(self.origin.key).next_u64();
         let mut rng = Rng::new(self.origin.key ^ Rng::new(self.seeded.seed).next_u64());
@@ -238,11 +250,13 @@ impl Turns {
         }
     }
 
-    /// Draws the delay and the tie-breaker for a thread's wait, once per wait. A wait that is
+    /// Draws into a thread's `stream` how long after the end of this `wait` the thread runs, and
+    /// its order among threads due at the same time. This happens once per wait. A wait that is
     /// repeated after a spurious wake-up keeps its choices, because spurious wake-ups can depend on
     /// the kernel.
     pub(crate) fn draw(&mut self, process: u32, stream: &mut Stream, wait: &WaitRequest, now: u64) {
         let is_first = stream.number == 0;
+        // Remember the wait's number, and stop if its choices have been drawn already.
         if std::mem::replace(&mut stream.number, wait.number) == wait.number
             || (wait.is_repeated && !is_first)
         {
@@ -283,6 +297,7 @@ impl Turns {
     /// Draws from the seed whether and where a thread that is about to run will be paused.
     pub(crate) fn begin(&mut self, process: u32, stream: &mut Stream, now: u64) -> TurnPlan {
         let mut rng = Rng::new(stream.key);
+        // Threads that are created during this turn derive their streams from this thread.
         let (key, is_check) = (rng.next_u64(), stream.is_check);
         self.set_origin(Origin { key, is_check }, now);
         self.is_origin_a_program = !self.is_exempt(stream, now);

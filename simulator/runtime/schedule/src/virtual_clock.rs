@@ -1,5 +1,9 @@
-//! Serves the clock's files: accepts the connections of programs, and passes their requests to the
-//! waits, the timers and the disks.
+//! Serves the two files through which programs use virtual time: a shared page that shows the time,
+//! and a socket. This module accepts the preload library's connections to that socket, and passes
+//! their requests to the waits, the timers and the disks.
+//!
+//! A connection's messages show what it is for: the waits of one thread, one request about a timer,
+//! or passing on further connections (a *broker*). Reports about files leave its purpose unchanged.
 //!
 //! [`quorate_preload_protocol`] describes the files and their protocol.
 
@@ -43,11 +47,12 @@ const TIMERS: WaitId = WaitId::MAX;
 
 /// A message that the preload library has sent to the virtual clock.
 enum Decoded {
-    /// A process is about to change or sync a file on its node's disk.
+    /// A process reports a write, a sync or another use of a file on its node's disk.
     Disk(DiskRequest),
     /// A thread begins or ends a wait.
     Wait(WaitRequest),
-    /// From now on, the connection only passes further connections of its process to the clock.
+    /// From now on, the connection only passes further connections of its process to the clock. A
+    /// process needs that once `chroot` or `setuid` has put the clock's socket out of reach.
     Broker,
     /// A process creates, sets or reads a timer. Each such request has a connection of its own.
     Timer(TimerRequest),
@@ -69,7 +74,8 @@ impl Decoded {
     }
 }
 
-/// A connection to the clock whose messages have not yet shown what it is for.
+/// A program's connection to the clock whose messages have not yet shown whether it serves a
+/// thread's waits, a timer, or the passing of further connections.
 #[derive(Debug)]
 struct NewConnection {
     fd: OwnedFd,
@@ -141,7 +147,8 @@ impl VirtualClock {
         self.poller.as_fd()
     }
 
-    /// Handles what programs have sent. Returns whether anything has changed.
+    /// Accepts new connections, and handles all pending messages of programs about their waits,
+    /// timers and files. Returns whether anything has changed.
     pub(crate) fn serve(&mut self) -> io::Result<bool> {
         let mut anything = false;
         loop {
@@ -271,8 +278,9 @@ impl VirtualClock {
         Ok(())
     }
 
-    /// Removes a connection that will carry no waits, and returns it if it is new. A thread's
-    /// connection cannot change its purpose, and is closed.
+    /// Removes a connection that has ended, or has turned out to serve something other than a
+    /// thread's waits. Returns it if it had no purpose yet. A thread's connection cannot change its
+    /// purpose, and is closed.
     fn take_connection(&mut self, id: WaitId) -> Option<NewConnection> {
         let connection = self.new.remove(&id);
         if connection.is_none() {
@@ -306,6 +314,7 @@ impl VirtualClock {
             return self.waits.release_next(&mut self.page);
         };
         self.page.pass(deadline);
+        // Threads that appear after this expiration derive their random choices from its deadline.
         let origin = Origin {
             key: deadline,
             is_check: false,

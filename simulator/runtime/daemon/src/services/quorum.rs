@@ -29,11 +29,13 @@ const TRACK_CHANGES: u32 = CS_TRACK_CHANGES | CS_TRACK_CHANGES_ONLY;
 #[derive(Debug, Default)]
 pub(crate) struct Quorum {
     quorate: bool,
-    /// The ring of votequorum's last decision, to which `quorate` and `members` belong.
+    /// The ring (membership) for which votequorum last decided on quorum. `quorate` and `members`
+    /// belong to that decision.
     ring: RingId,
     members: Vec<u32>,
-    /// The ring on which this service has last synchronized. The service does that before
-    /// votequorum, so this ring can be newer than `ring`.
+    /// The latest ring (membership) that this service has installed, which it reports to clients
+    /// with the joined and left nodes. The service synchronizes before votequorum decides, so this
+    /// ring can be newer than `ring`.
     synchronized_ring: RingId,
     synchronized_members: Vec<u32>,
     /// The clients that have sent a request. Corosync notifies the newest connection first.
@@ -135,7 +137,8 @@ impl Quorum {
         }
     }
 
-    /// Stores votequorum's decision on a ring, and notifies tracking clients.
+    /// Stores votequorum's decision whether the `members` of a ring are quorate, and notifies the
+    /// clients that track changes.
     pub(crate) fn update(
         &mut self,
         server: &mut Server,
@@ -152,7 +155,7 @@ impl Quorum {
     }
 
     /// Sends a client the ring's members, with the nodes that have joined and left. Only clients of
-    /// model 1 have a callback for this event.
+    /// model 1, the newer version of libquorum's API, have a callback for this event.
     fn notify_members(
         &self,
         server: &mut Server,
@@ -172,7 +175,8 @@ impl Quorum {
         }
     }
 
-    /// Tells a client whether the node is quorate, in the event format of the client's model.
+    /// Tells a client whether the node is quorate, in the event format of the version of
+    /// libquorum's API (the model) that the client uses.
     fn notify_quorum(&self, server: &mut Server, conn: ConnId, client: QuorumClient) {
         let event = match client.model {
             0 => Event::Notification {

@@ -1,5 +1,10 @@
 //! Determines whether each blocked thread has announced its deadline or has none. Otherwise virtual
 //! time must not skip, because it could pass the thread's timeout.
+//!
+//! A thread *announces* a wait by telling the simulation, through the preload library, that it
+//! blocks and until when. If `/proc` shows a thread in a system call with a timeout that it has not
+//! announced, the announcement may still be on its way. So the thread gets a grace period. After
+//! that, it counts as waiting in real time, and virtual time follows the wall clock.
 
 use std::time::{Duration, Instant};
 
@@ -19,14 +24,15 @@ const UNREGISTERED_GRACE: Duration = Duration::from_millis(50);
 const SLICE_LIMIT: Duration = Duration::from_nanos(2 * LONGEST_SLICE_NS);
 
 impl BlockDetector {
-    /// Restarts the grace period for unannounced deadlines, because a program has begun or ended a
-    /// wait.
+    /// Restarts the real time that threads get for announcing their timeouts to the simulation,
+    /// because a program has begun or ended a wait.
     pub(crate) fn waits_changed(&mut self) {
         self.unknown_since = None;
     }
 
-    /// Determines whether the deadline of every thread is known, after [`Self::examine_all`] has
-    /// found all threads blocked.
+    /// Determines whether the simulation knows when each thread's wait times out, so that virtual
+    /// time may skip. `waits` has the deadlines that threads have announced. Call this after
+    /// [`Self::examine_all`] has found all threads blocked.
     pub(crate) fn deadlines(&mut self, waits: &Waits) -> Deadlines {
         let since = self.unknown_since.take().unwrap_or_else(Instant::now);
         // Measure the grace period only up to the last examination, so that a later delay of the
@@ -40,6 +46,9 @@ impl BlockDetector {
                 let process = id.process;
                 let thread = &watched.thread;
                 let was_unregistered = std::mem::take(&mut watched.waits_by_wall_clock);
+                // Skip the threads whose timeouts are harmless. For the others, `call` is the name
+                // of the system call, if the kernel shows it. The first arm waits for a thread that
+                // has yet to notice that the simulation has ended its wait.
                 let call = match (thread.call(), waits.announced(id)) {
                     (_, Announced::Overdue)
                         if thread.state() == Some('S')
@@ -71,6 +80,8 @@ impl BlockDetector {
                 // for the announcement, unless it was already waiting in real time.
                 watched.waits_by_wall_clock = was_unregistered || is_late;
                 let program = WallClockProgram::Waits { process, call };
+                // A thread in its grace period keeps the result open. A newly detected wait in real
+                // time takes precedence over one that was detected before.
                 match (was_unregistered, is_late, result) {
                     (false, false, _) => self.unknown_since = Some(since),
                     (false, true, _) => result = Deadlines::WallClock(program, Some(since)),

@@ -16,6 +16,11 @@
 //! In a seeded run, a thread that has announced its wait does not continue by itself. Only a signal
 //! can wake most such threads, so they are examined only if their process is [dirty](DirtySet),
 //! which means that it may have run.
+//!
+//! A *seeded* run is one whose threads run one at a time, in an order that a seed decides. To
+//! *announce* a wait is to report it to the simulation through the preload library. A thread
+//! *spins* if it retries, without a pause, a call that corosync refuses until time has passed. Such
+//! a thread counts as blocked, or time would never pass.
 
 mod cpu_usage;
 mod deadlines;
@@ -46,8 +51,8 @@ const SPINNING_LIMIT: Duration = Duration::from_millis(100);
 /// in one again.
 const SPINNING_AGAIN: Duration = Duration::from_millis(5);
 
-/// The real time after an examination of all threads during which only the thread found running is
-/// polled.
+/// How long after an examination of all threads it is enough to poll the one thread that was found
+/// running, in real time. That is much cheaper than examining all threads again.
 const QUICK_POLL_PERIOD: Duration = Duration::from_millis(8);
 
 /// The moment at which a thread was first found running, by its own CPU time and by the wall clock.
@@ -64,7 +69,8 @@ pub(crate) struct BlockDetector {
     processes: BTreeMap<u32, WatchedProcess>,
     /// The open file `ns_last_pid`, which contains the last pid that the kernel has assigned.
     last_pid: Option<File>,
-    /// The text of `ns_last_pid` when the list of processes was last known to be complete.
+    /// The text of `ns_last_pid` when the list of processes was last known to be complete. While
+    /// the file has this text, no thread or process has been created, and no new scan is needed.
     complete_at: Option<String>,
     /// The roots of the process trees that were last scanned.
     roots: Vec<u32>,
@@ -102,7 +108,8 @@ pub(crate) struct BlockDetector {
     pub(crate) shortage: Option<Shortage>,
 }
 
-/// What the simulation knows about the threads in addition to what `/proc` shows.
+/// What the simulation knows about the threads in addition to what `/proc` shows: whose calls
+/// corosync refuses, and which waits were announced. It helps to decide which threads are blocked.
 #[derive(Clone, Copy)]
 struct Hints<'a> {
     /// The processes whose calls corosync refuses until time has passed. Such a process counts as
@@ -138,7 +145,8 @@ impl BlockDetector {
 
     /// Determines whether all threads of `processes` (sorted by pid) and their descendants are
     /// blocked. The `refused` processes cannot make progress until time passes, so their threads
-    /// count as blocked if they only spin.
+    /// count as blocked if they only retry in a busy loop. In a seeded run, `turns` has the waits
+    /// that threads have announced, which saves reading `/proc` for most threads.
     pub(crate) fn examine_all(
         &mut self,
         processes: &[u32],
@@ -200,7 +208,8 @@ impl BlockDetector {
     }
 
     /// Returns whether a thread has exited, or waits without a timeout only for a signal or a
-    /// child's exit.
+    /// child's exit. A seeded run need not examine such a thread again until something may have
+    /// woken it.
     fn is_quiet(&self, id @ ThreadId { process, .. }: ThreadId, waits: &Waits) -> bool {
         self.thread(id).is_some_and(|thread| {
             let is_known = self.supervisors.contains(&process)
@@ -218,8 +227,9 @@ impl BlockDetector {
                 .is_some_and(|(_, it)| it.present_state() == Some('R'))
     }
 
-    /// Determines cheaply whether all threads are blocked after the scheduled thread has announced
-    /// a wait. Returns `None` if only [`Self::examine_all`] can tell.
+    /// Determines cheaply whether all threads are blocked, after the one thread that a seeded run
+    /// has let run has announced its next wait. Returns `None` if only [`Self::examine_all`] can
+    /// tell.
     pub(crate) fn is_still_blocked(&mut self, waits: &Waits) -> Option<bool> {
         if self.dirty.includes_all || self.dirty.threads_changed {
             return None;
@@ -246,6 +256,8 @@ impl BlockDetector {
                 return None;
             }
         }
+        // The kernel has assigned new pids. Give up, unless all of them belong to unrelated
+        // processes.
         if !self.is_cache_current() {
             self.skip_foreign_ids()?;
         }
@@ -300,20 +312,23 @@ impl BlockDetector {
         self.cpu_usage = CpuUsage::default();
     }
 
-    /// Resets the counted CPU time, so that threads in a busy retry loop get time to notice a
-    /// change before they count as blocked again.
+    /// Resets the CPU time counted for all threads. A thread that retries a refused call in a busy
+    /// loop then has to run for a while before it counts as blocked again, and so can notice that
+    /// the cluster has changed.
     pub(crate) fn restart_spinning(&mut self) {
         self.cpu_usage = CpuUsage::default();
         self.computing.clear();
     }
 
-    /// Determines whether one thread is blocked, without reading `/proc` if the hints suffice. If
-    /// the thread has run, marks as dirty the processes that it may have woken.
+    /// Determines whether one thread is blocked, without reading `/proc` if its announced wait
+    /// already proves that. If the thread has run, marks the processes that it may have woken as
+    /// dirty, so that they are examined again.
     fn examine(
         &mut self,
         id @ ThreadId { process, thread }: ThreadId,
         hints: Hints<'_>,
     ) -> ThreadState {
+        // In a seeded run, try to answer from the thread's announced wait.
         let is_dirty = self.dirty.includes_all || self.dirty.processes.contains(&process);
         let is_blocked = hints.turns.is_some_and(|waits| match waits.announced(id) {
             Announced::Parked if !is_dirty => true,
@@ -325,6 +340,8 @@ impl BlockDetector {
         if is_blocked {
             return ThreadState::Blocked;
         }
+        // Otherwise examine the thread in `/proc`. A thread that is no longer watched counts as
+        // blocked.
         let found = self.processes.get_mut(&process);
         let Some(watched) = found.and_then(|process| process.threads.get_mut(&thread)) else {
             return ThreadState::Blocked;
@@ -398,6 +415,7 @@ impl BlockDetector {
     fn known_are_blocked(&mut self, hints: Hints<'_>) -> bool {
         let mut all = self.all_threads();
         all.retain(|id| !self.supervisors.contains(&id.process));
+        // Begin with the thread that was last running or woken, which is the likeliest to run.
         let first = all.iter().position(|id| Some(*id) == self.running);
         let circle = all.iter().cycle().skip(first.unwrap_or(0));
         let mut in_a_row = 0;
@@ -420,7 +438,8 @@ impl BlockDetector {
     }
 }
 
-/// A watched process, with its threads, parent and children.
+/// A process that must be blocked before virtual time advances, with the threads, parent and
+/// children that the last scan of `/proc` has found.
 #[derive(Debug)]
 struct WatchedProcess {
     /// The open directory `/proc/PID/task`, whose link count gives the number of threads.
@@ -430,7 +449,8 @@ struct WatchedProcess {
     children: Vec<u32>,
 }
 
-/// A watched thread, with whether it has been seen spinning or waiting in real time.
+/// A thread that must be blocked before virtual time advances, with whether it has been seen in a
+/// busy retry loop or waiting in real time.
 #[derive(Debug)]
 struct WatchedThread {
     thread: Thread,

@@ -16,8 +16,8 @@ use crate::ids::ThreadId;
 use crate::process::threads;
 use crate::thread_state::{Thread, ThreadState, read_from};
 
-/// The number of threads from which it is too slow to examine all of them whenever any process
-/// starts on the host.
+/// The number of threads from which it pays to test whether a new pid on the host belongs to the
+/// programs. With fewer, all threads are simply examined again whenever any process starts.
 const MANY_THREADS: usize = 100;
 
 impl BlockDetector {
@@ -58,7 +58,8 @@ impl BlockDetector {
         Some(())
     }
 
-    /// Returns whether a pid may be a thread or a child of a watched process or of the simulator.
+    /// Returns whether a newly assigned pid may be a thread or a child of one of the programs or of
+    /// the simulator, so that the cached lists of threads and children are out of date.
     fn may_be_related(&self, id: u32) -> bool {
         let status = match std::fs::read(format!("/proc/{id}/status")) {
             Ok(status) => status,
@@ -71,8 +72,9 @@ impl BlockDetector {
             .any(|owner| owner == std::process::id() || self.contains(owner))
     }
 
-    /// Rescans the process trees, at most twice. Returns true once a scan finds the same threads as
-    /// the previous scan, and no thread has run in between.
+    /// Determines whether all threads of `processes` and their descendants are blocked, by
+    /// rescanning the process trees at most twice. Returns true once a scan finds the same threads
+    /// as the previous scan, and no thread has run in between.
     pub(super) fn all_are_blocked(&mut self, processes: &[u32], hints: Hints<'_>) -> bool {
         self.complete_at = None;
         for _ in 0..2 {
@@ -93,19 +95,22 @@ impl BlockDetector {
         false
     }
 
-    /// Abandons a scan of `/proc` after an error, and records which resource was exhausted, if any.
+    /// Abandons a scan of `/proc` after an error, and records which resource, such as file
+    /// descriptors, was exhausted, if any. Always returns `None`, for the scan to return.
     fn give_up(&mut self, error: &io::Error) -> Option<bool> {
         let shortage = Shortage::of_errno(error.raw_os_error()?, "/proc".as_ref());
         self.shortage = self.shortage.take().or(shortage);
         None
     }
 
-    /// Walks the process trees once. Returns whether the set of threads is unchanged and none has
-    /// run since the last walk, or `None` if a thread is running or the walk fails.
+    /// Examines each thread of `processes` and their descendants once, and updates the cached
+    /// process trees. Returns whether the set of threads is unchanged and none has run since the
+    /// last walk, or `None` if a thread is running or the walk fails.
     fn walk_trees(&mut self, processes: &[u32], hints: Hints<'_>) -> Option<bool> {
         let mut unchanged = true;
         let mut found = BTreeSet::new();
         let mut descendants = BTreeSet::<u32>::new();
+        // The processes still to visit, each with its parent.
         let mut next = Vec::from_iter(processes.iter().map(|&id| (id, None)));
         while let Some((id, parent)) = next.pop() {
             let process = match self.processes.entry(id) {
@@ -131,6 +136,7 @@ impl BlockDetector {
                     ThreadState::Blocked => {}
                 }
             }
+            // In a seeded run, only a process that may have run can have new threads or children.
             if hints.turns.is_none() || self.dirty.processes.contains(&id) {
                 unchanged &= self.read_lists(id, hints)?;
             }

@@ -10,8 +10,9 @@ const CALLS_ARE_HIDDEN: &str = "the kernel hides the system calls of the program
     call that libquorate_preload.so does not know is not seen, and virtual time passes it";
 
 impl BlockDetector {
-    /// Describes the thread that keeps virtual time from advancing, unless the thread has only just
-    /// been woken.
+    /// Describes for the user the running thread that keeps virtual time from advancing. Returns
+    /// `None` if there is none, or if it has been running for no more than `SPINNING_LIMIT` of real
+    /// time.
     pub(crate) fn holder(&self) -> Option<String> {
         let (id, thread) = self.running_thread()?;
         (self.computing.get(&id)?.real.elapsed() > SPINNING_LIMIT)

@@ -93,8 +93,9 @@ impl DirectoryEntries {
         paths
     }
 
-    /// Gives the inodes `ids` exactly the names that they have in `later`, which may be none. This
-    /// exempts their creations, renames and removals from a power cut.
+    /// Exempts the creations, renames and removals of the inodes `ids` from a power cut. `self` has
+    /// the names that the cut would leave, and `later` has the present names. The inodes get
+    /// exactly the names that they have in `later`, which may be none.
     ///
     /// So that no rename is half done, the names of further inodes are copied too: of the
     /// directories above a copied name, of an inode whose name is taken over, and of the contents
@@ -110,6 +111,7 @@ impl DirectoryEntries {
             }
             for name in later.names_of(id) {
                 let displaced = self.set(name.clone(), later.entries.get(name).cloned());
+                // `name.0` is the directory that contains the name.
                 ids.push(name.0);
                 ids.extend(displaced.map(|other| other.id));
             }

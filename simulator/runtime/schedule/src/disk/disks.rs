@@ -44,7 +44,8 @@ pub struct Disks {
     /// The effects of disk faults that the caller has yet to take and log, each with its virtual
     /// time in nanoseconds and its node id.
     pub events: Vec<(u64, u32, Event)>,
-    /// The node id for each sync that a program has begun, until the caller takes the list.
+    /// The node id for each sync, such as `fsync`, that a program has begun, until the caller takes
+    /// the list.
     pub syncs: Vec<u32>,
     /// Whether any node had a regular file when it lost its power; `None` before the first power
     /// cut.
@@ -56,7 +57,8 @@ pub struct Disks {
     now: u64,
     /// The number of power cuts of each node so far, which gives each cut a seed of its own.
     power_cuts: BTreeMap<u32, u64>,
-    /// The state of each node's latest disk error, created when the first call meets that error.
+    /// The state of each node's latest injected disk error, by node id. It is created when a
+    /// program first writes or syncs during that error.
     failing: BTreeMap<u32, FailingDisk>,
     /// For each node, the virtual time at which a call last failed because of a disk error.
     failed_at: BTreeMap<u32, u64>,
@@ -99,8 +101,8 @@ impl Disks {
         disks.for_each(|disk| disk.advance(now));
     }
 
-    /// Handles a process's report about its use of a file. Returns the reply if the process is
-    /// waiting for one.
+    /// Handles a report by which the preload library in `process` tells of a write, a sync or
+    /// another use of a file. Returns the reply if the process is waiting for one.
     pub fn handle(&mut self, process: u32, request: DiskRequest) -> Option<u64> {
         let DiskRequest { node, action } = request;
         match action {
@@ -170,8 +172,9 @@ impl Disks {
         self.failed_at.get(&node).copied()
     }
 
-    /// Makes a node lose unsynced writes, if power cuts lose writes. Halt the node's programs
-    /// first. `may_lose` says which paths below the node's directory may lose something.
+    /// Simulates a power cut: rewrites a node's directory so that unsynced writes may be lost. Does
+    /// nothing unless `lose_writes` is on. Halt the node's programs first. `may_lose` says which
+    /// paths below the node's directory may lose something.
     pub fn cut_power(&mut self, node: u32, may_lose: impl FnMut(&Path) -> bool) {
         if self.tracked.is_none() {
             return;
@@ -184,6 +187,7 @@ impl Disks {
             .with_disk(node, |disk| disk.cut_power(seed, may_lose))
             .flatten();
         self.with_disk(node, Disk::restart);
+        // `None` sorts before `Some(false)` and `Some(true)`, so a true result stays.
         self.had_files = self.had_files.max(Some(losses.is_some()));
         let losses = losses.into_iter().flatten();
         let events = losses.map(|(path, loss)| (self.now, node, Event::Lost(path, loss)));
@@ -229,8 +233,8 @@ impl Disks {
     }
 
     /// Decides on a write or sync that a program is about to make while its node's disk fails.
-    /// Returns [`UNAFFECTED`] if the call may proceed, 0 if the call fails, or the number of bytes
-    /// of a short write.
+    /// `device` and the inode `numbers` identify the file. Returns [`UNAFFECTED`] if the call may
+    /// proceed, 0 if the call fails, or the number of bytes of a short write.
     fn reply_while_failing(
         &mut self,
         node: u32,
@@ -322,6 +326,7 @@ impl Disks {
 /// show another device in the map than `stat` does.
 fn mapped_inodes(process: u32, (start, end): (u64, u64)) -> Option<Vec<u64>> {
     let maps = fs::read(format!("/proc/{process}/maps")).ok()?;
+    // A line reads `7f10a000-7f10c000 rw-s 00000000 08:01 4711 /path`, where 4711 is the inode.
     let inode = |line: &str| {
         let mut fields = line.split_whitespace();
         let (from, to) = fields.next()?.split_once('-')?;

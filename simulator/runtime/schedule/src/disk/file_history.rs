@@ -23,8 +23,9 @@ use super::snapshot::Snapshot;
 /// A write of cached data to the simulated disk: a program's sync, or the periodic writeback.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Flush {
-    /// The number of this flush among the flushes of its disk. The flush writes the changes whose
-    /// serial number is at most this number.
+    /// The number of this flush among the flushes of its disk. Each change of a file is marked with
+    /// the number of the next flush, so this flush writes the changes whose mark is at most this
+    /// number.
     pub(crate) serial: u64,
     /// The virtual time in nanoseconds at which the flush ends, and its data becomes durable.
     pub(crate) end: u64,
@@ -69,24 +70,25 @@ impl FileHistory {
         self.snapshots.push(Default::default());
     }
 
-    /// Records a change that a program has reported. The change is ignored while the file's durable
-    /// content is unknown.
+    /// Records a write or resize that a program has reported. `serial` is the number of the next
+    /// flush. The change is ignored while the file's content on the disk is unknown.
     pub(crate) fn add_change(&mut self, serial: u64, change: Change) {
         if self.durable().is_some() {
             self.changes.push((serial, change));
         }
     }
 
-    /// Records the content that a flush is writing. If the content equals the previous snapshot,
-    /// the two snapshots share their memory.
+    /// Records the file's content that a flush (a sync or a periodic writeback) is writing to the
+    /// disk. If the content equals the previous snapshot, the two snapshots share their memory.
     pub(crate) fn add_snapshot(&mut self, flush: Flush, snapshot: Snapshot) {
         let equal = self.snapshots.last().filter(|(_, last)| *last == snapshot);
         self.snapshots
             .push((flush, equal.map_or(snapshot, |(_, last)| last.clone())));
     }
 
-    /// Makes the snapshot of the last flush that has ended by `now` the durable content. Drops the
-    /// older snapshots, and the changes which that flush has written.
+    /// Brings the file's state on the disk up to the virtual time `now`: the snapshot of the last
+    /// flush (sync or writeback) that has ended becomes the durable content. Drops the older
+    /// snapshots, and the changes which that flush has written.
     pub(crate) fn complete_flushes(&mut self, now: u64) {
         let mut flushes = self.snapshots.iter().map(|(flush, _)| flush);
         if let Some(last) = flushes.rposition(|flush| flush.end <= now) {

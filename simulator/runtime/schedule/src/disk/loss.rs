@@ -72,8 +72,8 @@ pub(crate) fn rng_for_path(seed: u64, path: &Path) -> Rng {
     }))
 }
 
-/// What a power cut leaves of a file: the present content, cut or extended to `len`, in which
-/// `old_sectors` are put back.
+/// What a power cut leaves of a file: the present content, cut or extended to `len` bytes, with the
+/// earlier bytes in `old_sectors` written back over it.
 #[derive(Debug)]
 pub(crate) struct SurvivingContent {
     pub(crate) len: u64,
@@ -101,9 +101,10 @@ struct TornLengths {
 }
 
 impl TornLengths {
-    /// Derives the possible lengths of a torn file from its durable length `old`, its present
-    /// length `new`, and the changes in between. Resizes up to the serial number `committed` are on
-    /// the disk. Returns `None` if a change is of an unknown kind.
+    /// Derives the lengths that a file can have if a power cut keeps only a part of its changes.
+    /// `old` is its length on the disk, `new` its present length, and `changes` lead from one to
+    /// the other, each with the number of the flush that writes it. Resizes up to the number
+    /// `committed` are on the disk. Returns `None` if a change is of an unknown kind.
     fn of(old: u64, new: u64, changes: &[(u64, Change)], committed: u64) -> Option<Self> {
         let mut lengths = Self {
             unfreed: old.min(new),
@@ -147,7 +148,8 @@ impl TornLengths {
 }
 
 /// Chooses at random what a power cut leaves of a file's content. Returns `None` if the file loses
-/// nothing. The file's resizes up to the serial number `committed` are already on the disk.
+/// nothing. `committed` is the number of the disk's last completed flush (sync or writeback): the
+/// resizes that preceded that flush are already on the disk.
 pub(crate) fn choose_content(
     history: &FileHistory,
     file: &File,
@@ -163,6 +165,7 @@ pub(crate) fn choose_content(
     let Some(lengths) = lengths.filter(|lengths| old.is_saved_from(lengths.unfreed)) else {
         return Ok(None);
     };
+    // The file can be torn at the end of each changed sector.
     let changed = old.differences(lengths.unfreed, file, new_len)?;
     let sector_ends = changed
         .into_iter()
@@ -186,6 +189,8 @@ pub(crate) fn choose_content(
         }
         _ => lengths.is_resize_committed.then_some(0),
     };
+    // Compute the result: `len` is the surviving length, and the sectors from the tear on get their
+    // old bytes back. Beyond `old_len`, the old bytes are zeros.
     let (old_len, len) = match tear {
         Some(end) => (lengths.unfreed, lengths.with_data_until(end).min(new_len)),
         None => (old.len, old.len),

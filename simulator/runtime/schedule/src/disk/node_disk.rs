@@ -37,9 +37,10 @@ use super::restore::restore;
 use super::snapshot::Snapshot;
 use super::tree::{EntryChange, Tree, TreeChanges};
 
-/// The number of bytes that a disk's snapshots may copy, in addition to [`SMALL_FILE`] bytes for
-/// each snapshot. A full copy is exact, but without a limit each sync of a growing file would cost
-/// more. Beyond the limit, snapshots copy only what a program is about to overwrite.
+/// The number of bytes that a disk may spend on copying whole files into snapshots (records of
+/// their synced content). Each new snapshot adds [`SMALL_FILE`] bytes to the budget. A full copy is
+/// exact, but without a limit each sync of a growing file would cost more. Beyond the limit,
+/// snapshots copy only what a program is about to overwrite.
 const COPYING_BUDGET: u64 = 32 << 20;
 
 /// The age at which Linux has written unsynced data to the disk (`vm.dirty_expire_centisecs`), in
@@ -66,10 +67,11 @@ pub(crate) struct Disk {
     journal: Vec<(u64, EntryChange)>,
     /// The syncs and periodic writebacks that have begun and are not complete yet, oldest first.
     flushes: Vec<Flush>,
-    /// The serial number of the last flush that has ended. The journal is on the disk up to this
-    /// number.
+    /// The serial number of the last flush (sync or periodic writeback) that has ended. The journal
+    /// of creations, renames and removals is on the disk up to this number.
     committed: u64,
-    /// The serial number that the next flush will get, and with which new changes are marked.
+    /// The serial number that the next flush (sync or periodic writeback) will get. New changes are
+    /// marked with it, to show which flush writes them.
     next_serial: u64,
     /// What programs have reported about files that the last scan has not found in the node's
     /// directory. Such a file may be new, or not on this disk at all.
@@ -82,7 +84,8 @@ pub(crate) struct Disk {
 }
 
 impl Disk {
-    /// Creates a disk on which nothing is durable: the first scan adds every name to the journal.
+    /// Creates the simulated disk for a node's directory `tree`. Nothing is on the disk yet: the
+    /// first scan treats every name as newly created.
     pub(crate) fn new(tree: Tree) -> Self {
         Self {
             tree,
@@ -147,8 +150,9 @@ impl Disk {
         history.save(&file.open_to_read()?, range)
     }
 
-    /// Begins to write an inode's present content and the journal to the disk. Neither is durable
-    /// before the virtual time `end`.
+    /// Handles a program's sync of a file or directory: begins to write its present content, and
+    /// all earlier creations, renames and removals, to the disk. Neither is durable before the
+    /// virtual time `end`.
     pub(crate) fn sync(&mut self, id: FileId, end: u64) -> io::Result<()> {
         self.scan(Tree::read_changes)?;
         // A file without a name gets no snapshot. Forget its old content, so that the file counts
@@ -174,8 +178,8 @@ impl Disk {
         Ok(())
     }
 
-    /// Begins to write all files and the journal to the disk. They are durable from the virtual
-    /// time `end` on.
+    /// Begins to write all files, and all creations, renames and removals, to the disk, as `sync`
+    /// or the periodic writeback does. They are durable from the virtual time `end` on.
     pub(crate) fn sync_all(&mut self, end: u64) -> io::Result<()> {
         self.scan(Tree::read_all)?;
         self.unnamed
@@ -218,7 +222,8 @@ impl Disk {
         self.take_snapshots(files, Flush::default())
     }
 
-    /// Begins a flush of these inodes, which ends at the virtual time `end`.
+    /// Begins to write the present content of these inodes, and all changes of names so far, to the
+    /// disk. They are durable from the virtual time `end` on.
     fn flush(&mut self, inodes: Vec<Rc<Inode>>, end: u64) -> io::Result<()> {
         let flush = Flush {
             serial: self.next_serial,
@@ -239,6 +244,7 @@ impl Disk {
         for inode in inodes {
             let file = inode.open_to_read()?;
             let mut snapshot = Snapshot::of(&file)?;
+            // Each snapshot adds to the budget, so that a small file can always be copied.
             self.copied = self.copied.saturating_sub(SMALL_FILE);
             if self.copied + snapshot.len <= COPYING_BUDGET {
                 self.copied += snapshot.len;
@@ -261,8 +267,8 @@ impl Disk {
         }
     }
 
-    /// Returns the directory entries as they were when the flush with this serial number began, by
-    /// undoing the later entries of the journal.
+    /// Returns the directory entries as they were when the flush (sync or writeback) with this
+    /// serial number began, by undoing the later creations, renames and removals.
     fn names_at(&self, flush: u64) -> DirectoryEntries {
         let mut names = self.tree.names.clone();
         let newest_first = self.journal.iter().rev();
@@ -286,9 +292,10 @@ impl Disk {
         Ok(ids)
     }
 
-    /// Chooses the serial number up to which the journal survives a power cut. In two of five
-    /// cases, the whole journal survives. In one case, it survives up to a flush in progress, if
-    /// there is any. Otherwise only the committed part survives.
+    /// Chooses how much of the journal of creations, renames and removals survives a power cut, and
+    /// returns the last surviving serial number. In two of five cases, the whole journal survives.
+    /// In one case, it survives up to a flush in progress, if there is any. Otherwise only the part
+    /// survives that completed flushes have written.
     fn choose_journal_end(&self, seed: u64) -> u64 {
         let mut rng = Rng::new(seed);
         match rng.below(5_u32) {
@@ -310,6 +317,7 @@ impl Disk {
         for inode in self.tree.inodes() {
             inode.history.borrow_mut().complete_flushes(self.now);
         }
+        // Files that may have been synced without a report keep their content.
         let possibly_synced = self.possibly_synced()?;
         if !possibly_synced.is_empty() {
             // An unreported sync would have written the whole journal too.

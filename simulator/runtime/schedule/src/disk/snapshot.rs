@@ -96,7 +96,8 @@ impl Snapshot {
     }
 
     /// Returns the sectors in which the snapshot differs from the file within the first `len`
-    /// bytes. Only the first `own_len` bytes of the snapshot count, and zeros follow them.
+    /// bytes, each with the old bytes that a power cut can bring back. Only the first `own_len`
+    /// bytes of the snapshot count, and zeros follow them, as after a truncation.
     pub(crate) fn differences(
         &self,
         own_len: u64,

@@ -112,8 +112,9 @@ impl Tree {
         self.read(first, self.names.all().cloned().collect())
     }
 
-    /// Looks up the directory entries `names`, and all entries of the directories that this
-    /// discovers. Afterwards removes each `unconfirmed` entry that was not looked up.
+    /// Updates the tree from the real directory, and returns what has changed. Looks up the
+    /// directory entries `names`, and all entries of the directories that this discovers.
+    /// `unconfirmed` lists earlier entries that count as removed unless they are looked up.
     fn read(
         &mut self,
         mut names: Vec<EntryName>,

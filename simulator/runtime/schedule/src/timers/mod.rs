@@ -2,6 +2,11 @@
 //! kernel.
 //!
 //! [`quorate_preload_protocol::timers`] describes the protocol. Times are virtual nanoseconds.
+//!
+//! The kernel deletes a timer when its timerfd is closed, or its process exits or, for a POSIX
+//! timer, calls `exec`. To do the same, the simulation *watches* a descriptor that becomes readable
+//! at each of these events: the socket that stands in for the timerfd, a pidfd, or a connection
+//! that `exec` closes.
 
 mod table;
 mod timer;
@@ -31,6 +36,7 @@ pub(crate) struct Timers {
     /// The descriptors that show when to remove timers, keyed by a serial number that is never
     /// reused.
     watched: BTreeMap<u64, Watched>,
+    /// The last serial number that was given to a watched descriptor or a timer.
     last: u64,
     /// The pidfds of the processes that have created an alarm or a POSIX timer.
     processes: BTreeMap<u32, Arc<OwnedFd>>,
@@ -94,6 +100,7 @@ impl Timers {
         let connection = Arc::new(connection);
         let TimerRequest(id, action) = request;
         let key = key(process, id);
+        // Create the timer if necessary, apply the request to it, and then update what is watched.
         match action {
             TimerAction::Create { notification, .. } => {
                 self.create(&connection, process, id, notification)
@@ -125,9 +132,9 @@ impl Timers {
         Ok(())
     }
 
-    /// Resumes the timers whose expirations the programs have consumed, and returns whether any
-    /// timer changed. Programs need not announce that, so call this after they have run and before
-    /// time advances.
+    /// Restarts the expired periodic timers whose signal the program has received, or whose timerfd
+    /// it has read, and returns whether any timer changed. Programs need not announce that, so call
+    /// this after they have run and before time advances.
     pub(crate) fn refresh(&mut self, now: u64) -> bool {
         self.table.refresh(now)
     }
@@ -181,6 +188,8 @@ impl Timers {
         let Some(Watched { fd, process, role }) = self.watched.get(&serial).cloned() else {
             return;
         };
+        // A closed connection reads as empty. A message instead means that the timerfd is still
+        // open, or that the `exec` has failed.
         let is_message = matches!(recv(&fd, &mut [0], RecvFlags::DONTWAIT), Ok((1.., _)));
         match role {
             Role::Descriptor(_) if is_message => return,
@@ -198,7 +207,9 @@ impl Timers {
         self.watched.remove(&serial);
     }
 
-    /// Creates a disarmed timer. Returns `None` if the process or thread to notify has exited.
+    /// Creates a timer that is not yet set to expire. For a timerfd, `connection` becomes the
+    /// socket on which expirations are sent. Returns `None` if the process or thread to notify has
+    /// exited.
     fn create(
         &mut self,
         connection: &Arc<OwnedFd>,

@@ -42,7 +42,8 @@ fn sort_key(key: TimerKey, timer: &Timer) -> Option<TimerSortKey> {
 pub(super) struct Table {
     timers: BTreeMap<TimerKey, Timer>,
     order: BTreeSet<TimerSortKey>,
-    /// The expired timers that resume once their program has consumed the expiration.
+    /// The expired timers whose signal the program has not received yet, or whose timerfd it has
+    /// not read. A periodic timer restarts only after that.
     awaiting: BTreeSet<TimerKey>,
 }
 
@@ -80,7 +81,8 @@ impl Table {
     }
 
     /// Returns a process's timers with ids from `first` on, excluding timerfds. The alarm sorts
-    /// before all POSIX timers.
+    /// first, so `TimerId::Alarm` selects all of them, and `TimerId::Posix(0)` only the POSIX
+    /// timers.
     pub(super) fn of(&self, process: u32, first: TimerId) -> impl Iterator<Item = TimerKey> {
         let keys = (process, first)..=(process, TimerId::Posix(u32::MAX));
         self.timers.range(keys).map(|(key, _)| *key)
@@ -113,7 +115,8 @@ impl Table {
         equal.map(|sort_key| sort_key.key)
     }
 
-    /// Returns the pid of each active timer's owner.
+    /// Returns the pid of the owner of each timer that is running, or has an expiration that its
+    /// program has not received.
     pub(super) fn processes(&self) -> impl Iterator<Item = u32> {
         let keys = self
             .order
@@ -123,8 +126,8 @@ impl Table {
         keys.map(|key| self.timers[key].process)
     }
 
-    /// Resumes the timers whose expirations the programs have consumed. Returns whether any timer
-    /// changed.
+    /// Restarts the expired periodic timers whose signal the program has received, or whose timerfd
+    /// it has read, and retries unsent signals. Returns whether any timer changed.
     pub(super) fn refresh(&mut self, now: u64) -> bool {
         let mut awaiting = Vec::from_iter(
             self.awaiting

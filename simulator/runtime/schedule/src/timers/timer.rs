@@ -3,6 +3,15 @@
 //! As in the kernel, an expired periodic timer resumes only when the program has received the
 //! expiration. The periods in between count as overruns, so a timer that the program ignores costs
 //! nothing.
+//!
+//! To *receive* an expiration is to take the signal or to read the timerfd. For a timer with a
+//! period of 10 ms whose signal is blocked for a while:
+//!
+//! ```text
+//! time     event                       has_expired   is_queued   deadline
+//! 10 ms    the signal is sent          true          true        10 ms
+//! 35 ms    the program receives it     false         false       40 ms, with 2 overruns
+//! ```
 
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::sync::Arc;
@@ -54,6 +63,8 @@ pub(super) struct Timer {
     /// Whether the timer's absolute times are dates, that is, times of `CLOCK_REALTIME`.
     pub(super) is_date: bool,
     pub(super) date: Option<Date>,
+    /// Whether a jump of the node's date has cancelled the timerfd, and the program has yet to
+    /// learn of that.
     is_cancelled: bool,
     /// For a timerfd, the socket that stands in for it. For other timers, the
     /// [pidfd](crate::process::exit_descriptor) of the owning process.
@@ -72,6 +83,7 @@ pub(super) struct Timer {
     has_expired: bool,
     /// Whether an expiration of the timer was sent that the program has not received yet.
     is_queued: bool,
+    /// The number of further periods that passed before the program received the last expiration.
     overrun: u64,
 }
 
@@ -133,6 +145,8 @@ impl Timer {
     /// Returns the timer's state as the program sees it, such as the time until the next
     /// expiration.
     pub(super) fn reply(&self, now: u64) -> TimerReply {
+        // A timer that is due but has not expired yet shows 1 ns, because 0 would mean that it is
+        // disarmed. An expired periodic timer shows the time until its next period.
         let remaining = match now.checked_sub(self.deadline) {
             _ if self.deadline == NEVER => 0,
             None => self.deadline - now,
@@ -175,10 +189,14 @@ impl Timer {
         }
     }
 
+    /// Returns the timer's deadline, which is negative if a jump of the date has moved it before
+    /// virtual time 0.
     fn exact_deadline(&self) -> i128 {
         i128::from(self.deadline) - i128::from(self.before_start)
     }
 
+    /// Stores a deadline that may be negative: a positive one in `deadline`, and the size of a
+    /// negative one in `before_start`.
     fn set_deadline(&mut self, deadline: i128) {
         [self.deadline, self.before_start] =
             [deadline, -deadline].map(|time| time.clamp(0, NEVER.into()) as u64);
@@ -224,6 +242,7 @@ impl Timer {
         self.is_queued = false;
         if std::mem::take(&mut self.has_expired) {
             let (deadline, interval) = (self.exact_deadline(), i128::from(self.interval));
+            // `missed` is `None` for a timer without a period, which is then disarmed.
             let missed = (i128::from(now) - deadline).max(0).checked_div(interval);
             self.overrun = missed.unwrap_or(0) as u64;
             self.set_deadline(
@@ -235,6 +254,8 @@ impl Timer {
     /// Returns whether the timer's signal is still pending, or its timerfd is still unread.
     fn is_pending(&self) -> bool {
         let Notification { signal, thread, .. } = self.notification;
+        // `ShdPnd` lists the signals pending for the whole process, and `SigPnd` those for one
+        // thread.
         match thread {
             _ if self.is_descriptor() => has_unread(self.target.as_fd()),
             0 => has_signal(self.process, self.process, "ShdPnd", signal),

@@ -5,6 +5,19 @@
 //! threads run one at a time, in *turns*. A wake-up then only makes the thread ready, and the
 //! thread is released some virtual microseconds later. The messages sent during a turn arrive in no
 //! deterministic order, so they take effect when the turn is [over](Waits::end_turn).
+//!
+//! To *announce* a wait is to send the simulation its kind and its deadline, and to *release* a
+//! thread is to send the reply that lets it continue. In a seeded run, a wait that ends early goes
+//! like this:
+//!
+//! ```text
+//! what happens                           Phase     the thread is listed in
+//! the thread announces a wait            Waiting   changed
+//! its turn ends                          Waiting   order, at its deadline if it has one
+//! another thread wakes it                Ready     ready and changed as well
+//! that thread's turn ends                Ready     ready, and order, 1 to 50 µs from now
+//! time gets there, and it is released    Running   holder
+//! ```
 
 mod release;
 
@@ -41,7 +54,9 @@ struct WaitSortKey {
     id: WaitId,
 }
 
-/// A wait that has begun or ended since the last turn. Older threads sort first.
+/// A thread's wait that has just begun or ended, and for which a seeded run has yet to choose when
+/// the thread continues. Older threads sort first, so that the order does not depend on when their
+/// messages arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct ChangedWait {
     start_order: u32,
@@ -62,7 +77,8 @@ impl ChangedWait {
 pub(crate) enum Announced {
     /// The thread is running, or is blocked in a call that it has not announced.
     Nothing,
-    /// The thread continues only after a reply from the simulation or a signal.
+    /// The thread has announced a wait, and continues only after a reply from the simulation or a
+    /// signal.
     Parked,
     /// The thread has announced a wait from which the kernel may also wake it.
     Watched,
@@ -74,10 +90,14 @@ pub(crate) enum Announced {
 /// How far a thread has got with the last wait that it announced.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Phase {
+    /// The thread has left its last wait, and has announced no new one.
     Running,
+    /// The thread is in the wait that it has announced.
     Waiting,
     /// The thread's wait is over, but the scheduler has not let the thread run yet.
     Ready,
+    /// The simulation has ended the wait, but the thread looks for the reply only between short
+    /// real timeouts, and has not noticed yet.
     Overdue,
 }
 
@@ -99,11 +119,13 @@ struct Waiter {
     /// The sequence number of the thread's last wait for which a descriptor became ready. The
     /// readiness can be seen before the wait's announcement arrives.
     ready_for: u64,
-    /// Whether the thread has ever stopped running without announcing a wait.
+    /// Whether the thread has ever stopped running without announcing a wait. If so, the scheduler
+    /// cannot count on a message when it blocks, and polls `/proc` more often.
     was_silent: bool,
 }
 
-/// The threads that are connected to the virtual clock, and the queues in which they wait.
+/// The threads that announce their waits to the virtual clock, and the queues that decide when each
+/// of them continues.
 #[derive(Debug)]
 pub(crate) struct Waits {
     waiters: BTreeMap<WaitId, Waiter>,
@@ -252,6 +274,8 @@ impl Waits {
         let is_new = request.number > waiter.wait.number;
         let is_current = request.number == waiter.wait.number;
         match request.kind {
+            // `Wake` comes from another thread of the process, and `Woken` from the waiting thread
+            // itself, after the kernel has woken it.
             WaitKind::Wake if phase == Phase::Waiting => self.end(id),
             WaitKind::Woken if is_current && phase == Phase::Waiting => self.end(id),
             WaitKind::Woken if is_current && phase == Phase::Ready => {}
@@ -282,6 +306,7 @@ impl Waits {
             WaitKind::RanOutOfTurn => self.out_of_turn = Some(process::title(process)),
             WaitKind::Signals => self.dirty.includes_all = true,
             WaitKind::Wake | WaitKind::Left | WaitKind::Watches => {}
+            // All other kinds begin a wait.
             _ if is_new => self.begin(id, request, page),
             _ => {}
         }
@@ -303,6 +328,7 @@ impl Waits {
                 self.something_happened();
             }
         } else if wait.deadline != NEVER {
+            // Among equal deadlines, the older process goes first, and then its older thread.
             let age = u64::from(start_order(process)) << 32 | u64::from(start_order(thread));
             self.place(WaitSortKey {
                 due: page.due(wait.deadline),
@@ -317,6 +343,8 @@ impl Waits {
                 });
             }
         }
+        // Some waits are over at once: the thread only asks to run, or its descriptor is ready
+        // already.
         match wait.kind {
             WaitKind::Turn | WaitKind::Yield | WaitKind::Stall => self.end(id),
             WaitKind::Parked if is_ready => self.end(id),
@@ -366,7 +394,8 @@ impl Waits {
         }
     }
 
-    /// Lets a waiting thread continue, and tells it the number and the plan of its turn.
+    /// Lets a waiting thread continue. `turn` is the number of the turn (its time to run) that
+    /// begins, or `NO_TURNS` if none does. `plan` tells the thread its CPU time and where to pause.
     fn send_reply(&mut self, id: WaitId, turn: u64, plan: TurnPlan) {
         let is_in_slice = self
             .waiters
@@ -389,13 +418,15 @@ impl Waits {
         }
     }
 
-    /// Marks all threads that wait by [retrying](WaitKind::Retrying) a call as due for another
-    /// attempt.
+    /// Records that the state of the programs may have changed. The threads that can learn the end
+    /// of their wait only by [retrying](WaitKind::Retrying) a call, as on a shared semaphore, are
+    /// then due for another attempt.
     fn something_happened(&mut self) {
         self.retrying.values_mut().for_each(|is_due| *is_due = true);
     }
 
-    /// Records that any thread may have been woken, for example by a signal.
+    /// Records that any thread may have been woken, for example by a signal, so that all threads
+    /// are examined again.
     pub(crate) fn disturb(&mut self) {
         self.dirty.includes_all = true;
         self.something_happened();
@@ -449,8 +480,8 @@ impl Waits {
         self.holder
     }
 
-    /// Returns whether the currently scheduled thread is still running, and has never blocked
-    /// without announcing the wait.
+    /// Returns whether the one thread that a seeded run lets run is still running, and has so far
+    /// announced each of its waits. It will then most likely send a message when it blocks.
     pub(crate) fn holder_announces(&self) -> bool {
         let holder = self.holder.and_then(|holder| self.waiter_of(holder));
         holder.is_some_and(|holder| holder.phase == Phase::Running && !holder.was_silent)
@@ -534,8 +565,8 @@ impl Waits {
         Some(process)
     }
 
-    /// Takes the name of a program in which two threads have sent on one libcpg handle at once.
-    /// Each process is reported once.
+    /// Takes the name of a program in which two threads have multicast on one libcpg handle at
+    /// once, which can corrupt their messages. Each process is reported once.
     pub(crate) fn take_concurrent_sender(&mut self) -> Option<String> {
         self.concurrent.values_mut().find_map(Option::take)
     }

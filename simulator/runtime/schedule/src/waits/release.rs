@@ -1,5 +1,10 @@
 //! Schedules the threads that blocked or were woken during a turn (one thread's time to run), and
 //! releases each thread when its virtual time comes.
+//!
+//! To *admit* a thread is to queue it for the virtual time at which it may run: a seeded delay
+//! after its wake-up, or after its deadline. To *release* it is to send the reply that lets it run.
+//! An *urgent* thread belongs to a command that checks the scenario, or was woken while one runs,
+//! and is released without a delay.
 
 use std::time::Duration;
 
@@ -71,6 +76,8 @@ impl Waits {
         let delay = if stream.is_check { 0 } else { stream.delay };
         // A check command that keeps yielding is waiting for something, so let virtual time pass.
         let is_urgent = turns.is_exempt(stream, now) && !stream.keeps_yielding();
+        // A woken thread runs after its delay. A waiting thread is queued for its deadline, if it
+        // has one.
         let due = match waiter.phase {
             Phase::Ready if is_urgent => return self.urgent.push_back(id),
             Phase::Ready => now + stream.delay,
@@ -94,7 +101,8 @@ impl Waits {
         processes.filter_map(process::node_of).collect()
     }
 
-    /// Ends the earliest wait, which must be due, and returns the woken thread.
+    /// Lets the thread run whose timeout or delay ends first, and returns that thread. Virtual time
+    /// must have reached that moment.
     pub(crate) fn release_next(&mut self, page: &mut Page) -> Option<ThreadId> {
         let id = self.order.first()?.id;
         let waiter = self.waiters.get(&id)?;
@@ -110,6 +118,8 @@ impl Waits {
         if let Some(id) = self.urgent.pop_front() {
             return self.release(id, page);
         }
+        // Among the threads that are due to retry and have not timed out, the seeded key chooses
+        // one. A retry is no turn, so it gets no number and no plan.
         let due = self.retrying.iter().filter(|(_, is_due)| **is_due);
         let due = due.filter_map(|(id, _)| self.waiters.get_key_value(id));
         let due = due.filter(|(_, waiter)| waiter.wait.deadline > page.shown());
@@ -119,8 +129,9 @@ impl Waits {
         self.holder
     }
 
-    /// Lets the ready threads of the chosen processes run at once, although another thread is still
-    /// running. Returns whether any thread was released.
+    /// Lets the woken threads of the processes whose pid `is_chosen` accepts run at once, ahead of
+    /// the seeded order, although another thread is still running. That thread may be waiting for
+    /// them. Returns whether any thread was let run.
     pub(crate) fn release_early(
         &mut self,
         page: &mut Page,

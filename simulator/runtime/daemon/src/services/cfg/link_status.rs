@@ -24,7 +24,8 @@ const AF_INET6: u32 = libc::AF_INET6 as u32;
 const STATE_LEN: usize = 512;
 /// The MTU of Ethernet, which applies unless `totem.knet_mtu` is set.
 const MTU: u32 = 1500;
-/// The bytes of a packet that the headers of IP, UDP and knet take, without encryption.
+/// The bytes of a packet that the headers of IPv4, UDP and knet take, without encryption. A link's
+/// reported MTU is smaller by this much.
 const HEADERS_IPV4: u32 = 54;
 const HEADERS_IPV6: u32 = 74;
 /// The MTU that corosync 3.1.7 reports for a link of the transport udpu.

@@ -47,7 +47,8 @@ pub(crate) struct CfgContext<'a> {
 #[derive(Debug, Default)]
 pub(crate) struct Cfg {
     shutdown: Shutdown<ConnId>,
-    /// The number of the cluster's timer that ends the vote on a shutdown.
+    /// The number of the cluster model's timer that ends the clients' vote on a requested shutdown;
+    /// `None` while no vote is open.
     shutdown_timer: Option<u64>,
     /// The connections that wait for a reload to finish, by the number of the reload.
     reloads: BTreeMap<u64, ConnId>,
@@ -140,8 +141,8 @@ impl Cfg {
         }
     }
 
-    /// Carries out the effects of a step in the vote on a shutdown, and cancels the vote's timer
-    /// once the vote is over.
+    /// Does what the clients' vote on a shutdown requires: sends its notifications and replies,
+    /// starts its timer, or stops the node. Cancels the timer once the vote is over.
     fn carry_out(
         &mut self,
         context: &mut CfgContext<'_>,
@@ -215,6 +216,7 @@ impl CfgContext<'_> {
 }
 
 /// Reads corosync.conf, and checks it as a node with the `running` configuration does at a reload.
+/// An error has the message, and the file's keys if they could be parsed.
 fn read_config(running: &ClusterConfig, file: &Path) -> FileRead {
     let name = file.display().to_string();
     let text = std::fs::read(file).map_err(|error| (format!("{name}: {error}"), None))?;

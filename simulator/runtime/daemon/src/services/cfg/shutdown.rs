@@ -57,8 +57,8 @@ struct ShutdownRequest<K> {
     expected: u32,
     yes: u32,
     no: u32,
-    /// Whether there was no client to ask, so that the request is already granted and the node is
-    /// stopping.
+    /// Whether no other client was there to vote on the shutdown, so that the request is already
+    /// granted and the node is stopping.
     stopping: bool,
 }
 
@@ -88,6 +88,7 @@ impl<K: Copy + Ord> Shutdown<K> {
     /// including a vote that is in progress.
     pub(super) fn track(&mut self, key: K) -> Option<Effect<K>> {
         let client = self.clients.entry(key).or_default();
+        // Mark the client as tracking. If it was already, nothing changes.
         if std::mem::replace(&mut client.tracking, true) {
             return None;
         }
@@ -111,6 +112,7 @@ impl<K: Copy + Ord> Shutdown<K> {
         let Some(client) = self.clients.get_mut(&key) else {
             return Vec::new();
         };
+        // End the tracking. A client that was not tracking has no vote to change.
         if !std::mem::take(&mut client.tracking) {
             return Vec::new();
         }

@@ -73,8 +73,9 @@ impl Map {
         name.starts_with(prefix).then_some((name, value))
     }
 
-    /// Replaces the whole content of the map, and notifies trackers in the manner of the map
-    /// `stats`. Returns whether any key has changed.
+    /// Replaces the whole content of the map by `keys`, and notifies the clients that track a
+    /// changed key. As in corosync's map `stats`, events from now on carry the same value as old
+    /// and new. Returns whether any key has changed.
     pub(crate) fn replace(&mut self, server: &mut Server, keys: BTreeMap<Vec<u8>, Value>) -> bool {
         self.repeats_value = true;
         let removed = self.values.keys().filter(|key| !keys.contains_key(*key));

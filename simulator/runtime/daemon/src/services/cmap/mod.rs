@@ -6,6 +6,9 @@
 //! Some keys of the main map, such as `quorum.*`, control the cluster model. This module does not
 //! store a client's change of such a key, but returns a [`KeyChange`]. The model applies that
 //! change, and reports the key's new value back to the map.
+//!
+//! A *tracker* is a client's subscription to the changes of a key, or of all keys with a prefix.
+//! Its *cookie* is the client's own number for it, and its *handle* is the daemon's.
 
 pub(crate) mod map;
 pub(crate) mod runtime_keys;
@@ -94,7 +97,8 @@ impl Cmap {
     }
 
     /// Returns whether a client tracks a counter of the map `stats` that rises even on an idle
-    /// ring: received tokens, or messages that look for other rings.
+    /// ring: received tokens, or messages that look for other rings. The map must then be updated
+    /// periodically.
     pub(crate) fn tracks_passing_time(&self) -> bool {
         let mut trackers = self.statistics.trackers.values();
         trackers.any(|tracker| {
@@ -107,8 +111,9 @@ impl Cmap {
     }
 
     /// Returns the key that a request reads or tracks, if that key is a counter which is always 0
-    /// in the simulation but never on a real node, such as a latency. Ignores a client with an open
-    /// iterator, which lists all keys and has no interest in this counter.
+    /// in the simulation but never on a real node, such as a latency. A program that relies on it
+    /// could be misled. Ignores a client with an open iterator, which lists all keys and has no
+    /// interest in this counter.
     pub(crate) fn unmeasured_key(&self, conn: ConnId, request: &[u8]) -> Option<String> {
         self.clients
             .get(&conn)
@@ -323,9 +328,10 @@ impl Cmap {
         }))
     }
 
-    /// Completes a request that writes a key of the main map. `value` is the new value, `Ok(None)`
-    /// to delete the key, or the error to reply with. If the cluster model uses the key, returns
-    /// the change and leaves the reply to the caller.
+    /// Completes a request that writes a key of the main map: stores the value, and sends the reply
+    /// with the id `reply_id`. `value` is the new value, `Ok(None)` to delete the key, or the error
+    /// to reply with. If the cluster model uses the key, returns the change instead, and leaves the
+    /// reply to the caller.
     fn change(
         &mut self,
         server: &mut Server,

@@ -149,7 +149,8 @@ const LINK: [KeyGroup; 3] = [
     ),
 ];
 
-/// The keys of each client's connection, below [`ConnectionStatistics::prefix`].
+/// The names and types of the keys that the map `stats` has for each client's connection, below
+/// [`ConnectionStatistics::prefix`].
 const CONNECTION: [KeyGroup; 3] = [
     (kind::I32, &["queueing"]),
     (kind::U32, &["queued", "sent", "flow_control"]),
@@ -180,7 +181,8 @@ pub(crate) struct ConnectionStatistics {
 }
 
 impl ConnectionStatistics {
-    /// Returns the common prefix of this connection's keys in the map `stats`.
+    /// Returns the common prefix of this connection's keys in the map `stats`, such as
+    /// `stats.ipcs.service2.4711.0x1a` for cpg, process 4711 and connection 26.
     pub(crate) fn prefix(&self) -> String {
         let service = super::runtime_keys::service_id(self.service);
         let (process, number) = (self.process, self.number);
@@ -209,8 +211,8 @@ pub(crate) struct TotemStatistics {
     /// The number of tokens that the node has received on an idle ring, which the cluster model
     /// does not count.
     pub(crate) idle_tokens: u64,
-    /// The number of messages by which the ring's representative has looked for other rings to
-    /// merge with.
+    /// The number of messages by which the ring's representative, the node in its ring id, has
+    /// looked for other rings to merge with.
     pub(crate) merges: u64,
     /// Whether this node represents its ring, and so is the sender of the `merges`.
     pub(crate) is_representative: bool,
@@ -322,7 +324,8 @@ pub(crate) struct Cleared {
     requested: Vec<&'static str>,
     /// The value that each cleared counter had when it was last cleared, by key.
     counts: BTreeMap<Vec<u8>, u64>,
-    /// The number of the node's oldest pauses that were cleared from `stats.schedmiss`.
+    /// How many of the oldest pauses of the node's corosync a client has cleared from
+    /// `stats.schedmiss`, the list of times that corosync was not scheduled.
     misses: usize,
 }
 
@@ -344,8 +347,9 @@ impl Cleared {
         found.is_some()
     }
 
-    /// Clears the node's pauses, of which there are `all` so far, if a client has requested that.
-    /// Returns how many of the oldest pauses `stats.schedmiss` must leave out.
+    /// Returns how many of the oldest pauses of the node's corosync the keys `stats.schedmiss.*`
+    /// must leave out, because a client has cleared them. `all` is the number of pauses so far, all
+    /// of which a pending request clears.
     pub(crate) fn clear_misses(&mut self, all: usize) -> usize {
         let mut requested = self.requested.iter();
         if requested.any(|prefix| "stats.schedmiss.".starts_with(prefix)) {
