@@ -36,8 +36,8 @@ const MINORITY_KEYS: [&str; 5] = [
     "quorum.device.model",
 ];
 
-/// If there is advice on one of these keys, that advice already explains why the loss of one node
-/// stops the cluster.
+/// The keys of corosync.conf whose misconfiguration leaves a cluster short of votes. If there is
+/// advice on one of them, that advice already explains why the loss of one node stops the cluster.
 const MISSING_VOTES_KEYS: [&str; 4] = [
     "quorum.two_node",
     "quorum.expected_votes",
@@ -128,6 +128,7 @@ fn weaknesses(config: &ClusterConfig, failures: &Failures, watchdog: Watchdog) -
     if has_two_sides && !known.iter().any(|advice| advice.split_brain) {
         found.push(cause_of_split_brain(config));
     }
+    // Blame the loss of one node only if missing votes do not already explain it.
     let lacks_votes = failures.nodes.iter().any(|node| !node.joins)
         || !config.device_refusals().is_empty()
         || known
@@ -262,6 +263,8 @@ fn shorter_timeouts(config: &ClusterConfig, reason: String, watchdog: u64) -> Ad
         let coefficient = u64::from(coefficient.unwrap_or(DEFAULT_COEFFICIENT));
         let nodes_beyond_two = config.nodes().len().saturating_sub(2) as u64;
         changes.extend((token > highest).then_some(("totem.token", Some(highest))));
+        // Each node beyond the second adds the coefficient to the token timeout. Compute the
+        // highest coefficient that fits.
         let lower = highest
             .saturating_sub(token)
             .checked_div(nodes_beyond_two)

@@ -195,8 +195,9 @@ impl Assessment {
     }
 }
 
-/// Adds the advice to raise `config_version` for an edit. That the version leaves no room for the
-/// edit's intermediate files is advice on Proxmox, and only a note elsewhere.
+/// Adds advice to `review` if an edit does not raise `config_version`, or raises it too little to
+/// give each intermediate file a number of its own. The second case is advice on Proxmox, and only
+/// a note elsewhere.
 fn advise_on_version(review: &mut Review, edit: &EditVerdict, is_proxmox: bool) {
     if let Some(advice) = edit.advice() {
         review.advise(advice);

@@ -1,5 +1,10 @@
 //! Writes the files and options of a search into one scenario, which runs in any directory and
 //! without options.
+//!
+//! That *base scenario* is what the search adds random steps to. A failing result is saved and
+//! replayed elsewhere, so it must contain everything: the programs and properties from the command
+//! line, and files such as corosync.conf, which go into the table `[files]`. The functions here
+//! edit the scenario as a TOML table.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -38,12 +43,15 @@ pub fn table(
     Ok(table)
 }
 
-/// Adds files to `[files]`, under names without the directories of this machine.
+/// Embeds `files` (contents by path) in the scenario's table `[files]`, and updates the keys that
+/// refer to them. The names lose their directories: `/etc/a.conf` becomes `a.conf`, or `2-a.conf`
+/// if that name is taken.
 fn include(table: &mut Table, files: BTreeMap<String, Vec<u8>>) {
     let mut included = match table.remove("files") {
         Some(Value::Table(included)) => included,
         _ => Table::new(),
     };
+    // Files that the scenario already embeds must lose the secret key too.
     for (_, content) in included.iter_mut() {
         *content = file_value(&bytes_of(content));
     }
@@ -91,7 +99,8 @@ fn bytes_of(value: &Value) -> Vec<u8> {
     value.as_str().map_or(bytes.collect(), Vec::from)
 }
 
-/// Replaces the table `[main]` of a scenario, or removes it.
+/// Writes the command and node of the main program into the table `[main]` of a scenario, or
+/// removes that table if `main` is `None`.
 pub fn set_main(table: &mut Table, main: Option<&Main>) {
     table.remove("main");
     if let Some(Main { words, node }) = main {
@@ -101,8 +110,9 @@ pub fn set_main(table: &mut Table, main: Option<&Main>) {
     }
 }
 
-/// Records on which node checks and properties run, unless that follows from the scenario anyway.
-/// A scenario with `[main]` names the node in that table instead.
+/// Records in the key `default_node` that checks and properties run on `node`. The key is left out
+/// if `node` is the first node, which is the default, or if the scenario `has_main`: a table
+/// `[main]`, which names the node itself.
 pub fn set_default_node(table: &mut Table, scenario: &Scenario, node: NodeId, has_main: bool) {
     table.remove("default_node");
     if !has_main && scenario.nodes().first() != Some(&node) {
@@ -136,7 +146,9 @@ pub(crate) fn table_of<const N: usize>(keys: [(&str, Value); N]) -> Table {
     Table::from_iter(keys.map(|(key, value)| (key.to_owned(), value)))
 }
 
-/// Replaces the properties in a scenario's table, because options may have changed them.
+/// Writes `properties` (the commands of `invariant`, `progress` and `eventually`, and their time
+/// limit `within`) over those in a scenario's table, because command-line options may have changed
+/// them.
 pub fn set_properties(table: &mut Table, properties: &Properties) {
     let value = |property: &Property| {
         let command = Value::from(property.command.as_str());
@@ -232,6 +244,7 @@ pub(crate) fn command(words: &[OsString]) -> Value {
 fn file_names(table: &mut Table) -> Vec<&mut String> {
     let mut names = Vec::new();
     for (key, value) in table.iter_mut() {
+        // `words` are the keys that hold a file name, and `tables` are where those keys occur.
         let (words, tables) = match (key.as_str(), value) {
             ("cluster", cluster) => (&["config", "hosts"][..], vec![cluster]),
             ("step" | "setup" | "before", Value::Array(steps)) => {
@@ -253,7 +266,8 @@ fn file_names(table: &mut Table) -> Vec<&mut String> {
     names
 }
 
-/// Adds a word to the list `allow` of a table `[expect]`, unless the list contains the word.
+/// Makes a scenario tolerate the condition `allowed`, such as a brief split, by adding its name to
+/// the list `allow` of the table `[expect]`. A name is never listed twice.
 pub(crate) fn allow(expect: &mut Table, allowed: Allowed) {
     let word = allowed.name().into();
     match expect.entry("allow").or_insert(Value::Array(Vec::new())) {

@@ -1,5 +1,9 @@
 //! Recognizes a command after its file has moved or its arguments have changed.
 //!
+//! A saved failing scenario (a find) contains the commands with which it once ran. When it runs
+//! again, each of these *stored* commands must be matched with the *present* command, from today's
+//! command line, that replaces it.
+//!
 //! Two commands are versions of each other if they start a program or script with the same file
 //! name. For example, `sh /old/rule.sh` and `checks/rule.sh --strict` both start `rule.sh`.
 
@@ -25,6 +29,8 @@ pub(crate) fn is_wrapper(name: &str) -> bool {
     WRAPPERS.contains(&name) || is_interpreter(name)
 }
 
+/// Returns whether a file name is that of a script interpreter, with any version, as in
+/// `python3.12`.
 fn is_interpreter(name: &str) -> bool {
     INTERPRETERS.contains(&name.trim_end_matches(|it: char| it.is_ascii_digit() || it == '.'))
 }
@@ -68,8 +74,9 @@ pub(crate) fn name(command: &str) -> Option<&str> {
     subject(command).map(file_name)
 }
 
-/// Returns the file name of the program or script that `wrapper` starts in this command. A shell's
-/// script of several commands has no evident program, unless it ends with `exec`.
+/// Returns the file name of the real program in a `command` that begins with a `wrapper` such as
+/// `sh` or `env`: `server` for `env A=1 ./server`. Returns `None` if `wrapper` is an ordinary
+/// program, or if the command is a shell script of several commands that does not end with `exec`.
 pub(crate) fn wrapped_by<'a>(wrapper: &str, command: &'a str) -> Option<&'a str> {
     let is_evident = words(command).contains(&"exec") || !command.contains([';', '&', '|', '\n']);
     if is_wrapper(file_name(wrapper)) && is_evident {
@@ -92,10 +99,15 @@ pub(crate) fn are_versions(one: &str, other: &str) -> bool {
     one == other || name(one).is_some_and(|own| name(other) == Some(own))
 }
 
-/// Returns whether the commands of two properties or checks test the same rule. Two commands do if
-/// they start the same program or script of the user. A system tool such as grep serves many rules,
-/// so two commands that start such a tool may differ only in the paths of files that have moved.
+/// Returns whether the `present` command of a property or check tests the same rule as the `stored`
+/// command of a saved scenario, and so can replace it.
+///
+/// That is the case if both start the same program or script of the user. A system tool such as
+/// grep serves many rules, so two commands that start such a tool may differ only in the paths of
+/// files that have moved.
 pub(crate) fn are_same_rule(stored: &str, present: &str) -> bool {
+    // A word counts as a moved file if it is a script or the program itself, or if its old
+    // directory is gone and its new directory exists.
     let has_directory = |word: &str| Path::new(".").join(word).parent().is_some_and(Path::exists);
     let has_moved = |old: &str, new: &str| {
         is_script(old)
@@ -117,8 +129,9 @@ fn is_own_file(word: &str) -> bool {
     is_script(word) || (word.contains('/') && !is_of_system)
 }
 
-/// Returns whether a command starts a file that exists neither in the working directory, nor in
-/// `directory`, nor in `PATH`.
+/// Returns whether the script or program of a saved command has been deleted or moved: it exists
+/// neither in the working directory, nor in `directory` (where the command first ran), nor in
+/// `PATH`. In case of doubt, the answer is false.
 pub(crate) fn is_gone(command: &str, directory: Option<&Path>) -> bool {
     let Some(file) = subject(command) else {
         return false;

@@ -8,8 +8,9 @@ use crate::observer::Observer;
 use crate::options::Options;
 use crate::runner::HistoryRunner;
 
-/// What a task of the search needs to run histories: the options, the runner, the observer, and the
-/// task's own limits on parallel runs and real time.
+/// What each part of a search, such as shrinking or replaying, needs to run histories (generated
+/// scenarios): the options, the runner, the observer, and that part's own limits on parallel runs
+/// and real time.
 #[derive(Clone, Copy)]
 pub(crate) struct Context<'a> {
     pub(crate) options: &'a Options,

@@ -1,5 +1,9 @@
 //! Runs random histories in parallel, and passes their failures on in the order of the runs, so
 //! that the number of jobs does not change the result.
+//!
+//! Worker threads ask the `Explorer` for the next history (a generated scenario), run it, and put
+//! the result into a `ReorderBuffer`. The calling thread receives the failures from that buffer one
+//! at a time, and may shrink each while the workers continue.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc::{SyncSender, sync_channel};
@@ -16,12 +20,13 @@ use crate::observer::{Activity, Event, Progress};
 use crate::statistics::Explored;
 use crate::time_limit::TimeLimit;
 
-/// The most histories that are saved for the user because they exceeded the timeout only beside
-/// other runs.
+/// The most histories that are saved for the user as slow: they timed out while other runs loaded
+/// the machine, and passed when repeated alone.
 const MAX_SLOW: usize = 10;
 
-/// The state that the worker threads share. Runs are numbered from 0 within this shard of the
-/// search.
+/// The progress through the random histories, which the worker threads share under a lock: what to
+/// run next, when to stop, and the statistics so far. Runs are numbered from 0 within this
+/// process's share (`--shard`) of the search.
 struct Exploration<'a> {
     explorer: Explorer<'a>,
     /// The number of the first run that must not start.
@@ -29,7 +34,8 @@ struct Exploration<'a> {
     explored: Explored,
 }
 
-/// Holds back the results of runs until all earlier runs have ended.
+/// Restores the order of parallel runs: holds back each run's result until all earlier runs have
+/// ended, and then sends it to `failures` if the run has failed.
 struct ReorderBuffer {
     /// The number of the first run whose result has not been passed on.
     next: u64,
@@ -50,8 +56,11 @@ struct Workers<'a> {
     has_changed: Condvar,
 }
 
-/// Runs random histories on all jobs, and calls `on_failure` for each failed run. Even if the
-/// search `ends_at_failure`, runs that had begun may report further failures.
+/// Runs random histories from `generator` in parallel until `--runs` or `--duration` is used up,
+/// and returns their statistics. Calls `on_failure` for each failed run, in the order of the runs.
+///
+/// With `ends_at_failure`, the first failure ends the runs, although runs that had begun may still
+/// report further failures.
 pub(crate) fn explore(
     cx: Context<'_>,
     generator: &Generator,
@@ -122,6 +131,8 @@ impl Workers<'_> {
     fn work(&self, order: &Mutex<ReorderBuffer>) {
         while let Some(planned) = self.next() {
             let run = planned.run;
+            // The closure cancels the run if a failure or an error has lowered `end` to its number
+            // or below.
             let verdict = self
                 .cx
                 .runner
@@ -131,6 +142,7 @@ impl Workers<'_> {
                 Err(SearchError::Cancelled) => return,
                 Err(error) => return self.stop(error),
             };
+            // Pass on all results that no longer wait for an earlier run.
             let order = &mut *order.lock();
             order.ended.insert(run, found);
             while let Some(found) = order.ended.remove(&order.next) {
@@ -148,8 +160,9 @@ impl Workers<'_> {
         options.seed.wrapping_add(options.shard.number(run))
     }
 
-    /// Plans the next run, or returns `None` if no further run may start. Blocks until the earlier
-    /// runs on which the plan depends have ended.
+    /// Chooses the history for the next run, or returns `None` if no further run may start. The
+    /// choice depends on the results of some earlier runs, so the calling worker sleeps until those
+    /// have ended.
     fn next(&self) -> Option<Planned> {
         let mut shared = self.shared.lock();
         loop {

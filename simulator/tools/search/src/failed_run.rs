@@ -14,7 +14,8 @@ const LAST_LINES: usize = 20;
 /// The exit statuses of a shell for a command that it cannot execute or find.
 const NOT_EXECUTED: [i32; 2] = [126, 127];
 
-/// A history that has failed, with the verdict of its run. A stored failed run is called a find.
+/// A history (a scenario with random steps) that has failed, with the verdict of its run. Once it
+/// is saved, it is called a find.
 #[derive(Clone, Debug)]
 pub struct FailedRun {
     pub history: History,
@@ -41,8 +42,9 @@ impl FailedRun {
         })
     }
 
-    /// Pairs another history with its verdict, if that verdict contains a failure like this run's
-    /// failure.
+    /// Checks whether this run's failure has recurred in a run of another `history`, such as a
+    /// shortened one. If `verdict` contains a similar failure, returns that run with this run's
+    /// origin.
     pub(crate) fn recurrence(&self, history: &History, verdict: Verdict) -> Option<Self> {
         let mut failures = verdict
             .failures_by_cause()
@@ -62,7 +64,8 @@ impl FailedRun {
         self.verdict.failures_by_cause()[0]
     }
 
-    /// Returns the evidence of the failed program, if its exit is the first failure of the run.
+    /// Returns the details (last line, backtrace) of the program under test that has failed, if its
+    /// exit is the first failure of the run.
     fn program_at_fault(&self) -> Option<&FailedProgram> {
         match self.first_failed_check().cause {
             Some(Failure::Program { .. } | Failure::ExitStatus { .. }) => {
@@ -135,10 +138,11 @@ impl FailedRun {
             .collect()
     }
 
-    /// Returns the output of the commands that have failed, and the details of other failed checks
-    /// that no message gives.
+    /// Returns the text to show for the failed checks: the output of each failed command, and a
+    /// line for each other failed check that `messages` does not already explain.
     #[must_use]
     pub fn check_output(&self) -> String {
+        // If a program's exit has failed the run, the messages already say so.
         let is_explained = self.verdict.failed_status.is_some() && !self.verdict.has_timed_out();
         let details = |check: &Check| match (&check.command, &check.cause) {
             (Some(command), _) => command.output.clone(),
@@ -180,8 +184,9 @@ impl FailedRun {
         cause + &self.check_output()
     }
 
-    /// Returns an error message if the run has failed only because a command could not be executed.
-    /// A program counts only if it fails before the first step.
+    /// Returns an error message if the run has failed only because a command could not be executed,
+    /// as after a typo in its path. A program under test counts only if it fails before the first
+    /// step.
     ///
     /// Ask this only of a search's first run: a property that has worked once and then exits with
     /// 127 has probably found something.
@@ -238,8 +243,9 @@ impl FailedRun {
     }
 }
 
-/// Returns why a check has failed. A program that a shell or another wrapper starts is named after
-/// the wrapped command, because the failure becomes the title of a find.
+/// Converts a failed check to the `Failure` by which a search titles and compares it, or returns
+/// `None` if the check has not failed. A program that a wrapper such as `sh` starts is named after
+/// the wrapped command, which says more in a title.
 fn failure_of(check: &Check, history: &History) -> Option<Failure> {
     let mut failure = check.as_failure()?;
     if let Failure::Program { name, .. } | Failure::Misuse { name, .. } = &mut failure {

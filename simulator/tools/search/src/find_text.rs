@@ -1,5 +1,16 @@
 //! Writes the text of a find: a scenario that `quorate run --scenario FILE` replays without further
 //! options.
+//!
+//! A *find* is a failing history that a search has discovered. Its text begins like this:
+//!
+//! ```text
+//! # <the failure>.
+//! #
+//! #   quorate run --scenario FILE
+//!
+//! found_by = "quorate <version>"
+//! directory = "."
+//! ```
 
 use std::ffi::OsString;
 use std::ops::Range;
@@ -32,7 +43,8 @@ pub fn release_of(scenario: &Scenario, text: &str) -> Option<String> {
         .or(is_find.then(|| "quorate 0.1.0".to_owned()))
 }
 
-/// Returns the scenario file of a failed run, with the failure in its first comment.
+/// Returns the text of the scenario file that replays a failed run, with the failure in its first
+/// comment. `file` is where the text will be saved, or `None` if it is printed.
 #[must_use]
 pub fn of_failure(options: &Options, found: &FailedRun, file: Option<&Path>) -> String {
     let why = found.failure.to_string();
@@ -40,7 +52,8 @@ pub fn of_failure(options: &Options, found: &FailedRun, file: Option<&Path>) -> 
 }
 
 /// Returns the scenario file of a history, below comments that say `why` it was kept and how to run
-/// it. `file` is where it will be saved, or `None` if it is printed.
+/// it. `found` is the failed run, if the history has failed, and adds details such as a backtrace.
+/// `file` is where the text will be saved, or `None` if it is printed.
 pub fn text(
     options: &Options,
     history: &History,
@@ -48,6 +61,8 @@ pub fn text(
     found: Option<&FailedRun>,
     file: Option<&Path>,
 ) -> String {
+    // Begin with the keys that a replay needs besides the history: the release, the working
+    // directory and, for a hang, the timeout.
     let hangs = found.is_some_and(|it| it.verdict.has_timed_out());
     let mut text = format!("found_by = \"{RELEASE}\"\n");
     if let Some(directory) = working_directory(history, file) {
@@ -69,6 +84,7 @@ pub fn text(
         );
     }
     let text = printable(Scenario::without_defaults(&text));
+    // Put the comments on top. Suggest real daemons only if the scenario can run on them.
     let mut real = String::new();
     if !options.is_real && scenario.is_some_and(|it| it.simulated_only().is_none()) {
         let timeout = if hangs { " --timeout 600" } else { "" };
@@ -91,7 +107,8 @@ fn report_comment(found: &FailedRun) -> String {
     String::from_iter(lines.map(|line| format!("# {}", escape(line)).trim_end().to_owned() + "\n"))
 }
 
-/// Names the file of a find, and the command that replays it.
+/// Returns the message that tells the user in which `file` a failing scenario is saved, and which
+/// command replays it.
 pub fn replay_hint(options: &Options, file: &Path) -> String {
     let name = quoted(&file.into());
     format!(
@@ -128,6 +145,7 @@ fn working_directory(history: &History, file: Option<&Path>) -> Option<String> {
         None => here.clone(),
     };
     let here = history.settings().directory.as_deref().unwrap_or(&here);
+    // Climb from the find's directory to the common ancestor, and descend from there.
     let common = from
         .ancestors()
         .find(|ancestor| here.starts_with(ancestor))?;
@@ -141,9 +159,11 @@ fn working_directory(history: &History, file: Option<&Path>) -> Option<String> {
     Some(if path.is_empty() { "." } else { path }.to_owned())
 }
 
-/// Rewrites each TOML string that contains control characters with escapes in double quotes, so
-/// that a printed find means the same as a saved find.
+/// Makes a scenario's TOML safe for a terminal, by rewriting each string that contains control
+/// characters with escapes in double quotes. Otherwise printing would alter those strings, and a
+/// printed scenario would not mean the same as a saved one.
 fn printable(mut text: String) -> String {
+    // Collects every key and string below `value`, with its position in the text.
     fn strings(value: &DeValue<'_>, span: Range<usize>, all: &mut Vec<(Range<usize>, String)>) {
         match value {
             DeValue::String(string) => all.push((span, string.to_string())),

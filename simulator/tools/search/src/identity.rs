@@ -23,8 +23,9 @@ use quorate_scenario::Failure;
 
 use crate::failed_run::FailedRun;
 
-/// The most finds that are stored for one failure, because a command's output may contain words
-/// that differ in every run. Further runs count for the first of these finds.
+/// The most finds that are stored for one kind of failure and place of a crash. Without a limit, a
+/// command whose output has other words in every run would cause a new find each time. Further
+/// failed runs are counted for the first of these finds.
 const MAX_VARIANTS: usize = 8;
 
 /// The most words in the name of a find's directory, before the hash.
@@ -52,8 +53,11 @@ impl Identity {
         }
     }
 
-    /// Returns the first of the known finds that shows the same bug as this failure.
+    /// Looks for a known find that shows the same bug as this failure. `known` yields each find's
+    /// identity with a value of the caller's choice, and the value of the first match is returned.
     pub(crate) fn explained_by<T>(&self, known: impl Iterator<Item = (Self, T)>) -> Option<T> {
+        // The filter applies rules 1 and 2 of the list at the top of this file, and `explains`
+        // applies rules 3 and 4.
         let mut variants = Vec::from_iter(known.filter(|(other, _)| {
             other.failure.is_like(&self.failure) && other.crash_site == self.crash_site
         }));
@@ -77,6 +81,8 @@ impl Identity {
         }
         let bytes = parts.into_iter().flat_map(|text| text.bytes().chain([0]));
         let hash = hash(bytes);
+        // Take the words from the place of the crash or the message, or else from the kind of
+        // failure.
         let detail = self.crash_site.as_deref().unwrap_or(&self.signature);
         let text = match (&self.failure, detail) {
             (Failure::Program { name, end }, "") => format!("{name} {end}"),

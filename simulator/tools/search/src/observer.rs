@@ -14,8 +14,8 @@ pub trait Observer: Sync {
     fn begin(&self, runs: Option<u64>) -> Box<dyn Progress>;
 }
 
-/// The progress display of a series of runs. One series can shrink a failure while another
-/// explores.
+/// A progress display, such as a line in the terminal, for one series of runs. Several can exist at
+/// once, because one failure may be shrunk while random histories keep running.
 pub trait Progress: Sync {
     /// Counts one more run as finished.
     fn advance(&self, activity: Activity);

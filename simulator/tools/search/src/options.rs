@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use crate::time_limit::TimeLimit;
 
-/// The options of `quorate search` that do not shape its histories.
+/// The options of `quorate search` that say how many scenarios run, for how long and on what, as
+/// opposed to which random steps they contain.
 #[derive(Clone, Debug)]
 pub struct Options {
     /// The seed of the first run.
@@ -39,8 +40,9 @@ impl Options {
         self.runs != Some(0)
     }
 
-    /// Returns the time limit that work on finds has to share with new histories. With `--runs 0`
-    /// nothing is shared.
+    /// Returns the limit of `--duration` if retrying and shrinking saved failures must leave a part
+    /// of it to new histories. Returns `None` without that option, and with `--runs 0`, which runs
+    /// no new histories.
     pub(crate) fn shared_time(&self) -> Option<TimeLimit> {
         if self.explores() { self.time } else { None }
     }
@@ -52,7 +54,8 @@ impl Options {
     }
 }
 
-/// The share of a search that one of several machines makes, as in `--shard 3/20`.
+/// The part of a search's runs that one of several machines makes. With `--shard 3/20`, these are
+/// runs 2, 22, 42 and so on.
 #[derive(Clone, Copy, Debug)]
 pub struct Shard {
     /// The number of this shard, counted from 0.

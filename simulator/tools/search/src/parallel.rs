@@ -7,12 +7,17 @@ use crate::error::SearchError;
 use crate::runner::IsObsolete;
 
 /// Runs `attempt` for the indices below `count` in parallel, and returns the lowest index that
-/// yields a value, with the value. Attempts with higher indices are cancelled.
+/// yields a value, with the value. An error counts like a value, and is returned if its index is
+/// the lowest.
+///
+/// Attempts with higher indices are cancelled: the callback that each attempt gets then returns
+/// true, as it does when the time is over.
 pub(crate) fn first<T: Send>(
     cx: Context<'_>,
     count: usize,
     attempt: impl Fn(usize, IsObsolete<'_>) -> Result<Option<T>, SearchError> + Sync,
 ) -> Result<Option<(usize, T)>, SearchError> {
+    // Each worker takes the index `next`. `end` drops to the lowest index that has a result.
     let next = AtomicUsize::new(0);
     let end = AtomicUsize::new(count);
     let work = || loop {

@@ -1,5 +1,10 @@
 //! Shrinks a history that fails, replays the result, and tries it on real daemons.
 //!
+//! To *shrink* a history (a scenario with random steps) is to remove the steps that its failure
+//! does not need. A history is *seeded* if its threads are scheduled from a seed, so that its runs
+//! nearly always repeat. *Shortcuts* make the runs cheaper, by skipping properties that cannot show
+//! the failure.
+//!
 //! `histories::shrink` proposes shorter histories, and this module runs them. A shorter history may
 //! fail only by chance, and would then be useless as a find. So the result is always replayed. A
 //! seeded history is first shrunk with one run for each proposal. If fewer than half of the replays
@@ -49,14 +54,17 @@ struct Evidence {
 }
 
 impl Evidence {
+    /// One failure suffices, for a history whose runs repeat exactly or take very long.
     const EXACT: Self = Self {
         failures: 1,
         runs: 1,
     };
+    /// Two failures in a row, for a history that fails reliably but not deterministically.
     const REPEATED: Self = Self {
         failures: 2,
         runs: 2,
     };
+    /// Two failures in five runs, for a history that fails only sometimes.
     const FLAKY: Self = Self {
         failures: 2,
         runs: 5,
@@ -105,8 +113,9 @@ impl Shrinker<'_> {
         })
     }
 
-    /// Runs shorter histories with shortcuts, and also tests whether the shortcuts are harmless. If
-    /// they are not, switches them off and runs the histories again.
+    /// Runs shorter histories while skipping the properties that cannot show the failure, and also
+    /// tests whether that skipping changes the failing run. If it does, stops skipping and runs the
+    /// histories again. Returns the first history that fails, with its index.
     fn run_and_try_shortcuts(
         &mut self,
         histories: &[History],
@@ -167,8 +176,9 @@ impl Shrinker<'_> {
     }
 }
 
-/// Shrinks the history while it fails in the same way, and replays the result. After an error,
-/// `found` is the shortest history so far.
+/// Replaces `found` by the shortest history that still fails in the same way, as `likeness` defines
+/// it. Then replays the result, and returns how often it has failed again. After an error, `found`
+/// is the shortest history so far.
 pub(crate) fn shrink_and_replay(
     cx: Context<'_>,
     found: &mut FailedRun,
@@ -181,6 +191,8 @@ pub(crate) fn shrink_and_replay(
     // it hangs, and so takes the whole timeout.
     if found.hangs() || (found.history.is_seeded() && !cx.options.is_real) {
         let original = found.clone();
+        // Shrink with shortcuts first, if there are invariants to skip. If the result does not
+        // replay well, shrink the original again without them.
         let may_skip = found.history.has_invariants() && !found.hangs();
         let trial = may_skip.then_some(Shortcuts::OnTrial);
         for shortcuts in trial.into_iter().chain([Shortcuts::Off]) {
@@ -215,8 +227,9 @@ pub(crate) fn is_explained_by_load(found: &FailedRun, replays: Replays) -> bool 
     found.verdict.may_be_load() && replays.failed == 0
 }
 
-/// Runs a history, and counts a timeout as a failure only if a replay fails too. This is for runs
-/// that will not be shrunk and replayed anyway.
+/// Runs a history, and makes sure that a timeout is not merely due to a busy machine: it counts as
+/// a failure only if a replay fails too. Otherwise the user is told that the history, which
+/// `origin` names, is slow. This is for runs that will not be shrunk and replayed anyway.
 pub(crate) fn run_and_rule_out_load(
     cx: Context<'_>,
     history: &History,
@@ -239,8 +252,12 @@ pub(crate) fn run_and_rule_out_load(
     Ok(verdict)
 }
 
-/// Removes the steps, lost files and triggers that a failure does not need. Returns whether the
-/// runs have skipped properties to save time.
+/// Makes one attempt at shrinking `found`: removes the steps and the lost files that its failure
+/// does not need, and replaces waits for calls or events by fixed delays if it can. A shorter
+/// history is accepted if it fails as `likeness` and `evidence` demand.
+///
+/// Returns the final state of `shortcuts`, which says whether the runs have skipped properties to
+/// save time.
 fn shrink_failure(
     mut cx: Context<'_>,
     found: &mut FailedRun,
@@ -265,6 +282,7 @@ fn shrink_failure(
         candidates: 0,
         error: None,
     };
+    // In each of the three passes, `first_failing` stores every success in `shrinker.found`.
     let shortest = shrink(
         &shrinker.found.history.clone(),
         shrinker.found.steps_run(),
@@ -362,6 +380,7 @@ fn simulated_only(scenario: &Scenario, failure: &Failure) -> Option<String> {
 fn count_failures(cx: Context<'_>, found: &FailedRun, runs: usize) -> Result<Replays, SearchError> {
     let progress = cx.observer.begin(None);
     let failures = AtomicUsize::new(0);
+    // No attempt yields a value, so all `runs` take place.
     parallel::first(cx, runs, |_, is_obsolete| {
         let failed = fails_like(cx, &found.history, &[], found, is_obsolete)?;
         failures.fetch_add(failed.is_some().into(), Relaxed);

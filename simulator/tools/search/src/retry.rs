@@ -1,5 +1,9 @@
 //! Tests a fix with the *variants* of a stored history: the same steps with other seeds and
 //! timings.
+//!
+//! One passing run of a saved failing scenario proves little, because any edit of a program changes
+//! the order in which its threads run, and may merely hide a race. So a fix counts only once many
+//! variants have passed.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -25,7 +29,8 @@ const PLAIN_VARIANTS: usize = 20;
 /// The number of variants that must pass on real daemons, where the seed decides nothing.
 const REAL_VARIANTS: usize = 3;
 
-/// The name by which messages refer to the run of a stored history with its own seed.
+/// The name by which messages refer to the run of a saved failing scenario with its original seed,
+/// as opposed to the runs with other seeds.
 pub(crate) const OWN_SEED: &str = "the stored scenario";
 
 /// The result of `--retry` for a stored history that no longer fails.
@@ -48,7 +53,8 @@ pub(crate) struct Variants {
     pub(crate) is_cut_short: bool,
 }
 
-/// Returns the number of variants that must pass before a history counts as fixed.
+/// Returns how many runs with other seeds and timings must pass before the bug of a saved failing
+/// history counts as fixed.
 pub(crate) fn thorough_count(cx: Context<'_>, history: &History) -> usize {
     match history.base_scenario().schedule {
         _ if cx.options.is_real => REAL_VARIANTS,
@@ -58,7 +64,8 @@ pub(crate) fn thorough_count(cx: Context<'_>, history: &History) -> usize {
     }
 }
 
-/// Runs the variants with the given `numbers` until a variant has a failure that `is_wanted`.
+/// Runs a saved history with other seeds and timings, until such a variant has a failure that
+/// `is_wanted`. Variant N of `numbers` uses the search's seed plus N.
 ///
 /// Half of the variants get stalls (threads held in the middle of their work). If such a variant
 /// fails, a failing variant without stalls is sought and preferred. Real daemons cannot run a find
@@ -102,7 +109,8 @@ pub(crate) fn run_variants(
     Ok(variants)
 }
 
-/// Runs variants of one stored history, in search of a certain failure.
+/// Runs one saved history again and again with other seeds and timings, in search of a failure that
+/// `is_wanted` accepts.
 struct Series<'a> {
     cx: Context<'a>,
     history: &'a History,
@@ -137,6 +145,8 @@ impl Series<'_> {
             Err(SearchError::Cancelled) => variants.is_cut_short = true,
             end => _ = end?,
         }
+        // Go through the failures in the order of their seeds, and ignore those after the wanted
+        // one.
         for found in failures.into_inner().into_values() {
             if (self.is_wanted)(&found) {
                 variants.wanted = Some(found);

@@ -92,6 +92,7 @@ impl<'a> Search<'a> {
         if let Some(campaign) = &mut self.campaign {
             campaign.try_stored(cx, &generator)?;
         }
+        // If the programs fail without any random step, there is nothing to explore or to shrink.
         if let Some(found) = without_steps {
             if let Some(campaign) = &mut self.campaign {
                 return campaign.add(cx, found);
@@ -115,8 +116,9 @@ impl<'a> Search<'a> {
         save_node_files(cx, found)
     }
 
-    /// Implements `--retry`: runs a stored history as it is, and then with other seeds and timings
-    /// until a run fails.
+    /// Implements `--retry`, which tests a fix: runs a saved history as it is, and then with up to
+    /// `count` other seeds and timings until a run fails. Without `count`, the number depends on
+    /// the schedule. The result goes into `found` or `passed`.
     pub fn retry(&mut self, history: &History, count: Option<usize>) -> Result<(), SearchError> {
         let cx = self.cx;
         let own = reduce::run_and_rule_out_load(cx, history, retry::OWN_SEED, &|| false)?;
@@ -193,8 +195,8 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Runs random histories, and reports their statistics. A campaign stores every failure.
-    /// Without a campaign, the first failure ends the runs.
+    /// Runs random histories, and reports their statistics. With `--finds`, every distinct failure
+    /// is stored and the runs continue. Otherwise the first failure ends the runs.
     fn explore(&mut self, generator: &Generator) -> Result<(), SearchError> {
         let cx = self.cx;
         cx.observer.notify(Event::Exploring);
@@ -211,6 +213,7 @@ impl<'a> Search<'a> {
         explored.failures = explored.failures.saturating_sub(withdrawn);
         let result = explored.error.take().map_or(Ok(()), Err);
         explored.is_complete = result.is_ok();
+        // After such an error, the statistics are shown only if some run has failed.
         if matches!(result, Err(SearchError::Broken(_) | SearchError::Usage(_)))
             && explored.failures == 0
         {

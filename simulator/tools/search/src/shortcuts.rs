@@ -24,9 +24,10 @@ pub(crate) enum Shortcuts {
     On,
 }
 
-/// Returns the options of `quorate run` that skip the properties which cannot show the `known`
-/// failure.
+/// Returns the options that make `quorate run` cheaper for a shortened `history`, by skipping the
+/// properties that cannot show the `known` failure.
 pub(crate) fn options(history: &History, known: &FailedRun) -> Vec<OsString> {
+    // Invariants are checked only once this many steps have run, so `usize::MAX` skips them all.
     let invariants_from = |steps: usize| format!("--invariants-from={steps}").into();
     match &known.failure {
         Failure::Property { key, .. } if key == "invariant" => {
@@ -40,8 +41,9 @@ pub(crate) fn options(history: &History, known: &FailedRun) -> Vec<OsString> {
     }
 }
 
-/// Returns whether the failure and the programs' output stay the same when properties are skipped.
-/// Both can change, because an invariant can keep state or talk to a program.
+/// Repeats the failed run `found` without the properties that cannot show its failure, and returns
+/// whether the failure and the programs' output stay the same. Both can change, because an
+/// invariant can keep state or talk to a program.
 pub(crate) fn are_harmless(cx: Context<'_>, found: &FailedRun) -> Result<bool, SearchError> {
     let history = &found.history;
     let verdict = cx

@@ -33,6 +33,14 @@ pub(crate) fn signature(text: &str) -> String {
 /// Extracts the message from a Python traceback. A bare `AssertionError` says nothing, so the
 /// failed statement is returned in its place.
 fn python_message(text: &str) -> Option<&str> {
+    // A traceback ends like this, and `last_frame` begins after the last opening quote of a file
+    // name:
+    //
+    // ```text
+    //   File "check.py", line 7, in <module>
+    //     assert len(leaders) == 1
+    // AssertionError
+    // ```
     let (_, last_frame) = text.rsplit_once("\n  File \"")?;
     // The exception's message begins with the first line that is not indented, and may have several
     // lines.

@@ -37,7 +37,8 @@ pub struct Explored {
 }
 
 impl Explored {
-    /// Returns whether the runs have passed only because nothing has happened to the programs.
+    /// Returns whether all runs have passed only because no step or fault has reached a running
+    /// program, and no check or property has run. Such a search counts as failed.
     #[must_use]
     pub fn has_tested_nothing(&self) -> bool {
         self.is_complete && self.runs > 0 && self.failures == 0 && !self.has_tested_programs

@@ -8,7 +8,8 @@
 
 use std::time::{Duration, Instant};
 
-/// The lower bound of the extra time, a tenth of `--duration`, that a search may spend on finds.
+/// The least time by which shrinking and replaying may overrun `--duration`. The allowance is
+/// otherwise a tenth of `--duration`.
 const LEAST_OVERTIME: Duration = Duration::from_secs(10);
 /// The upper bound of the time that a search may spend on its finds after `--duration`.
 const MOST_OVERTIME: Duration = Duration::from_secs(300);

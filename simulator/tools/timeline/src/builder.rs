@@ -1,5 +1,9 @@
 //! Builds a timeline from the records of an event log, one record at a time.
 //!
+//! A *cell* is the state of one node at one row: its quorum and votes, its side of a partition, and
+//! whether its programs run. A *change* is an event that gets a row of its own, such as the start
+//! of a node, a partition or the end of a program.
+//!
 //! The log has a record for each node and for each call of a program, which is too much to read.
 //! The builder condenses the log in three ways:
 //!
@@ -29,7 +33,8 @@ use crate::timeline::{
 
 /// The memory that all rows may take, in bytes: enough for about 150,000 rows of three nodes.
 const MAX_SIZE: usize = 48 << 20;
-/// The number of recent rows that are searched for the same change on other nodes.
+/// The number of recent rows that are searched for the same event on other nodes, so that both can
+/// share a row such as `nodes 1-3 started`.
 const LOOK_BACK: usize = 64;
 /// The number of lines that are shown from the end of a failed check's output.
 const CHECK_LINES: usize = 20;
@@ -48,8 +53,8 @@ pub enum TooLarge {
     Size(Duration),
 }
 
-/// Builds a [`Timeline`]. Pass each record of a log to [`Self::add`], and then call
-/// [`Self::finish`].
+/// Condenses an event log into a [`Timeline`], a table with a row for each change of the cluster.
+/// Pass each record of the log to [`Self::add`], and then call [`Self::finish`].
 #[derive(Debug)]
 pub struct Builder {
     /// The period whose events get rows. Earlier events only change the state of the nodes.
@@ -110,6 +115,7 @@ impl Builder {
             self.activity.take_rows(RowKind::Cluster);
             self.is_shown = true;
         }
+        // Give each new node a cell, as a copy of cell 0. The id 0 is no node.
         for node in mentioned_nodes(record).filter(|node| *node != 0) {
             if !self.nodes.contains_key(&node) {
                 self.nodes.insert(node, self.current.len());
@@ -136,6 +142,8 @@ impl Builder {
             self.activity.record(at, node.unwrap_or(0), event);
         }
         let nodes = node.as_slice();
+        // Remember a power cut for exactly one record, to recognize the kill of corosync that it
+        // causes.
         let powered_off = self.powered_off.take();
         if *event == LogEvent::PoweredOff {
             self.powered_off = node;
@@ -252,9 +260,9 @@ impl Builder {
         self.change(first, &[node], |cell| cell.programs = state);
     }
 
-    /// Applies `change` to the current cells of `nodes`, and to their cells in all rows from the
-    /// index `first` on. Several rows are affected if the event has been merged into an earlier
-    /// row.
+    /// Updates the state of `nodes`: applies `change` to their current cells, and to their cells in
+    /// all rows from the index `first` on. Several rows are affected if the event has been merged
+    /// into an earlier row.
     fn change(&mut self, first: usize, nodes: &[u32], change: impl Fn(&mut Cell)) {
         for &index in nodes.iter().filter_map(|node| self.nodes.get(node)) {
             change(&mut self.current[index]);
@@ -346,9 +354,9 @@ impl Builder {
         }
     }
 
-    /// Adds a row for a change, after the rows for what programs have done until then. If other
-    /// nodes have just had the same change, adds `nodes` to that row instead. Returns the row's
-    /// index, or 0 before the shown period, when there are no rows.
+    /// Adds a row for an event such as a node's start, after the rows for what programs have done
+    /// until then. If other nodes have just had the same event, adds `nodes` to that row instead.
+    /// Returns the row's index, or 0 before the shown period, when there are no rows.
     fn add_row(&mut self, at: Duration, kind: RowKind, nodes: &[u32], text: String) -> usize {
         if !self.is_shown {
             return 0;
@@ -367,6 +375,7 @@ impl Builder {
         let has_pending = |node: &u32| {
             matches!(kind, RowKind::Process | RowKind::Crash) && self.activity.has_rows(*node)
         };
+        // Search backwards through the rows of the last moment, up to the same change or a barrier.
         let recent = self.rows.iter().enumerate().rev().take(LOOK_BACK);
         let mut recent = recent.take_while(|(_, row)| at - row.at < MOMENT);
         match recent.find(|(_, row)| is_same(row) || is_barrier(row)) {

@@ -41,8 +41,9 @@ pub(crate) fn kind_of(event: &LogEvent) -> RowKind {
     }
 }
 
-/// Shortens the text of a request. A function that only reads or tracks loses its arguments, so
-/// that a series of such calls is shown once.
+/// Shortens the logged text of a program's request to corosync, which is a function's name and its
+/// arguments. A function that only reads or tracks loses its arguments, so that a series of such
+/// calls is shown once.
 pub(crate) fn request(request: &str) -> &str {
     let name = request.split(' ').next().unwrap_or_default();
     let reads = ["get", "iter", "track"]

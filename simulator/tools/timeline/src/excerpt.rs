@@ -25,8 +25,9 @@ const MAX_CHARACTERS: usize = 1000;
 
 /// The number of the latest changes of the cluster that the excerpt shows.
 const MAX_CHANGES: usize = 30;
-/// The number of the latest novel lines of output that the excerpt shows. The limit applies once to
-/// lines that are novel in the whole run, and once to lines that are novel since a change.
+/// The number of the latest novel lines of output (those that do not just repeat earlier lines with
+/// other numbers) that the excerpt shows. The limit applies once to lines that are novel in the
+/// whole run, and once to lines that are novel since a change of the cluster.
 const MAX_NOVEL: usize = 16;
 /// The number of records just before the failure that the excerpt always shows.
 const FINAL_RECORDS: usize = 4;

@@ -14,16 +14,19 @@ use std::time::Duration;
 
 use crate::timeline::{MOMENT, Row, RowKind};
 
-/// An identifier or a quotation that matches more lines than this is too common to name a line.
+/// If an identifier or quotation in a failed check's output matches more lines of program output
+/// than this, it is too common to point to the cause, and highlights none of them.
 const MAX_OCCURRENCES: usize = 24;
 
-/// The highest number of lines that one check names. The rarest identifiers take precedence.
+/// The most lines of program output that are highlighted because one failed check refers to them.
+/// The rarest identifiers take precedence.
 const MAX_NAMED: usize = 48;
 
 /// The memory, in bytes, in which [`NamedLines`] keeps the latest lines of output.
 const MAX_SIZE: usize = 8 << 20;
 
-/// The minimum length of an identifier or of a quoted line, in bytes.
+/// The minimum length, in bytes, of an identifier or a quoted line by which a failed check can
+/// refer to program output. Shorter texts would match by chance.
 const SHORTEST_IDENTIFIER: usize = 6;
 
 fn has_digit(text: &str) -> bool {
@@ -114,8 +117,8 @@ impl NamedLines {
         }
     }
 
-    /// Highlights the rows that show a named line, and inserts a row for each named line that the
-    /// timeline has left out.
+    /// Highlights the timeline's `rows` that show a line of output to which a failed check refers,
+    /// and inserts a row for each such line that the timeline has left out.
     pub(crate) fn mark(self, rows: &mut Vec<Row>) {
         for OutputLine { at, node, text } in self.named {
             let shows_line = |row: &&mut Row| {

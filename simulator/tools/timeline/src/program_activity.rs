@@ -23,7 +23,8 @@ use crate::novelty::NoveltyDetector;
 use crate::text::plural;
 use crate::timeline::{MAX_NODES, MOMENT, Row, RowKind, time};
 
-/// The highest number of calls and events that one row lists.
+/// The most library calls and received events of a node's programs that one row of the timeline
+/// lists.
 const MAX_OBJECTS: usize = 16;
 /// The highest number of connections to corosync that are tracked at a time.
 const MAX_CLIENTS: usize = 100_000;
@@ -74,8 +75,9 @@ impl NodeRow {
     }
 }
 
-/// A bounded sample of a sequence of rows: the first `N` rows, the last `N` rows, and the last `N`
-/// [novel](crate::novelty) rows between them.
+/// Keeps a long sequence of one node's rows short enough to read: holds the first `N` rows, the
+/// last `N` rows, and the last `N` rows between them that show [novel](crate::novelty) output. The
+/// other rows are only counted.
 #[derive(Debug, Default)]
 struct HeadAndTail<const N: usize> {
     /// The first rows of the sequence, followed by the last rows.
@@ -160,8 +162,9 @@ struct NodeActivity {
 }
 
 impl NodeActivity {
-    /// Adds a call or an event to the current burst. Begins a new burst after a pause, or if the
-    /// current burst is full.
+    /// Adds a call or an event, worded as a `verb` such as `receives` and an `object` such as
+    /// `quorate`, to the row that is still growing (the burst). Begins a new row after a pause, or
+    /// if that row is full.
     fn add_action(&mut self, now: Position, verb: &'static str, object: &str) {
         let is_over = self.burst.as_ref().is_some_and(|burst| {
             let objects = burst.actions.iter().map(|(_, objects)| objects.len());
@@ -274,6 +277,7 @@ impl Activity {
         let is_novel = self.novelty.add(node, &text);
         let node = self.nodes.entry(node).or_default();
         node.end_burst();
+        // The latest line of any node whose text differs from this line's.
         let other_line = self.recent.iter().find(|(_, other)| *other != text);
         let previous = node.output.items.back_mut();
         match previous.filter(|previous| previous.text == text) {
@@ -284,8 +288,11 @@ impl Activity {
                 (same.times, same.last) = (same.times + 1, self.now.at);
                 return;
             }
+            // Otherwise a repetition gets a new row.
             Some(_) => {}
             None => {
+                // Move this line to the front of `recent`, and keep the latest different line
+                // second.
                 if self.recent[0].1 != text {
                     self.recent.swap(0, 1);
                 }
@@ -302,6 +309,7 @@ impl Activity {
     /// meaning: it lets `?` skip the events of connections that are not tracked.
     fn record_client(&mut self, id: u32, event: &LogEvent) -> Option<()> {
         let (now, clients) = (self.now, &mut self.clients);
+        // Word the event as a verb and an object. Events that need no such words return early.
         let (verb, object) = match event {
             // An iteration over cmap makes a request for each key, and always ends with
             // CS_ERR_NO_SECTIONS. Neither is worth showing.
@@ -397,7 +405,8 @@ impl Activity {
         Some(())
     }
 
-    /// Returns a node's message counts for an update, and moves their row to the current record.
+    /// Returns a node's counts of sent and received cpg messages, so that the caller can count one
+    /// more. The row that will report the counts moves to the time of the current record.
     fn messages(&mut self, node: u32) -> &mut MessageCounts {
         let messages = &mut self.nodes.entry(node).or_default().messages;
         messages.last = self.now;
@@ -410,14 +419,17 @@ impl Activity {
         self.nodes.contains_key(&node)
     }
 
-    /// Removes and returns the rows that precede a change of the cluster, without their cells.
-    /// `change` is the kind of that change's row.
+    /// Removes and returns the rows for what programs have done since the last change of the
+    /// cluster, because a new change follows. `change` is the kind of that change's row. The caller
+    /// fills in the nodes' states (the cells).
     ///
     /// Before a change of quorum, the events that programs have just received are held back. They
     /// result from that change, and so belong below its row.
     pub(crate) fn take_rows(&mut self, change: RowKind) -> Vec<Row> {
         let now = self.now.at;
         let mut items = Vec::new();
+        // Move each node's rows into `items`. A node keeps its entry only if its burst is held
+        // back.
         self.nodes.retain(|&id, node| {
             let stays = node.burst.as_ref().is_some_and(|burst| {
                 let only_receives = matches!(burst.actions[..], [("receives", _)]);

@@ -81,6 +81,7 @@ pub fn draw(timeline: &Timeline) -> String {
     let mut body = Canvas::default();
     body.text((MARGIN, 24.0), "title", &timeline.title);
     let edges = draw_rows(&mut body, timeline, text_left, right);
+    // Draw the columns of nodes. In a narrow column, the gap and the lifeline shrink too.
     let gap = GAP.min(step / 4.0);
     let lifeline = lifeline.min(step / 4.0);
     if has_programs {

@@ -7,8 +7,8 @@ use quorate_scenario::{ClusterEvent, ConditionKind, NodeId, Operation, Since, St
 
 use crate::timeline::names;
 
-/// The summary of a find (a failing scenario that a search has discovered), for the terminal and
-/// for web pages.
+/// The summary at the top of the report on a failing scenario that a search has discovered: its
+/// steps in words, and the programs' last output. The terminal and the web pages both show it.
 #[derive(Clone, Debug, Default)]
 pub struct Synopsis {
     /// The steps of the failing scenario, in their order.

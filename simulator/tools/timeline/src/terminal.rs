@@ -63,6 +63,7 @@ const ASCII: [(char, &str); 10] = [
 
 /// Draws the timeline as lines of text that fit the terminal's width.
 pub fn draw(timeline: &Timeline, style: Style) -> Text {
+    // Choose the widest layout whose bars fit into half of the width, or no bars at all.
     let count = timeline.columns.len();
     let fits = |(cell, gap): &(usize, usize)| (cell + gap) * count <= (style.width - TIME) / 2;
     // A wide column gets one more character, for the line that shows when its programs run.
@@ -87,6 +88,7 @@ pub fn draw(timeline: &Timeline, style: Style) -> Text {
         add(vec![("", line.trim_end().to_owned())]);
         title = "";
     }
+    // Draw the rows. A row shows its time only if that differs from the previous row's.
     let mut before: Option<&Row> = None;
     for row in &timeline.rows {
         let mut now = time(row.at);
@@ -168,7 +170,8 @@ fn cells(
     parts
 }
 
-/// Returns the lines that put the headings above columns of `cell` characters.
+/// Returns the lines that put the `headings` above columns of `cell` characters, which are `gap`
+/// characters apart. `width` is the room for a line.
 ///
 /// If a column is only one character wide, headings of up to two characters are written downwards.
 /// If any heading is longer, each heading gets its own line, and a vertical line leads down to its
@@ -179,6 +182,7 @@ fn header(headings: &[String], cell: usize, gap: usize, width: usize) -> Vec<Str
         let heading = |name: &String| format!("{:cell$}{gap}", truncate(name, cell));
         return vec![headings.iter().map(heading).collect()];
     }
+    // `cell` is 1 here, or 0 if there are no bars, which then gives no lines.
     let longest = headings.iter().map(String::len).max().unwrap_or(0) * cell;
     if longest <= 2 {
         let character = |name: &String, line| name.chars().nth(line).unwrap_or(' ');

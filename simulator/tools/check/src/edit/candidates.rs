@@ -61,7 +61,8 @@ pub(super) fn candidates(task: &EditTask<'_>, current: &ConfigFile) -> Vec<Confi
 }
 
 impl Proposals<'_> {
-    /// Proposes a copy of the current file with `change` applied.
+    /// Adds a candidate for the next intermediate corosync.conf: a copy of the current file with
+    /// `change` applied.
     fn propose(&mut self, change: impl FnOnce(&mut ConfigText)) {
         let mut text = self.current.text.clone();
         change(&mut text);
@@ -99,9 +100,11 @@ impl Proposals<'_> {
                 }
             }
         };
+        // Move the traffic to a working link that stays as it is.
         if let Some(&link) = lasting.iter().find(|link| !self.task.is_link_down(**link)) {
             self.propose(|text| take_over(text, link));
         }
+        // Remove a link that the new file changes or lacks.
         for link in &old.links() - &lasting {
             self.propose(|text| {
                 text.remove(&format!("totem.interface.{link}"));
@@ -117,6 +120,7 @@ impl Proposals<'_> {
                 take_over(text, link);
             });
         }
+        // If the only working link must change, add its new addresses under a spare link number.
         let used = &self.task.old.config.links() | &new.links();
         let spare = (0..MAX_LINKS).find(|link| !used.contains(link));
         let mut working = old.links();
@@ -151,6 +155,8 @@ impl Proposals<'_> {
     fn remove_nodes(&mut self) {
         let old = self.rest.old;
         let mut nodes = self.rest.removed();
+        // Nodes of the original file that the current file lacks were removed by an earlier stage,
+        // and have yet to return.
         let absent = self.rest.added().into_iter();
         let unlisted = absent.filter(|node| self.task.old.config.node(node.id).is_some());
         if unlisted.count() < MAX_UNLISTED_NODES {

@@ -71,7 +71,8 @@ impl<'a> Edit<'a> {
         edit
     }
 
-    /// Returns whether any change of the edit has this need.
+    /// Returns whether any change between the two files takes effect only by the measure `need`,
+    /// such as a restart.
     pub(super) fn needs(&self, need: Need) -> bool {
         self.changes.iter().any(|change| change.need == need)
     }

@@ -82,7 +82,7 @@ pub(super) fn may_be_proxmox(file: &ConfigFile) -> bool {
 ///
 /// The step lowers the expected votes on `node`. Other users skip that step, so it is advised only
 /// if the simulation shows the same cluster after the reload with and without it. Otherwise the
-/// step is that of [`before_copy`].
+/// user is told to copy the file directly to `/etc/corosync`, as in [`before_copy`].
 pub(super) fn before_reload(dry_run: &mut DryRun, file: &ConfigFile, node: NodeId) {
     if dry_run.has_quorum() || !may_be_proxmox(file) {
         return;

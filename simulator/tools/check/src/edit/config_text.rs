@@ -58,6 +58,7 @@ impl ConfigText {
         let mut lines: Vec<ConfigLine> = Vec::new();
         // The index of the first line of each section that is still open.
         let mut open: Vec<usize> = Vec::new();
+        // Counts the sections `node`, by whose position `config` tells each node's id.
         let mut positions = 0..;
         for text in text.split(|byte| *byte == b'\n') {
             let section = open.last().map_or("", |first| &lines[*first].path);
@@ -171,6 +172,8 @@ impl ConfigText {
     fn replace(&mut self, path: &str, lines: Vec<ConfigLine>) {
         let old = self.0.iter().position(|line| is_within(&line.path, path));
         self.remove(path);
+        // Of the lines of the enclosing sections, the longest path is the innermost section's.
+        // `max_by_key` returns the last such line, which is the closing brace.
         let outer = self
             .0
             .iter()

@@ -16,11 +16,12 @@ use thiserror::Error;
 
 use super::step::EditStep;
 
-/// The number of nodes that are tried in turn as the node that requests a reload, or that fails. In
-/// a larger cluster, the first nodes stand for all.
+/// The most nodes for which a simulation is repeated with that node requesting the reload, or with
+/// that node failing. In a larger cluster, the first nodes stand for all.
 const MAX_VARIED_NODES: usize = 8;
 
-/// The reason why a step or a stage of an edit must not be recommended.
+/// The reason why a proposed step in changing a running cluster's corosync.conf is unsafe or
+/// impossible, and must not be recommended.
 #[derive(Clone, Debug, Error)]
 pub(super) enum Rejection {
     #[error("quorum would be lost at the step \"{0}\"")]
@@ -38,7 +39,8 @@ pub(super) enum Rejection {
     Operation(#[from] OperationError),
 }
 
-/// A simulated cluster, and the steps of an edit that have been carried out in it.
+/// A rehearsal of a change of corosync.conf: a simulated cluster, and the administrator's steps
+/// that have been carried out in it so far.
 #[derive(Clone, Debug)]
 pub(super) struct DryRun {
     pub(super) cluster: Cluster,
@@ -74,8 +76,9 @@ impl DryRun {
         self.state().values().any(|status| status.quorate)
     }
 
-    /// Returns whether `operation` would give all running nodes quorum, and would make no
-    /// difference once `step` has safely followed it. The dry run itself does not change.
+    /// Returns whether `operation`, such as lowering the expected votes, is a harmless temporary
+    /// aid: it gives all running nodes quorum, `step` can safely follow it, and the cluster then
+    /// behaves as after `step` alone. This is tried on copies, so the dry run does not change.
     pub(super) fn gives_quorum_only_until(&self, operation: Operation, step: &EditStep) -> bool {
         let compare = || {
             let mut with = self.cluster.clone();
@@ -240,6 +243,8 @@ fn operate_safely(
     {
         return Err(Rejection::DisablesDevice);
     }
+    // Each started node must run, and all running nodes must share one membership and agree on
+    // quorum.
     let has_started = operations.iter().all(|operation| match operation {
         Operation::Up(nodes) => nodes.iter().all(|node| after.contains_key(node)),
         _ => true,

@@ -67,8 +67,8 @@ pub enum Procedure {
     Unknown,
 }
 
-/// The problem that the planner solves: the old and the new corosync.conf, and the simulated
-/// clusters at the start and at the goal.
+/// The input for planning how a running cluster gets a new corosync.conf: the old and the new file,
+/// what is already down, and the simulated clusters at the start and at the goal.
 struct EditTask<'a> {
     old: &'a ConfigFile,
     new: &'a ConfigFile,

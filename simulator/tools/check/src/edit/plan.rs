@@ -26,7 +26,8 @@ use super::{EditTask, Procedure};
 /// The search for a plan gives up when it has reached more than this number of different files.
 const MAX_FILES: usize = 400;
 
-/// A procedure for an edit, all of whose steps have been simulated.
+/// A sequence of steps that gives a running cluster its new corosync.conf, all of which have been
+/// simulated.
 pub(super) struct Plan {
     pub(super) procedure: Procedure,
     /// The steps of the procedure, and the simulated cluster after them.
@@ -35,7 +36,7 @@ pub(super) struct Plan {
     pub(super) stages: Vec<ConfigFile>,
 }
 
-/// The reason why the search has found no plan that keeps quorum.
+/// The reason why no way was found to install the new corosync.conf while the cluster keeps quorum.
 pub(super) enum NoPlan {
     /// All proposed intermediate files have been tried. The value says why the new file cannot be
     /// installed directly.
@@ -100,6 +101,8 @@ fn in_stages(task: &EditTask<'_>, rejection: Rejection) -> Result<Plan, NoPlan> 
             // The file counts as reached only here: a file that fails from one predecessor may work
             // from another.
             reached.insert(identity(&file.text));
+            // Try to finish from this file. If that fails, queue the file, so that a further one
+            // can follow it.
             let last = Stage::new(task, &file, task.new).by_reload(&dry_run);
             let stages = [&earlier[..], &[file]].concat();
             let plan = last.map(|dry_run| Plan {
@@ -139,6 +142,8 @@ fn is_sound(task: &EditTask<'_>, config: &ClusterConfig) -> bool {
                 .map(|device| (device.server, device.server_link)),
         )
     };
+    // Two links collide if they use the same port, and some node has the same address on several
+    // links.
     let ports = BTreeSet::from_iter(config.links().into_iter().map(|link| config.socket(link)));
     let shares_socket = ports.len() < config.links().len()
         && config

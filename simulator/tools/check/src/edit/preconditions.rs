@@ -13,7 +13,8 @@ use super::settings::CLUSTER_NAME;
 use super::step::names;
 use crate::down::has_same_server;
 
-/// Returns the manual steps that precede the whole edit. `down` lists the nodes that have failed.
+/// Returns the instructions that the user must follow before any new corosync.conf is installed,
+/// such as distributing a key or creating a log directory. `down` lists the nodes that have failed.
 pub(super) fn of_edit(edit: &Edit<'_>, down: &[NodeId]) -> Vec<String> {
     let mut steps = Vec::new();
     if !down.is_empty() {

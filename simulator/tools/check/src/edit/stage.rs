@@ -49,6 +49,7 @@ impl<'a> Stage<'a> {
         self.stop_removed_nodes(&mut dry_run)?;
         self.prepare(&mut dry_run);
         let running = dry_run.running();
+        // A device that stays but gets new settings must be stopped during the reload.
         if self.stops_devices() && new.has_device() {
             dry_run.run(EditStep::disable_devices(&running))?;
         }
@@ -66,6 +67,7 @@ impl<'a> Stage<'a> {
             dry_run.run(EditStep::enable_devices(&running))?;
             await_votes(&mut dry_run);
         }
+        // Start the added nodes, one at a time.
         for node in self.task.startable_nodes(new) {
             if !running.contains(&node) {
                 dry_run.run(EditStep::start(new, &[node]))?;
@@ -136,6 +138,7 @@ impl<'a> Stage<'a> {
             addresses(old, node).contains(address)
                 || (needs_device && addresses(&self.task.old.config, node).contains(address))
         };
+        // Tells whether another node that stays still uses the address that `taker` is to get.
         let is_in_use = |(taker, address): (&NodeConfig, Address)| {
             let mut staying = self.edit.common().into_iter();
             staying.any(|[node, _]| node.id != taker.id && uses(node.id, &address))
@@ -229,8 +232,8 @@ pub(super) fn restart(
     Ok(())
 }
 
-/// Adds a step that waits for the quorum device's vote, if the simulated device votes on all nodes.
-/// The next step may rely on the vote of a device that has just started.
+/// Adds the instruction to wait for the quorum device's vote, if the simulated device votes on all
+/// nodes. The next step may rely on the vote of a device that has just started.
 fn await_votes(dry_run: &mut DryRun) {
     let mut devices = dry_run.state().into_values().map(|status| status.qdevice);
     if devices.all(|device| device.is_some_and(|device| device.casts_vote)) {

@@ -228,7 +228,8 @@ impl EditVerdict {
         );
     }
 
-    /// Adds the sentence that says whether `config_version` has risen.
+    /// Adds a sentence to the summary that says whether the new file has a higher `config_version`
+    /// than the old file.
     fn describe_version(&mut self) {
         let ConfigVersion {
             old,
@@ -297,6 +298,8 @@ impl EditVerdict {
         edit: &Edit<'_>,
         mut plan: Plan,
     ) -> Result<(), OperationError> {
+        // Close the procedure with the steps for cluster managers and the commands that verify the
+        // result.
         self.reaches_table = plan.dry_run.behaves_like(&task.goal)?;
         cluster_managers::after_edit(&mut plan.dry_run, edit, task.new);
         self.verify = verifications(edit, &plan.dry_run.state());
@@ -310,6 +313,7 @@ impl EditVerdict {
         self.scenario =
             Some(scenarios::setup(&task.setup, edit.old.nodes().len()) + &plan.dry_run.scenario());
         self.describe_stages(task.old, &plan.stages);
+        // Say what the procedure promises, and add the warnings to read before the first step.
         let may_drop_node = plan.procedure != Procedure::Stop && edit.changes_encryption();
         self.describe_quorum(task, &plan, may_drop_node);
         if plan.procedure != Procedure::Stop && cluster_managers::may_be_proxmox(task.old) {

@@ -19,7 +19,8 @@ use quorate_scenario::{Heuristics, Link, Nodes as _, Operation};
 
 use super::case::{Case, SimulatedFailure};
 
-/// A running simulated cluster, in the state from which each case of failures starts.
+/// A simulated cluster as it would really run with a corosync.conf, without the parts that do not
+/// work or that `--down` names. Each combination of failures is tried on a copy of it.
 #[derive(Clone)]
 pub(crate) struct Baseline<'a> {
     pub(super) config: &'a ClusterConfig,
@@ -190,6 +191,8 @@ impl<'a> Baseline<'a> {
     /// `None` if it can.
     pub(super) fn obstacle(&self, failures: &[SimulatedFailure]) -> Option<&'static str> {
         let sets = self.link_sets(failures);
+        // A node with the links `middle` is a bridge if it reaches two nodes that do not reach each
+        // other.
         let is_bridge = |middle: &BTreeSet<u8>| {
             has_disjoint(sets.iter().filter(|set| !set.is_disjoint(middle)))
         };
@@ -300,6 +303,7 @@ impl<'a> Baseline<'a> {
             Vec::from_iter((0..failures.len()).map(|index| self.operations(&failures, index)));
         let mut cluster = cluster.clone();
         operate(&mut cluster, &operations[from..].concat())?;
+        // Lists, for each part of the network, its running nodes with or without quorum.
         let parts = |is_quorate| {
             let is_selected =
                 |node: &NodeId| cluster.engine(*node).map(Engine::is_quorate) == Some(is_quorate);

@@ -21,9 +21,12 @@ pub struct ColdStart {
     pub essential: Vec<u32>,
 }
 
-/// Simulates cold starts. Booting the nodes with the most votes first gives the best case, and the
-/// reverse order gives the worst case. The node that runs the quorum device's server may count for
-/// more than its votes, so an order that begins with that node is tried too.
+/// Finds the nodes that must boot before the `baseline` cluster has quorum. `classes` are the
+/// groups of interchangeable nodes, of which one node each is tested for being essential.
+///
+/// Booting the nodes with the most votes first gives the best case, and the reverse order gives the
+/// worst case. The node that runs the quorum device's server may count for more than its votes, so
+/// an order that begins with that node is tried too.
 pub(super) fn simulate(
     baseline: &Baseline<'_>,
     classes: &[Vec<u32>],

@@ -159,8 +159,9 @@ impl Failures {
         self.not_simulated.insert(what.into());
     }
 
-    /// Returns whether the simulation can reproduce these failures. If it cannot, records that they
-    /// are left out.
+    /// Returns whether the simulation can reproduce this combination of `failures` in the
+    /// `baseline` cluster. If it cannot, records the reason for the user, and that the failures of
+    /// links are not all covered.
     fn admit(&mut self, baseline: &Baseline<'_>, failures: &[SimulatedFailure]) -> bool {
         let obstacle = baseline.obstacle(failures);
         self.not_simulated.extend(obstacle.map(str::to_owned));
@@ -168,7 +169,9 @@ impl Failures {
         obstacle.is_none()
     }
 
-    /// Runs all simulations, beginning with the case that has no failure.
+    /// Fills in the results by simulating, on copies of the running `baseline` cluster: no failure,
+    /// a restart or cold start, single failures and pairs, splits, and the most nodes and links
+    /// that may fail.
     fn add_cases(&mut self, baseline: &Baseline<'_>) -> Result<(), OperationError> {
         self.cases.push(baseline.at_once(Vec::new())?.0);
         if !self.down.is_empty() {
@@ -210,6 +213,8 @@ impl Failures {
         let singles = Vec::from_iter(nodes.chain(links).chain(device));
         for (index, first) in singles.iter().enumerate() {
             let one = vec![first.clone()];
+            // The outcome and the cluster after the first failure alone, from which a later second
+            // failure continues.
             let mut failed = None;
             if self.admit(baseline, &one) {
                 let (case, cluster) = baseline.at_once(one)?;

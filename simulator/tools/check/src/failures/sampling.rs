@@ -71,6 +71,8 @@ pub(super) fn classes(baseline: &Baseline<'_>) -> Vec<Vec<u32>> {
     for (rank, &id) in nodes.iter().enumerate() {
         let is_unique =
             nodes.len() <= MAX_EXHAUSTIVE || rank < deciding || baseline.server() == Some(id);
+        // Nodes with the same key form a class. A special node has its id in the key, and so stays
+        // alone.
         let key = (
             is_unique.then_some(id),
             baseline.members[&id],

@@ -40,8 +40,9 @@ pub struct Survives {
 }
 
 impl Limit {
-    /// Updates the limit with the outcome of a case, and returns whether the cluster has survived
-    /// the case.
+    /// Records the outcome of one simulated loss of nodes, and returns whether the cluster has kept
+    /// quorum. If so, the limit rises to that number of nodes, and otherwise the case becomes the
+    /// fatal example.
     fn add(&mut self, case: &Case) -> bool {
         let lost = case.failures.len();
         let survives = !case.quorate.is_empty();
@@ -92,6 +93,7 @@ pub(super) fn at_once(baseline: &Baseline<'_>) -> Result<Limit, OperationError> 
 /// and the quorum device's server.
 pub(super) fn links(baseline: &Baseline<'_>, links: &BTreeSet<u8>) -> usize {
     let links = Vec::from_iter(links.iter().copied().map(SimulatedFailure::Link));
+    // Try each set of links as a bit mask. The limit is one less than the smallest fatal set.
     let sets = (1..1_u32 << links.len()).map(|set| subset(&links, set));
     let fatal = sets.filter(|lost| !baseline.stays_whole(lost));
     fatal.map(|lost| lost.len() - 1).min().unwrap_or(0)

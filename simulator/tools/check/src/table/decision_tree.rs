@@ -24,9 +24,9 @@ use crate::failures::{Case, Failures, SimulatedFailure};
 /// The number of links that knet supports.
 const MAX_LINKS: u8 = 8;
 
-/// A property by which cases of failures can be divided. The *failed nodes* of a case are those
-/// that lose power. In a split they are the smaller side, or the half that the quorum device does
-/// not favor.
+/// A feature of simulated failures by which one row of the table can be divided into several, such
+/// as whether a certain node is lost. The *failed nodes* of a case are those that lose power. In a
+/// split they are the smaller side, or the half that the quorum device does not favor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Property {
     /// Whether the node with this id is among the failed nodes.
@@ -43,7 +43,8 @@ pub(super) enum Property {
     Identity,
 }
 
-/// A condition that selects cases of failures: the value of a property must be within a range.
+/// A condition that selects the simulated failures of one row of the table, such as "the failed
+/// nodes have 2 to 3 votes": the value of a property must be within a range.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Rule {
     pub(super) property: Property,
@@ -51,8 +52,8 @@ pub(super) struct Rule {
     pub(super) range: (u64, u64),
 }
 
-/// A leaf of the decision tree: the rules that lead to the leaf, and the cases that meet all these
-/// rules. The cases have the same outcome.
+/// The material for one row of the table, and a leaf of the decision tree: the rules that lead to
+/// the leaf, and the simulated cases that meet all these rules. The cases have the same outcome.
 pub(super) type Group<'a> = (Vec<Rule>, Vec<&'a Case>);
 
 /// Returns the nodes that lose power in a case, or for a split the nodes of the smaller or
@@ -97,6 +98,7 @@ pub(super) fn divide<'a>(failures: &Failures, cases: Vec<&'a Case>) -> Vec<Group
     let best = divisions
         .filter(|groups| groups.len() > 1)
         .min_by_key(|groups| (undecided(groups), groups.len()));
+    // If no property tells the cases apart, each case becomes a group of its own.
     let Some(best) = best else {
         let rule = Rule {
             property: Property::Identity,
@@ -105,6 +107,7 @@ pub(super) fn divide<'a>(failures: &Failures, cases: Vec<&'a Case>) -> Vec<Group
         let alone = |case| (vec![rule], vec![case]);
         return cases.into_iter().map(alone).collect();
     };
+    // Divide each group further, and put its rule before the rules of its subgroups.
     let inner = |(rule, cases)| {
         let groups = divide(failures, cases).into_iter();
         groups.map(move |(rules, cases)| ([vec![rule], rules].concat(), cases))
@@ -153,6 +156,8 @@ fn group_by<'a>(
 pub(super) fn describe(failures: &Failures, label: &str, (rules, cases): &Group<'_>) -> String {
     let mut label = label.to_owned();
     let mut phrases = Vec::new();
+    // Collect the nodes that the rules require among the failed nodes (1), and those that they
+    // exclude (0).
     let named = |value| {
         let node = |rule: &Rule| match rule.property {
             Property::Has(node) if rule.range.0 == value => Some(node),
@@ -186,6 +191,7 @@ pub(super) fn describe(failures: &Failures, label: &str, (rules, cases): &Group<
         phrases.extend((!with.is_empty()).then(|| format!("{has} {}", list(&with, "and"))));
         phrases.extend((!without.is_empty()).then(|| format!("{lacks} {}", list(&without, "or"))));
     }
+    // Add a phrase for each rule that is not about the presence of a node.
     for Rule { property, range } in rules {
         let (low, high) = range;
         let amount = |of| {
@@ -207,6 +213,7 @@ pub(super) fn describe(failures: &Failures, label: &str, (rules, cases): &Group<
             }
         });
     }
+    // Attach the phrases to the side of a split, to the number of nodes, or else in parentheses.
     match (side, phrases.join(", ")) {
         _ if phrases.is_empty() => label,
         (Some(side), phrases) => format!("{label}, {side} {phrases}"),

@@ -47,8 +47,9 @@ pub(super) enum FailureKind {
     Device,
 }
 
-/// The side of a split that has an advantage with the quorum device. The numbers are indexes into
-/// [`Split::sides`].
+/// Which side of a network split, if any, has an advantage in getting the quorum device's vote. The
+/// numbers are indexes into [`Split::sides`], where 0 is the side with more votes, or the favored
+/// one of two halves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Favored {
     Neither,
@@ -130,6 +131,7 @@ pub(super) fn split(failures: &Failures, case: &Case) -> Option<Split> {
         });
         favored.unwrap_or(Favored::Neither)
     };
+    // Put the side with more votes first, or of equal halves the favored one.
     let order = votes(failures, &part).cmp(&votes(failures, &rest));
     let mut sides = [part, rest];
     if order.is_lt()
@@ -222,8 +224,9 @@ fn sizes(parts: &[Vec<u32>]) -> String {
     }
 }
 
-/// Returns the nodes that a statement about the cases may name, because they do not stand for other
-/// nodes of their class. Returns no nodes if only some splits were simulated.
+/// Returns the nodes that the report may mention by name, because each was simulated for itself,
+/// and not as the representative of a group of similar nodes. Returns no nodes if only some splits
+/// were simulated.
 pub(super) fn nameable_nodes(failures: &Failures) -> Vec<u32> {
     if !failures.has_all_splits {
         return Vec::new();

@@ -145,6 +145,8 @@ impl Table<'_> {
             let own = outcome(self.failures, case);
             let mut set = case.failures.clone();
             set.sort();
+            // Remember the first outcome for each set of failures, and compare later outcomes with
+            // it.
             *outcomes.entry(set).or_insert(own.clone()) != own
         })
     }

@@ -114,7 +114,8 @@ pub(crate) fn summary(
     summary.statements
 }
 
-/// Returns the most severe effect among the cases, or `None` if there are no cases.
+/// Returns the most severe effect on quorum among simulated failures, from none up to a split
+/// brain, or `None` if `cases` is empty.
 fn worst(cases: &[&Case]) -> Option<Effect> {
     cases.iter().map(|case| Effect::of(case)).max()
 }
@@ -299,6 +300,7 @@ impl<'a> Summary<'a> {
         } else {
             None
         };
+        // A promise needs this condition if the device's server is outside the cluster.
         let premise = match device {
             Some(device) if device.server.is_none() => ", if both sides reach the server",
             _ => "",
@@ -306,6 +308,8 @@ impl<'a> Summary<'a> {
         let halves = self.select(&[FailureKind::Halves(Favored::Neither)]);
         self.add_halves(&halves, premise);
         let uneven = self.select(&[FailureKind::Uneven(Favored::Neither)]);
+        // The uneven splits in which only the larger (0) or only the smaller side (1) reaches the
+        // server.
         let at_sites = [0, 1]
             .map(|side| self.select(&[FailureKind::Uneven(Favored::Server(side))]))
             .concat();
@@ -336,6 +340,7 @@ impl<'a> Summary<'a> {
             }
             _ => {}
         }
+        // Warn if the location of the server decides which side of a split keeps quorum.
         let halves = self.select(&[FailureKind::Halves(Favored::Server(0))]);
         let needs_server = |case: &&Case| keeps_first_side(failures, case);
         if halves.iter().any(needs_server) || !keeps_larger(&at_sites) && keeps_larger(&uneven) {

@@ -17,8 +17,9 @@ use crate::find::directory::{self, Draft, FILES, PAGE, PICTURE, replace_file};
 use crate::find::overview::OVERVIEW_LINK;
 use crate::find_text;
 
-/// Runs the history of `found` with an event log, draws the timelines from that log, and moves all
-/// artifacts into the find's directory.
+/// Runs the history of `found` with an event log, and draws the timelines from that log. Then moves
+/// the log, the nodes' files and the timelines into the directory of `find`. `campaign` is the
+/// directory of `--finds`, in which the files are prepared.
 pub(super) fn create(
     cx: Context<'_>,
     campaign: &Path,
@@ -36,6 +37,7 @@ pub(super) fn create(
     let verdict = cx
         .runner
         .run_once(&found.history, &options, &|| cx.is_out_of_time())?;
+    // Mark the steps at the times of this run, whose log is drawn.
     let mut drawn = found.clone();
     drawn.verdict.observations.step_times = verdict.observations.step_times;
     let replay = find_text::replay_command(cx.options, &find.scenario());

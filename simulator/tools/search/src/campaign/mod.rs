@@ -1,6 +1,10 @@
 //! Runs a *campaign*: a search with `--finds`, which stores each distinct failure in a directory,
 //! and tries the stored failures first.
 //!
+//! A *find* is one such failure: a subdirectory with the failing scenario, its description
+//! `find.json`, and its timelines. To *shrink* it is to remove the steps that the failure does not
+//! need, and to *confirm* it is to run it on real daemons.
+//!
 //! `identity` decides which failures are distinct. A find goes through four stages, and its files
 //! show how far it has come. So however a search ends, the next one continues its work.
 //!
@@ -37,7 +41,8 @@ use crate::reduce::{self, Likeness};
 use crate::statistics::{Confirmation, Replays};
 use crate::stored::Given;
 
-/// The finds in the directory of `--finds`, which a search retries, adds to and shrinks.
+/// The collection of saved failing scenarios (finds) in the directory of `--finds`. A search runs
+/// them again, adds each new distinct failure, and shrinks it.
 #[derive(Debug)]
 pub struct Campaign {
     directory: PathBuf,
@@ -82,7 +87,8 @@ impl Campaign {
         })
     }
 
-    /// Returns the subdirectories that have a scenario, but do not run for lack of `find.json`.
+    /// Returns the subdirectories of `--finds` that have a scenario but no `find.json`. The search
+    /// does not run them, which the user may not expect.
     #[must_use]
     pub fn ignored(&self) -> Vec<PathBuf> {
         let mut paths = directory::subdirectories(&self.directory).unwrap_or_default();
@@ -97,6 +103,8 @@ impl Campaign {
         cx: Context<'_>,
         generator: &Generator,
     ) -> Result<(), SearchError> {
+        // `others` are the runs in which a stored find has shown another failure than its own. They
+        // are added as new failures at the end.
         let others = recheck::recheck(cx, &self.given, &mut self.finds);
         // Store the variants that have failed before returning an error, so that an interrupted
         // search keeps them.
@@ -127,8 +135,9 @@ impl Campaign {
         others.into_iter().try_for_each(|found| self.add(cx, found))
     }
 
-    /// Shrinks, replays or confirms within the share of `--duration` that is left for such work.
-    /// Returns `None` if the time runs out.
+    /// Runs `work` (shrinking, replaying or confirming a find) within the part of `--duration` that
+    /// is left for such work, and deducts the time that it takes. Returns `None` if the time runs
+    /// out.
     fn spend<T>(
         &mut self,
         cx: Context<'_>,
@@ -148,8 +157,8 @@ impl Campaign {
         }
     }
 
-    /// Replaces the scenario of a find that has passed with its own seed by the variant that still
-    /// fails.
+    /// Keeps the find at `index` reproducible after its stored seed has stopped failing: replaces
+    /// its scenario by that of `found`, a run with another seed or timing that still fails.
     fn refresh(
         &mut self,
         cx: Context<'_>,
@@ -235,8 +244,11 @@ impl Campaign {
         result
     }
 
-    /// Replaces a find by its shrunk form, or after an interruption by the shortest form so far.
-    /// `written` is the find as this search has stored it.
+    /// Shrinks the failed run `found`, and replaces the find at `index` by the result, or after an
+    /// interruption by the shortest form so far.
+    ///
+    /// `written` is a copy of the unshrunk find's files if this search has stored them, so that
+    /// they can be deleted unless the user has changed them.
     fn shrink(
         &mut self,
         cx: Context<'_>,
@@ -248,8 +260,10 @@ impl Campaign {
         let result = self.spend(cx, |cx| {
             reduce::shrink_and_replay(cx, &mut found, Likeness::Symptom)
         });
+        // `replays` is `None` if an error or the time limit has cut the shrinking short.
         let replays = result.as_ref().ok().copied().flatten();
         let longer = self.finds[index].directory.clone();
+        // Withdraw a find that was only a timeout on a busy machine.
         if replays.is_some_and(|it| reduce::is_explained_by_load(&found, it)) {
             cx.observer.notify(Event::Slow {
                 origin: &found.origin,
@@ -258,6 +272,7 @@ impl Campaign {
             self.withdrawn += self.finds.remove(index).runs;
             return self.retire(&longer, written, None).map_err(broken(&longer));
         }
+        // Save whatever shrinking has achieved, even if it is unfinished.
         if replays.is_some() || found.history.len() < steps {
             self.finds[index] = self.store(cx, &found, replays)?;
             let shorter = &self.finds[index].directory;
@@ -272,8 +287,9 @@ impl Campaign {
         result
     }
 
-    /// Clears an unshrunk find away. The find is deleted if its files still match the snapshot
-    /// `written`. Otherwise the find moves into the directory of its `successor`, if there is one.
+    /// Clears away the directory of an unshrunk `find`. It is deleted if its files still match
+    /// `written`, the copy from when this search stored them. Otherwise it moves into `earlier/` of
+    /// its `successor`, the shrunk find, if there is one.
     fn retire(
         &self,
         find: &Path,
@@ -365,8 +381,8 @@ impl Campaign {
     }
 }
 
-/// Returns the find that shows the same bug as a failed run, among the finds of the present
-/// programs.
+/// Returns the saved find that shows the same bug as the failed run `found`, so that the bug is not
+/// stored twice. Finds of other programs than those now under test are ignored.
 fn find_of_same_bug<'a>(
     finds: impl Iterator<Item = &'a mut Find>,
     found: &FailedRun,

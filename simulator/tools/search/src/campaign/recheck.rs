@@ -67,11 +67,13 @@ fn run_own_seed<'a>(
     find: &'a mut Find,
     others: &mut Vec<FailedRun>,
 ) -> Result<Option<Candidate<'a>>, SearchError> {
+    // Records and reports a final status. Such a find needs no runs with other seeds.
     let decide = |find: &mut Find, status| {
         find.status = status;
         cx.observer.notify(Event::Tried(find));
         Ok(None)
     };
+    // Put the present programs and properties into the stored scenario.
     let adopted = match find.stored.adopt_or_keep(given) {
         Ok(adopted) => adopted,
         Err(error) => return decide(find, FindStatus::NotExamined(error.to_string())),
@@ -107,6 +109,8 @@ fn run_own_seed<'a>(
     };
     record.forget();
 
+    // The run has failed. Decide whether that is a command that cannot be executed, another bug, or
+    // the stored bug.
     let status = match found.usage_error() {
         Some(error) if !expected.describes(&found) => FindStatus::NotExamined(error),
         _ if expected.excludes(&found) && !find.is_of_other_programs() => {
@@ -131,6 +135,8 @@ fn run_variants(
         expected,
         record,
     } = candidate;
+    // Continue after the variants that have passed in earlier searches, up to the number that
+    // counts as a fix, but run at least a few new ones.
     let thorough = retry::thorough_count(cx, history);
     let earlier = if cx.options.explores() {
         record.passed()

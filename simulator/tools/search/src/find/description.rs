@@ -12,7 +12,9 @@ use crate::identity::Identity;
 use crate::signature::signature;
 use crate::stored::Remark;
 
-/// The content of `find.json`.
+/// The content of `find.json`, which accompanies a saved failing scenario (a find). It records how
+/// the scenario failed, so that later searches recognize the same failure, and whether it has been
+/// shrunk and tried on real daemons.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Description {
     version: u32,
@@ -43,8 +45,8 @@ pub struct Description {
     pub(crate) other_keys: serde_json::Map<String, serde_json::Value>,
 }
 
-/// The numbers of tables `[[step]]` in a find: the user's own, and all including the generated
-/// ones.
+/// The numbers of tables `[[step]]` in a saved scenario, by which a later search separates the
+/// user's own steps from the generated steps that follow them.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct StepCounts {
     pub(crate) own: usize,
@@ -76,8 +78,9 @@ impl Description {
         }
     }
 
-    /// Returns a copy of the description in which the failure names the present command of its
-    /// property, in place of the stored command.
+    /// Returns a copy of the description that can be compared with new runs after the user has
+    /// changed the command of the failed property or check: the failure names the new command.
+    /// `scenario` is the stored scenario, and `remarks` list the replaced commands.
     pub(crate) fn with_present_commands(&self, scenario: &Scenario, remarks: &[Remark]) -> Self {
         let mut description = self.clone();
         for remark in remarks {
@@ -132,6 +135,8 @@ impl Description {
     /// Returns whether a run shows the stored failure: the same kind of failure, crashing function
     /// and signature of the message. The program's path and line numbers may have changed since.
     pub(crate) fn describes(&self, failed: &FailedRun) -> bool {
+        // The stored failure is only a text. For a program, compare just how it ended, which
+        // follows ", but it ", because its name may have changed.
         let has_failure = match &failed.failure {
             Failure::Program { end, .. } => {
                 signature(&end.to_string())
@@ -140,6 +145,7 @@ impl Description {
             Failure::Misuse { misuse, .. } => self.failure.contains(misuse.rule()),
             other => signature(&other.to_string()) == signature(&self.failure),
         };
+        // The signature of a crash site keeps the function, and masks words with line numbers.
         let function = |site: &Option<String>| site.as_deref().map(signature);
         let has_site = self.crash_site.is_none()
             || function(&self.crash_site) == function(&failed.crash_site());

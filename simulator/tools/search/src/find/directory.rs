@@ -1,5 +1,9 @@
 //! Reads and writes the files in the directory of a find.
 //!
+//! A *find* is a saved failing scenario. Its *artifacts* are the event log, the nodes' files and
+//! the timelines, which an additional run produces. The parameter `campaign` is always the
+//! directory of `--finds`, which has a subdirectory for each find.
+//!
 //! A search may be killed between any two writes, so directories and files appear by a rename.
 //! Several searches may share the directory of `--finds`, so they [`lock`] it for each change.
 //!
@@ -35,8 +39,9 @@ const FIRST_SCENARIO: &str = "scenario.toml.orig";
 /// The files of a find that people open, with the most useful file first.
 pub const READABLE_FILES: [&str; 5] = [PAGE, PICTURE, OUTPUT, SCENARIO, LOG];
 
-/// Keeps other searches from changing the campaign's directory. A file system that has no locks
-/// still works for a single search.
+/// Locks `campaign`, the directory of `--finds`, against other searches until the result is
+/// dropped. Returns `None` if that fails, so that a file system without locks still works for a
+/// single search.
 pub(crate) fn lock(campaign: &Path) -> Option<Flock<File>> {
     Flock::lock(File::open(campaign).ok()?, FlockArg::LockExclusive).ok()
 }
@@ -99,6 +104,7 @@ pub(crate) fn create(
     Ok(directory)
 }
 
+/// Returns the first unused path among `name`, `name-2`, `name-3` and so on in `parent`.
 fn free_path(parent: &Path, name: &str) -> PathBuf {
     let numbered = (2..).map(|number| format!("{name}-{number}"));
     first_free(parent, [name.to_owned()].into_iter().chain(numbered))
@@ -119,8 +125,8 @@ fn next_earlier(find: &Path) -> PathBuf {
     )
 }
 
-/// Replaces the scenario of a find by a variant that still fails. The replaced files are kept in
-/// `earlier/N`.
+/// Replaces the scenario in the directory `find` by that of `found`, which fails with another seed
+/// or timing. The replaced files are kept in `earlier/N`.
 pub(crate) fn refresh(
     find: &Path,
     options: &Options,

@@ -75,6 +75,8 @@ pub struct Passes {
 }
 
 impl Find {
+    /// Loads the find in `directory` from its `find.json` and its scenario, as a find that has not
+    /// been run yet.
     pub(crate) fn open(directory: &Path) -> anyhow::Result<Self> {
         let description = directory::read_description(directory)
             .with_context(|| format!("--finds: {}", directory.join(DESCRIPTION).display()))?;
@@ -85,6 +87,8 @@ impl Find {
         if failed.is_some() || !description.is_of_property() {
             stored.essential_commands = Vec::from_iter(failed.map(str::to_owned));
         }
+        // Trust the recorded number of the user's own steps only if the total still matches the
+        // scenario.
         let counts = description
             .step_counts
             .filter(|it| it.all == stored.step_count() && it.own <= it.all);
@@ -145,13 +149,15 @@ impl Find {
         self.directory.join(SCENARIO)
     }
 
-    /// Returns whether no present program replaces a program of the find. The find then runs as it
-    /// was stored, and any failure counts as its own.
+    /// Returns whether the find was stored for other programs than those now under test, so that
+    /// none of its programs has been replaced. The find then runs as it was stored, and any failure
+    /// counts as its own.
     pub(crate) fn is_of_other_programs(&self) -> bool {
         matches!(self.remarks[..], [Remark::OtherPrograms(_), ..])
     }
 
     /// Returns what a new failure must have in common with this find to count as the same bug.
+    /// Returns `None` unless the find has shown its own failure in this search.
     pub(crate) fn identity(&self) -> Option<Identity> {
         if matches!(self.status, FindStatus::FailsOtherwise(_)) {
             return None;

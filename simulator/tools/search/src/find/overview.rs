@@ -22,8 +22,9 @@ const PASS_RECORDS: &str = "passed.json";
 /// The relative link from a find's timeline to the overview of all finds.
 pub(crate) const OVERVIEW_LINK: &str = "../.report/index.html";
 
-/// Writes the overview, and returns its path. `draw` gets the finds that the directory has now:
-/// those of this search, and those that other searches have stored meanwhile.
+/// Writes the HTML page that lists all finds in `campaign`, the directory of `--finds`, and returns
+/// the page's path. `draw` makes the HTML from the finds that the directory has now: this search's
+/// `own`, and those that other searches have stored meanwhile.
 pub fn write_overview(
     campaign: &Path,
     own: &[Find],
@@ -48,11 +49,12 @@ pub fn write_overview(
     Ok(file)
 }
 
-/// The number of variants that have passed since a find last failed, by the find's name and the
-/// hash of the scenario that has run.
+/// The content of `passed.json`: how many runs with other seeds and timings have passed since a
+/// find last failed, by the find's name and then by the hash of the scenario that has run.
 type Counts = BTreeMap<String, BTreeMap<String, usize>>;
 
-/// Remembers across searches how many variants of one find have passed. An error in reading or
+/// Remembers across searches how often one saved failing scenario (a find) has passed with other
+/// seeds and timings, so that the next search need not repeat those runs. An error in reading or
 /// writing the file only costs further runs.
 pub(crate) struct PassRecord {
     campaign: PathBuf,

@@ -8,8 +8,9 @@ use super::base::ADDED_NODE;
 use super::kind::StepKind;
 use super::state::PredictedState;
 
-/// Returns a random sequence of operations for the step kind `reload`, `set_votes` or
-/// `set_expected`. Any node failure in the sequence is of a kind listed in `kinds`.
+/// Returns a random sequence of operations by which an administrator adds a node or changes votes,
+/// for the `kind` `reload`, `set_votes` or `set_expected`. Any node failure in the sequence is of a
+/// kind listed in `kinds`. Returns `None` if `state` has no suitable node.
 ///
 /// Corosync refuses a change of votes that takes quorum away. So most vote sequences first make the
 /// cluster need more of its nodes, then fail some nodes, and then restore quorum by a second
@@ -24,6 +25,7 @@ pub(super) fn procedure(
         let start = Operation::PowerOn(vec![state.node_to_add?]);
         return Some(vec![Operation::Reload(Reload::of(ADDED_NODE)), start]);
     }
+    // `node` is the target of the change of votes, and only the `others` may fail.
     let mut others = state.nodes_in(DaemonState::Up);
     let node = take(rng, &mut others)?;
     let total = state.nodes.len() as u32;
@@ -42,6 +44,7 @@ pub(super) fn procedure(
         failure(kinds, victims, state)
     };
     let minority = (total - 1) / 2;
+    // Forcing quorum risks a split brain, so it is ruled out if votes must stay safe.
     let may_override = state.votes.is_none();
     // One procedure in four is a single change to a random number of votes.
     let steps = match (kind, rng.below(4_u32)) {
@@ -50,11 +53,14 @@ pub(super) fn procedure(
             let votes = rng.below(4);
             vec![Some(Operation::SetVotes(Votes { on, node, votes }))]
         }
+        // Take the node's vote away, fail a minority, and give the node one vote again.
         (StepKind::SetVotes, _) => vec![Some(give(0)), fail(rng, minority), Some(give(1))],
         (_, 0) => vec![Some(expect(1 + rng.below(2 * total)))],
         // Imitate an administrator who forces quorum on the last surviving node, as with Proxmox's
         // `pvecm expected 1`.
         (_, 1) if may_override => vec![failure(kinds, others.clone(), state), Some(expect(1))],
+        // Raise the expected votes until quorum needs a vote from every node, fail one node, and
+        // lower them again.
         _ => vec![
             Some(expect(2 * total - 1)),
             fail(rng, 1),

@@ -38,7 +38,8 @@ pub struct BaseScenario {
     pub(super) settings: RunSettings,
 }
 
-/// The settings saved with a failing history, which override the search's settings in a replay.
+/// The settings that are saved with a failing scenario: where its programs are, and its timeout.
+/// They override the search's settings when the scenario runs again.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RunSettings {
     /// The directory in which to look for programs that are not in the working directory.
@@ -95,6 +96,8 @@ impl BaseScenario {
             is_complete: false,
         };
         base.value("expect", "exit_code", 0.into());
+        // A quorum device can briefly leave both sides of a split quorate, which is no bug of the
+        // programs.
         if StepKind::Qdevice.obstacle(&base.scenario).is_none()
             && base.scenario.violations == Some(0)
         {
@@ -103,7 +106,8 @@ impl BaseScenario {
         Ok(base)
     }
 
-    /// Adds a word to the list `allow` in the scenario's table `[expect]`.
+    /// Makes all histories tolerate the condition `allowed`, by adding it to the list `allow` in
+    /// the scenario's table `[expect]`.
     pub(super) fn allow(&mut self, allowed: Allowed) {
         if let Some(toml::Value::Table(expect)) = self.table.get_mut("expect") {
             base_scenario::allow(expect, allowed);

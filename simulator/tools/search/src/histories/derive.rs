@@ -2,6 +2,10 @@
 //!
 //! The failure is timed at a point: a call or event observed in the parent history's run. The
 //! derived history keeps the parent's seed and earlier steps, so the run repeats up to that point.
+//!
+//! For example, if node 2 made its third multicast after step 4 of the parent's run, a derived
+//! history keeps steps 1 to 4, and then kills node 2 at that call. Inserted failures are sorted
+//! into classes, called *aims*, and the least tried class is preferred.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -37,8 +41,9 @@ pub(super) struct Parent {
     pub(super) children: u32,
 }
 
-/// Describes a failure that is inserted at a call or event of an earlier run, so that the search
-/// can prefer combinations which it has tried least.
+/// The class of a failure that is inserted at a call or event of an earlier run, such as "the
+/// calling node is lost at its second multicast after another node was lost". The search prefers
+/// the classes that it has tried least.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Aim {
     /// The kind of damage that the step before the inserted failure has done.
@@ -53,7 +58,8 @@ struct Aim {
     hits_own_node: bool,
 }
 
-/// Counts how often each class of inserted failure has been tried, so that rare classes go first.
+/// Counts how often a search has inserted each class of failure (which damage, at which kind of
+/// call or event) into a passing history, so that rarely tried classes go first.
 #[derive(Debug, Default)]
 pub(super) struct Aims(BTreeMap<Aim, u32>);
 
@@ -68,6 +74,7 @@ impl Aims {
     ) -> Option<History> {
         let points = parent.points.iter().filter(|it| it.steps < generator.steps);
         let points = Vec::from_iter(points.map(|point| (point, weight(point))));
+        // Draws one candidate: a call or event, and a failure that is possible at that moment.
         let draw = |_| {
             let point = weighted(&mut random.rng, &points)?;
             let state = parent.history.state_after(point.steps);
@@ -95,6 +102,7 @@ impl Aims {
             candidates.min_by_key(|(aim, ..)| self.0.get(aim).copied())?;
         *self.0.entry(aim).or_default() += 1;
 
+        // Keep the steps before the chosen call or event, and append the failure.
         let mut history = parent.history.clone();
         let rest = history.steps.split_off(point.steps);
         let when = trigger(point, &mut random.rng)?;
@@ -123,6 +131,8 @@ fn weight(point: &Point) -> f64 {
         PointKind::Event(ClusterEvent::Delivery) => 0.5,
         PointKind::Event(ClusterEvent::Membership | ClusterEvent::SyncPhase) => 0.3,
     };
+    // Prefer the first exchanges of messages after a change, and the first calls or events of a
+    // kind.
     of_kind / f64::from(1 + 3 * point.round) / (4 + point.rank) as f64
 }
 

@@ -10,6 +10,16 @@
 //!   depends on a node with stale state.
 //! * Most histories end with an aimed failure in a fully repaired cluster, because a further change
 //!   would cure a hang.
+//!
+//! A history with two episodes might be:
+//!
+//! ```text
+//! kill node 3                                    failure
+//! pause node 1 at its first multicast            failure, aimed at the round after the kill
+//! start node 3                                   repair
+//! resume node 1                                  repair
+//! power off node 1 at its second multicast       final failure, aimed at the round after that
+//! ```
 
 use std::time::Duration;
 
@@ -34,8 +44,8 @@ const AIMED_ENDING_PERCENT: usize = 85;
 /// previous step causes.
 const FAILURE_IN_ROUND_PERCENT: usize = 55;
 
-/// The chance that a failure of a node that has just recovered repeats the kind of the previous
-/// failure.
+/// The chance that a node which is hit while it returns to the cluster suffers the same kind of
+/// failure as the history's previous failure.
 const RELAPSE_PERCENT: usize = 25;
 
 /// The chance that a repair waits for an idle cluster instead of getting a random timing.
@@ -70,7 +80,8 @@ const JOINT_REPAIR_ONE_IN: u64 = 4;
 /// The chance, as 1 in N, that a failed node is left out of a step that repairs several nodes.
 const OMIT_FROM_REPAIR_ONE_IN: u64 = 3;
 
-/// The exchange of messages by which programs react to the latest step.
+/// The exchange of messages by which the programs under test react to the latest generated step,
+/// such as a state transfer after a node returns. The next failure can be timed to interrupt it.
 #[derive(Clone, Copy)]
 struct Round {
     /// The change that begins the exchange, from which a step counts the calls that it waits for.
@@ -193,6 +204,8 @@ impl Episodes<'_, '_> {
 
     /// Returns the exchange of messages by which programs will react to `operation`, if any.
     fn round_after(&self, operation: &Operation) -> Option<Round> {
+        // `since` is the event that begins the exchange, and `returns` says whether the operation
+        // brings a node or program back.
         let (since, returns) = match operation {
             Operation::Up(_)
             | Operation::PowerOn(_)
@@ -233,6 +246,8 @@ impl Episodes<'_, '_> {
         for mut repair in self.state.repairs(programs, true) {
             let is_needless = matches!(&repair, Operation::StartProgram(target)
                 if self.restart_themselves() && !self.state.terminated.contains(&target.node));
+            // Take the list of nodes out of the repair, and make a copy of the repair for each
+            // node. A repair without such a list stays whole.
             let Some(nodes) = repair.nodes_mut().map(std::mem::take) else {
                 all.extend((!is_needless).then_some(repair));
                 continue;
@@ -260,6 +275,7 @@ impl Episodes<'_, '_> {
             StepKind::FlowControl,
             StepKind::PowerOff,
         ];
+        // Seeds 0, 2, 4 and 6 get the four kinds in order, and so on.
         let seed = self.history.seed;
         let kind = KINDS[(seed / 2 % 4) as usize];
         let is_due =
@@ -282,7 +298,8 @@ impl Episodes<'_, '_> {
     }
 
     /// Tries to add a failure that interrupts the exchange of messages caused by the previous step,
-    /// and returns whether a failure was added.
+    /// and returns whether a failure was added. If it `is_last` in the history, it is never the
+    /// loss of all peers of a returning node.
     fn fail_in_round(&mut self, is_last: bool) -> bool {
         let (Some(round), false) = (self.round, self.random.has_plan()) else {
             return false;
@@ -319,6 +336,7 @@ impl Episodes<'_, '_> {
         };
         // A node that has just recovered often fails again in the same way.
         let relapses = Some(node) == round.returning && random.rng.chance(RELAPSE_PERCENT);
+        // Only the first draw repeats the previous kind, because `take` clears it.
         let mut again = if relapses { self.last } else { None };
         let mut drawn =
             (0..ATTEMPTS).filter_map(|_| random.aimed_failure(again.take(), node, &self.state));
@@ -329,7 +347,8 @@ impl Episodes<'_, '_> {
         true
     }
 
-    /// Appends a failure timed by the calls or events of `node` as it reacts to the previous step.
+    /// Appends the failure `operation`, timed to interrupt `round`: it waits for a call or event of
+    /// `node` while the programs react to the previous step.
     fn add_in_round(&mut self, round: Round, node: NodeId, kind: StepKind, operation: Operation) {
         let rng = &mut self.random.rng;
         let when = self

@@ -29,8 +29,8 @@ const MAX_BEHAVIOURS: usize = 1 << 20;
 /// this value, because the first runs have few results to derive from.
 const DERIVED_PERCENT: u64 = 50;
 
-/// The initial lag: run N is planned from the results of the runs up to N minus the lag. The lag
-/// also limits the number of parallel runs.
+/// How far planning may get ahead of the results at first: the history of run N is chosen from the
+/// results of the runs up to N minus this lag. The lag also limits the number of parallel runs.
 const SHORTEST_LAG: u64 = 4;
 /// The maximum number of runs by which planning may get ahead of the results that it uses.
 const LONGEST_LAG: u64 = 1024;
@@ -105,10 +105,13 @@ impl<'a> Explorer<'a> {
         } else {
             LONGEST_LAG
         };
+        // Process exactly the results up to `run` minus the lag. Return if one of them is still
+        // missing.
         while self.learned + lag.min(LONGEST_LAG) <= run {
             self.learn_next()?;
         }
         self.planned += 1;
+        // Sometimes derive the history from an earlier run. If that fails, generate a fresh one.
         let mut random = RandomSteps::new(self.generator, Rng::new(seed).next_u64());
         let derived = if random.rng.chance(DERIVED_PERCENT.min(run) as usize) {
             self.derive(&mut random)
@@ -154,8 +157,9 @@ impl<'a> Explorer<'a> {
         Some(())
     }
 
-    /// Counts the new behaviours of a run that has passed, and keeps the run's history as a parent
-    /// if histories can be derived from it.
+    /// Counts the new sequences of calls and events in a run that has passed. Also keeps the run's
+    /// history as a parent, from which others are derived by inserting a failure, if it is
+    /// repeatable and not itself derived.
     fn learn(&mut self, planned: Planned, seen: Observations) {
         let Planned { run, history, .. } = planned;
         let known = self.behaviours.len();
@@ -186,8 +190,9 @@ impl<'a> Explorer<'a> {
         });
     }
 
-    /// Derives a history from a random parent, preferring parents that have seldom been chosen.
-    /// Returns the number of the parent's run, and the derived history.
+    /// Picks a history that has passed (the parent), preferring those that have seldom been picked,
+    /// and inserts a failure into a copy of it. Returns the number of the parent's run, and the new
+    /// history.
     fn derive(&mut self, random: &mut RandomSteps<'_>) -> Option<(u64, History)> {
         let weight = |parent: &Parent| 1.0 / f64::from(1 + parent.children);
         let weights = Vec::from_iter(self.parents.iter().map(weight).enumerate());

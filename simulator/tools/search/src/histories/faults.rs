@@ -1,5 +1,16 @@
 //! Defines the `[[fault]]` tables that generated steps switch on and off. Each table can be rebuilt
 //! from the fault's name alone.
+//!
+//! Such a fault makes the simulated corosync misbehave towards programs while it is switched on. A
+//! step stores only the name, for example:
+//!
+//! ```text
+//! slow                       replies come 50 ms late
+//! refuse requests            the first 3 calls of each refusable function get CS_ERR_TRY_AGAIN
+//! refuse requests for long   the same for the first 25 calls
+//! cpg_initialize             all calls of this connecting function get CS_ERR_TRY_AGAIN
+//! late cpg on 2              the cpg events of node 2 are withheld
+//! ```
 
 use quorate_engine::NodeId;
 use quorate_ipc::Service;
@@ -45,7 +56,8 @@ pub(super) fn draw_refusal(rng: &mut Rng, services: &[Service]) -> String {
     }
 }
 
-/// Returns the names of the faults that refuse only some of the calls that fault `name` refuses.
+/// Returns the names of milder faults that shrinking can try in place of the fault `name`. Each
+/// refuses only some of its calls: fewer repetitions, or a single function.
 pub(super) fn narrower(name: &str) -> Vec<String> {
     let mut names = Vec::from_iter(name.strip_suffix(FOR_LONG).map(str::to_owned));
     if let Some(length) = name.strip_prefix(BUSY) {

@@ -50,8 +50,9 @@ impl Generator {
         self.finish(history, &mut random)
     }
 
-    /// Appends up to `count` random steps to a history. With a seeded schedule, each call draws its
-    /// own subset of step kinds and, in a simulated cluster, its own mix of timings.
+    /// Appends up to `count` random steps to a history. With a seeded (deterministic) schedule,
+    /// each call of this method draws its own subset of step kinds and, in a simulated cluster, its
+    /// own mix of timings.
     pub(super) fn extend(&self, history: &mut History, random: &mut RandomSteps<'_>, count: usize) {
         let mut kinds = self.kinds.clone();
         if self.scenario().schedule.is_seeded() {

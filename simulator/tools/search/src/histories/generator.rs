@@ -99,7 +99,8 @@ impl Generator {
         &self.kinds
     }
 
-    /// Returns the name under which [`History::operations`] reports each enabled kind of step.
+    /// Returns the name of each enabled kind of step, such as `kill` or `fault_on`, as the search's
+    /// coverage report counts it. `History::operations` uses the same names.
     pub fn operations(&self) -> impl Iterator<Item = String> {
         self.kinds.iter().map(|kind| match kind {
             StepKind::Fault => "fault_on".to_owned(),

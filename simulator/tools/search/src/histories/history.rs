@@ -160,8 +160,9 @@ impl History {
             .map_or(by_itself, |losses| *losses != Losses::All(false))
     }
 
-    /// Removes the steps that the state of the nodes makes impossible. A step that must not overlap
-    /// the previous change is retimed to wait until the cluster is idle.
+    /// Returns the history without the random steps that the state of the nodes makes impossible,
+    /// such as killing a node that is down. A step that must not overlap the previous step, such as
+    /// a reload, is retimed to wait until the cluster is idle.
     pub(super) fn made_valid(mut self) -> Self {
         let mut state = self.base.state();
         // Track the time since a node began a clean shutdown. Assume that the base scenario's last
@@ -185,6 +186,8 @@ impl History {
                 step.when = When::Idle;
             }
             state.carry_out(&operation);
+            // Add this step's delay. A wait for a call or event may take no time at all, and any
+            // other wait is taken to outlast the shutdown.
             stopping = match (&step.when, stopping) {
                 (When::After(wait), Some(since)) => Some(since + *wait),
                 (When::Call(_) | When::Event(_), since) => since,
@@ -228,6 +231,8 @@ impl History {
             .flat_map(|name| faults::tables(name))
             .collect();
         let check = self.base.check.as_ref();
+        // Write the random steps and the final repairs. The command of `--check` runs at the end,
+        // and with `--always` also after each step that leaves its node up.
         let command = check.map(|check| toml::Value::from(check.command.as_str()));
         let mut state = self.base.state();
         let mut steps = Vec::new();
@@ -299,7 +304,9 @@ impl History {
         text
     }
 
-    /// Returns the repair steps that follow the random steps, as described at [`History`].
+    /// Returns the repair steps that follow the random steps, so that programs can finish: faults
+    /// end and paused nodes resume, and depending on the scenario the network heals and nodes
+    /// start. The documentation of `History` has the rules.
     fn ending(&self) -> Vec<Step> {
         if self.base.is_complete {
             return Vec::new();

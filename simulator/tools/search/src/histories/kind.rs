@@ -160,8 +160,8 @@ impl StepKind {
         )
     }
 
-    /// Returns whether this kind of step is a mild fault, which does little harm alone but makes
-    /// the next failure harder to handle.
+    /// Returns whether this kind of step is a mild fault, such as flow control or delayed events,
+    /// which does little harm alone but makes the next failure harder to handle.
     pub(super) fn is_mild_fault(self) -> bool {
         matches!(
             self,

@@ -1,4 +1,13 @@
 //! Chooses at random what each generated step does, and to which nodes.
+//!
+//! Uniformly random steps seldom expose a bug, so the draws favour sequences that do, such as a
+//! second failure of a node that is just recovering. The constants below are the odds. A draw that
+//! is impossible in the cluster's predicted state returns `None`, and the caller draws again.
+//!
+//! An *aimed* failure hits a node that the caller has chosen, at a moment that the caller will
+//! choose. A *mild fault*, such as flow control, does little harm alone. A *planned* sequence is a
+//! series of operations that belong together, and that are handed out before anything new is drawn.
+//! Some draws also set `keeps_target`, which makes the next choice of a node repeat the last one.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -19,7 +28,8 @@ use super::generator::Generator;
 use super::kind::StepKind;
 use super::state::{PredictedState, programs_on, resume_programs, start_programs};
 
-/// A size for a history's subset of step kinds that is large enough to include every failure.
+/// A history uses only a random number of the kinds of failure. This number is large enough to mean
+/// all of them.
 const ALL_FAILURES: usize = 16;
 
 /// The sizes of jumps of a node's wall clock, in milliseconds: values below and above common
@@ -60,8 +70,8 @@ const RING_SEQ_ONE_IN: u64 = 8;
 /// cutting their power.
 const KILL_PEERS_ONE_IN: u64 = 2;
 
-/// The chance, as 1 in N, that a history's subset of step kinds includes a given mild fault, such
-/// as flow control.
+/// The chance, as 1 in N, that a given mild fault, such as flow control, is among the kinds of
+/// steps that one history may use.
 const MILD_FAULT_ONE_IN: u64 = 3;
 
 /// The chance that a node's corosync is paused before the node's clock jumps back.
@@ -99,15 +109,17 @@ const TWO_WAY_CUT_ONE_IN: u64 = 3;
 /// of two.
 const THREE_GROUPS_ONE_IN: u64 = 4;
 
-/// The chance, as 1 in N, that all nodes refuse requests while a node returns.
+/// The chance, as 1 in N, that corosync on all nodes refuses the programs' requests while a failed
+/// node rejoins the cluster.
 const REFUSALS_ONE_IN: u64 = 6;
 
-/// How long all nodes refuse requests while a node returns: enough for the node to rejoin, and for
-/// a few retries. Each further second costs the retries of every program, so longer refusals are
-/// left to the ordinary step of flow control.
+/// How long corosync on all nodes refuses the programs' requests while a failed node rejoins:
+/// enough for the node to rejoin, and for a few retries. Each further second costs the retries of
+/// every program, so longer refusals are left to the ordinary step of flow control.
 const REFUSALS_DURATION: Duration = Duration::from_secs(6);
 
-/// Draws the operations of one history, and remembers earlier draws that later draws depend on.
+/// Draws the random failures and repairs of one history (generated scenario). It remembers what
+/// later draws depend on, such as the node that was hit last.
 pub(super) struct RandomSteps<'a> {
     pub(super) rng: Rng,
     /// All kinds of steps enabled for the search. A single history may use only a subset.
@@ -151,8 +163,10 @@ impl<'a> RandomSteps<'a> {
         }
     }
 
-    /// Draws the next operation and its kind, or returns `None` if the draw is impossible in
-    /// `state`. An unfinished sequence goes first, and its operations have no kind.
+    /// Draws the next operation from `kinds`, given the kind of the `previous` step, and returns it
+    /// with its kind. Returns `None` if the draw is impossible in `state`. The rest of a sequence
+    /// that an earlier draw has begun, such as adding a node, goes first, and its operations have
+    /// no kind.
     pub(super) fn next(
         &mut self,
         kinds: &[StepKind],
@@ -179,13 +193,15 @@ impl<'a> RandomSteps<'a> {
         }
     }
 
-    /// Returns whether a planned sequence has operations left.
+    /// Returns whether an earlier draw has begun a sequence of operations, such as adding and then
+    /// starting a node, that is not finished yet.
     pub(super) fn has_plan(&self) -> bool {
         !self.planned.is_empty()
     }
 
-    /// Draws a failure of any enabled kind, or continues a planned sequence. Returns
-    /// `None` if the draw is a repair or is impossible in `state`.
+    /// Draws a failure of any enabled kind, or continues an unfinished sequence of operations, such
+    /// as adding a node. `previous` is the kind of the last failure. Returns `None` if the draw is
+    /// a repair or is impossible in `state`.
     pub(super) fn next_failure(
         &mut self,
         previous: Option<StepKind>,
@@ -221,6 +237,7 @@ impl<'a> RandomSteps<'a> {
         let kind = kind
             .filter(|kind| kind.aimed_weight() > 0.0)
             .or_else(|| weighted(&mut self.rng, &kinds))?;
+        // For this one draw, make `operation` choose `node` and never a repair.
         (self.target, self.keeps_target, self.is_aimed) = (Some(node), true, true);
         let operation = self.operation(kind, state);
         (self.keeps_target, self.is_aimed) = (false, false);
@@ -246,8 +263,9 @@ impl<'a> RandomSteps<'a> {
             .then_some((kind, state.possible(&operation)?))
     }
 
-    /// Sometimes draws an enabled way in which all running nodes refuse the programs' requests for
-    /// a while.
+    /// Sometimes returns a step that makes corosync on all running nodes refuse the programs'
+    /// requests for a while, by flow control or by a fault, whichever is enabled. Usually returns
+    /// `None`.
     pub(super) fn refusals(&mut self, state: &PredictedState) -> Option<(StepKind, Operation)> {
         let mut kinds = vec![StepKind::FlowControl, StepKind::Fault];
         kinds.retain(|kind| self.all_kinds.contains(kind));
@@ -279,6 +297,7 @@ impl<'a> RandomSteps<'a> {
     /// Returns a network partition whose bare majority shares as few nodes as possible with the
     /// current majority, if partitions are enabled.
     pub(super) fn other_majority(&mut self, state: &PredictedState) -> Option<Operation> {
+        // Cut off the largest possible minority, taken from the nodes of the current majority.
         let mut leaving = state.largest_group();
         while 2 * leaving.len() >= state.nodes.len() {
             leaving.remove(self.rng.below(leaving.len()));
@@ -306,6 +325,8 @@ impl<'a> RandomSteps<'a> {
     /// Draws the subset of step kinds for one history (swarm testing): usually a few kinds of
     /// failures, sometimes all. Each mild fault, such as flow control, has a chance of 1 in 3.
     pub(super) fn swarm(&mut self, kinds: &[StepKind]) -> Vec<StepKind> {
+        // `chosen` begins with `up` and some of the mild faults, or all of them if nothing else is
+        // enabled.
         let is_failure = |kind: &StepKind| *kind != StepKind::Up && !kind.is_mild_fault();
         let (mut failures, mut chosen): (Vec<_>, Vec<_>) =
             kinds.iter().copied().partition(is_failure);
@@ -317,6 +338,7 @@ impl<'a> RandomSteps<'a> {
         let count = asked.clone().count() as u64;
         chosen.extend(asked.filter(|_| self.rng.below(count + 2) < 2));
         failures.retain(|kind| !matches!(kind, StepKind::DiskError | StepKind::ClockStep));
+        // Add a random number of distinct kinds of failure.
         for _ in 0..self.rng.pick(&[1, 1, 2, 2, 2, 3, 4, ALL_FAILURES]) {
             failures.retain(|kind| !chosen.contains(kind));
             chosen.extend(self.weighted_kind(&failures));
@@ -359,6 +381,7 @@ impl<'a> RandomSteps<'a> {
         self.keeps_target = matches!(previous, Some(StepKind::Sigstop | StepKind::LateReader))
             && self.rng.one_in(HIT_LAGGING_NODE_ONE_IN);
         let kind = self.weighted_kind(kinds)?;
+        // Usually reject a mild fault that follows another. The caller then draws again.
         let repeats = kind.is_mild_fault() && previous.is_some_and(StepKind::is_mild_fault);
         (!(self.is_seeded && repeats) || self.rng.one_in(REPEATED_MILD_FAULT_ONE_IN))
             .then_some(kind)
@@ -370,6 +393,7 @@ impl<'a> RandomSteps<'a> {
         let again = self
             .target
             .filter(|node| self.is_seeded && nodes.contains(node));
+        // The request to keep the target applies to a single draw.
         let is_kept = std::mem::take(&mut self.keeps_target);
         let node = match again {
             Some(again) if is_kept || self.rng.chance(SAME_TARGET_PERCENT) => again,
@@ -384,6 +408,7 @@ impl<'a> RandomSteps<'a> {
     /// Draws the targets of a step from `nodes`: usually one node, sometimes several or all.
     fn targets(&mut self, nodes: &[NodeId]) -> Option<Vec<NodeId>> {
         let first = self.node(nodes)?;
+        // The chance with which each further node joins the first.
         let percent = match self.rng.below(8_usize) {
             _ if self.is_aimed => 0,
             0 if self.is_seeded => 100,
@@ -414,6 +439,8 @@ impl<'a> RandomSteps<'a> {
         let paused = state.nodes_in(DaemonState::Paused);
         let [off, frozen, ended] = [&state.powered_off, &state.frozen, &state.ended]
             .map(|nodes| Vec::from_iter(nodes.iter().copied()));
+        // The guards draw random numbers: `self.repairs` decides whether the step undoes an earlier
+        // failure. Otherwise a later arm for the same kind causes a new failure.
         Some(match kind {
             StepKind::Up => Operation::Up(self.targets(&state.nodes_in(DaemonState::Down))?),
             StepKind::Kill => Operation::Kill(self.targets(&up)?),
@@ -487,12 +514,14 @@ impl<'a> RandomSteps<'a> {
                     )),
                 }
             }
+            // Raise the ring number only once in a history. The guard also sets the flag.
             StepKind::RingSeq if std::mem::replace(&mut self.has_raised_ring, true) => return None,
             // Each new membership raises the ring number by 4, so 2^32 is 1 to 4 memberships away.
             StepKind::RingSeq => Operation::RingSeq(RingSeq {
                 node: self.pick(&up)?,
                 seq: (1 << 32) - 4 * (1 + self.rng.below(4_u64)),
             }),
+            // These kinds are sequences. Return the first operation, and queue the others.
             StepKind::SetVotes | StepKind::SetExpected | StepKind::Reload => {
                 self.planned =
                     administration::procedure(&mut self.rng, kind, self.all_kinds, state)?.into();

@@ -2,6 +2,10 @@
 //!
 //! Each pass lists its candidate histories in order of preference, so that the caller can run
 //! several candidates in parallel.
+//!
+//! A *pass* is a function that proposes one kind of simplification at a given step, such as
+//! `without_one`. A *sweep* applies a pass to all steps in order, and adopts each candidate that
+//! still fails.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,7 +15,8 @@ use quorate_scenario::{Losses, Step, When};
 use super::history::History;
 use super::simplify::{merged, simpler};
 
-/// The number of steps up to which a history is too short to be worth shrinking with other seeds.
+/// Shrinking retries the removal of a step with other seeds only if the history has more steps than
+/// this. For a shorter history, the extra runs are not worth it.
 const FEW_STEPS: usize = 3;
 /// The number of alternative seeds with which the removal of a step is retried.
 const OTHER_SEEDS: u64 = 2;
@@ -34,6 +39,8 @@ pub fn shrink(history: &History, steps_run: usize, first_failing: FirstFailing<'
         tried: BTreeSet::from([history.to_toml()]),
         first_failing,
     };
+    // Begin with the biggest cuts: drop the steps after the failure, and try the last few steps
+    // alone.
     let until_failure = history.up_to(steps_run);
     let mut excerpts = last_steps(&until_failure);
     excerpts.push(until_failure);
@@ -57,8 +64,9 @@ pub fn shrink(history: &History, steps_run: usize, first_failing: FirstFailing<'
     }
 }
 
-/// Narrows `lost`, the files that lost unsynced writes, to the files that the history needs in
-/// order to fail. The result is the last history that `first_failing` reports as failing.
+/// Finds out which files must lose their unsynced writes in a power cut for `history` to fail,
+/// starting from `lost`, all files that did. The result is the last history that `first_failing`
+/// reports as failing.
 pub fn shrink_losses(history: &History, lost: &BTreeSet<String>, first_failing: FirstFailing<'_>) {
     let losing =
         |files: &Vec<String>| changed(history, |it| it.losses = Some(Losses::Only(files.clone())));
@@ -123,13 +131,15 @@ impl Shrinking<'_> {
             let chosen = self
                 .choose(places.flat_map(|at| pass(&best, at).into_iter().map(move |it| (at, it))));
             has_improved |= chosen.is_some();
+            // After a success, continue at the same step, which may allow a further simplification.
             start = chosen.unwrap_or(start + WINDOW);
         }
         has_improved
     }
 
-    /// Adopts the first untried candidate that fails as the best history so far, and returns the
-    /// position that was paired with that candidate.
+    /// Runs the `candidates` that have not been tried before, and adopts the first that fails as
+    /// the best history so far. Each candidate comes with the index of the step that it simplifies,
+    /// and the adopted candidate's index is returned.
     fn choose(&mut self, candidates: impl Iterator<Item = (usize, History)>) -> Option<usize> {
         let mut places = Vec::new();
         let mut new = Vec::new();
@@ -179,7 +189,8 @@ fn without_several(history: &History, at: usize) -> Vec<History> {
     })]
 }
 
-/// Proposes removing step `at`.
+/// Returns a copy of the history without step `at`, as a candidate for shrinking. The list is empty
+/// if there is no such step.
 fn without_one(history: &History, at: usize) -> Vec<History> {
     Vec::from_iter((at < history.len()).then(|| changed(history, |it| drop(it.steps.remove(at)))))
 }

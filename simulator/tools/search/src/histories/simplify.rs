@@ -7,7 +7,9 @@ use quorate_scenario::{EventTrigger, Operation, Step, Trigger, Votes, When};
 use super::faults;
 use super::state::victims;
 
-/// Returns simpler variants of a step: first with simpler timing, then with a simpler operation.
+/// Returns simpler variants of a step for shrinking to try: first with simpler timing, then with a
+/// simpler operation. With `may_kill`, a clean stop, pause or restart of corosync may become
+/// `kill`.
 pub(super) fn simpler(step: &Step, may_kill: bool) -> Vec<Step> {
     let timed = simpler_times(&step.when).into_iter();
     let timed = timed.map(|when| Step {
@@ -26,11 +28,13 @@ pub(super) fn simpler(step: &Step, may_kill: bool) -> Vec<Step> {
 }
 
 /// Returns single steps that may replace two steps, by extending either step's operation to the
-/// nodes of the other step.
+/// nodes of the other step. For example, `kill = 1` and `pause = 2` give a kill of both nodes and a
+/// pause of both, each with the timing of `first`.
 pub(super) fn merged(first: &Step, second: &Step) -> Vec<Step> {
     let extend = |operation: &Option<Operation>, other: &Option<Operation>| {
         let (mut operation, other) = (operation.clone()?, other.as_ref()?);
         let more = victims(other);
+        // A partition is extended by making the other step's nodes a group of their own.
         if let Operation::Partition(groups) = &mut operation {
             groups
                 .iter_mut()

@@ -136,8 +136,9 @@ impl PredictedState {
         (!groups[0].is_empty()).then_some(Operation::Partition(groups))
     }
 
-    /// Returns the operations that end injected faults and resume paused nodes. With `are_all`, the
-    /// operations also heal the network and bring back all nodes and programs.
+    /// Returns the operations that end injected faults, repair quorum devices and resume paused
+    /// nodes. With `are_all`, the operations also heal the network and bring back all nodes and
+    /// programs.
     pub(super) fn repairs(&self, programs: &[Program], are_all: bool) -> Vec<Operation> {
         let mut repairs = Vec::from_iter(self.damage.call_repairs());
         repairs.push(Operation::Resume(self.all()));
@@ -162,8 +163,9 @@ impl PredictedState {
             .collect()
     }
 
-    /// Records that `operation` has restarted a node's programs or repaired its disk. The repair
-    /// may not have worked, so the steps that end a history repeat it.
+    /// Stops listing a node's ended programs or failing disk as in need of repair, if `operation`
+    /// restarts or repairs them. `carry_out` does not do that, because the repair may not have
+    /// worked, and so the steps that end a history repeat it.
     pub(super) fn forget_repaired(&mut self, operation: &Operation) {
         match operation {
             Operation::StartProgram(target) => {
@@ -233,6 +235,7 @@ impl PredictedState {
     /// Returns `operation` restricted to the nodes whose state allows it, or `None` if the
     /// operation is not permitted or would have no effect.
     pub(super) fn possible(&self, operation: &Operation) -> Option<Operation> {
+        // A fault can only be switched to the state that it does not have.
         if let Some((name, on)) = switch(operation) {
             // A `[[fault]]` table cannot name a node that is added to the cluster later.
             let new = self.added.or(self.node_to_add).map(|node| node.to_string());
@@ -248,6 +251,9 @@ impl PredictedState {
         if let (Operation::PowerOn(nodes), false) = (operation, self.has_programs) {
             return self.possible(&Operation::Up(nodes.clone()));
         }
+        // The transition names the operation's nodes, and the states of corosync in which it is
+        // allowed. A node is ready if it is in such a state, and the operation would have an effect
+        // there.
         let transition = operation.transition();
         let has_effect = |node: &NodeId| match operation {
             Operation::Partition(_) | Operation::Cut(_) => true,

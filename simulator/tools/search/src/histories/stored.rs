@@ -24,8 +24,9 @@ impl History {
         Scenario::parse("find", &self.to_toml(), &|name| Err(name.to_owned()))
     }
 
-    /// Creates a history from a finished scenario, to which no steps are added. `own_steps` is the
-    /// number of leading `[[step]]` tables that the user wrote, if known.
+    /// Creates a history from the TOML of a saved scenario, which runs as it is, without added
+    /// random or repair steps. `own_steps` is the number of leading `[[step]]` tables that the user
+    /// wrote, if known.
     pub fn complete(table: &Table, own_steps: Option<usize>) -> anyhow::Result<Self> {
         let mut base = parse(table)?;
         base.is_complete = true;
@@ -38,7 +39,8 @@ impl History {
         self.base.own_steps
     }
 
-    /// Returns whether this is a finished scenario in which a step has the key `check`.
+    /// Returns whether this history was loaded from a saved scenario in which a step runs a `check`
+    /// command. Such commands may share files, so the history's runs must not overlap.
     pub(crate) fn has_stored_check(&self) -> bool {
         self.base.is_complete && self.base_scenario().checks().next().is_some()
     }

@@ -130,7 +130,9 @@ impl<'a> Timing<'a> {
         ))
     }
 
-    /// Draws a moment for a failure within the exchange of messages that follows a cluster change.
+    /// Draws the moment at which a failure of `kind` interrupts the exchange of messages that
+    /// follows a cluster change: usually one of the first multicasts of `node`. `since` is the
+    /// event from which those calls are counted, or `None` for the previous step.
     pub(super) fn in_round(
         &self,
         rng: &mut Rng,
@@ -178,8 +180,9 @@ impl<'a> Timing<'a> {
         }
     }
 
-    /// Returns a trigger for the `nth` call of function `name`, or `None` if programs are not known
-    /// to call that function.
+    /// Returns the timing that runs a step at the `nth` call of the library function `name` on
+    /// `nodes` (any node if empty), counted from `since` or else from the previous step. Returns
+    /// `None` if programs are not known to call that function.
     fn at_call(
         &self,
         name: &str,
@@ -205,6 +208,7 @@ impl<'a> Timing<'a> {
             _ => Vec::new(),
         };
         let or_after = Some(self.or_after);
+        // Draw which occurrence to wait for, with a strong preference for the first few.
         let limit = rng.pick(&[1_u64, 1, 2, 4, 8, 32]);
         let nth = 1 + rng.below(limit);
         if events == EVENTS && !self.functions.is_empty() && rng.chance(TRIGGER_ON_CALL_PERCENT) {

@@ -23,7 +23,8 @@ const SHIFTS: [Duration; 3] = [
     Duration::from_secs(1),
 ];
 
-/// The highest N for a step that is retimed to wait until a thread is stalled for the Nth time.
+/// A step can be retimed to run when the scheduler stalls a thread (holds it in the middle of its
+/// work) for the Nth time. This is the highest such N.
 const STALLS: u64 = 4;
 /// The timeout after which a step that waits for a stalled thread runs anyway.
 const LONGEST_STALL_WAIT: Duration = Duration::from_secs(10);
@@ -49,7 +50,8 @@ pub(crate) enum Stalls {
 
 impl History {
     /// Returns a copy of a saved history that uses `seed`, often with slightly different step
-    /// times.
+    /// times. `stalls` says whether the copy may also let the scheduler hold threads in the middle
+    /// of their work, if the original does not.
     pub(crate) fn variant(&self, seed: u64, stalls: Stalls) -> Self {
         let mut rng = Rng::new(seed);
         let mut table = self.base.table.clone();
@@ -76,6 +78,7 @@ impl History {
             keys.len()
         };
         let movable = first_movable..keys.len();
+        // Sometimes shift the timing of every movable step a little.
         if rng.one_in(SHIFT_TIMES_ONE_IN) {
             for index in movable.clone() {
                 set_time(keys[index], &nearby(&steps[index].when, &mut rng));
@@ -113,8 +116,9 @@ fn set_time(step: &mut Table, when: &When) {
     step.extend(toml::from_str::<Table>(&when.to_string()).unwrap_or_default());
 }
 
-/// Returns a trigger that runs the last of `steps` while a thread on an affected node is stalled.
-/// Returns `None` if that step has no operation or must wait for the cluster to settle.
+/// Returns a timing that runs the last of `steps` while the scheduler holds a thread on one of that
+/// step's nodes in the middle of its work. Returns `None` if the step has no operation, or needs an
+/// idle cluster, as a reload or the step after a clean stop does.
 fn during_stall(steps: &[Step], rng: &mut Rng) -> Option<When> {
     use Operation::{Leave, Qdevice, QnetdDown, QnetdUp, Reload, Restart};
     let (step, earlier) = steps.split_last()?;

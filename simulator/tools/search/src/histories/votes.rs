@@ -87,6 +87,8 @@ impl SafeVotes {
             }
             _ => return Some(next),
         }
+        // Assume the worst mix of changes: each node has its fewest votes while the highest
+        // expected votes apply.
         let fewest: u64 = next.votes.values().map(|own| u64::from(own.lowest)).sum();
         (2 * fewest > next.highest_expected).then_some(next)
     }

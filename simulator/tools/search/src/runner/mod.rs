@@ -46,8 +46,8 @@ const TRICKLE: usize = 4096;
 /// How long the programs of a cancelled run get to exit after SIGTERM, before they are killed.
 const TIME_TO_END: Duration = Duration::from_secs(2);
 
-/// Tells whether the result of a run is no longer wanted. The run is then
-/// [cancelled](SearchError::Cancelled).
+/// A callback that the runner polls during a run. It returns true once the result is no longer
+/// wanted, for example because an earlier run has failed, and the run is then cancelled.
 pub(crate) type IsObsolete<'a> = &'a dyn Fn() -> bool;
 
 /// Counts the runs that have passed, but have needed more real time than `--timeout`.
@@ -58,7 +58,8 @@ pub struct LongRuns {
     pub longest: Duration,
 }
 
-/// Runs one history as a `quorate run` subprocess, and returns its verdict.
+/// Runs each history (generated scenario) in a `quorate run` subprocess, and returns its verdict.
+/// Parallel jobs share one runner.
 #[derive(Debug)]
 pub struct HistoryRunner {
     /// The options of `quorate run` that choose between simulated and real daemons.
@@ -262,6 +263,8 @@ impl HistoryRunner {
         if read_while(&mut stderr, &mut printed, is_wanted)? {
             return Ok(printed.to_string());
         }
+        // The result is no longer wanted. Ask the run to end, and kill it and clean up if it does
+        // not.
         let launcher = Pid::from_raw(run.id() as i32);
         kill(launcher, Signal::SIGTERM)?;
         let told = Instant::now();
@@ -274,8 +277,9 @@ impl HistoryRunner {
     }
 }
 
-/// Adds the random steps that the programs have experienced to the verdict's coverage. If the
-/// programs had ended before the first random step, reports the steps as a skipped check.
+/// Counts in the verdict's coverage the random steps of `history` that ran while a program was
+/// still alive. If the programs had ended before the first random step, reports the steps as a
+/// skipped check.
 fn record_random_steps(history: &History, verdict: &mut Verdict) {
     let seen = verdict.steps_seen;
     if !history.is_empty() && seen.is_some_and(|seen| seen <= history.first_step()) {
@@ -289,7 +293,8 @@ fn record_random_steps(history: &History, verdict: &mut Verdict) {
     }
 }
 
-/// Reads a pipe for as long as a condition holds, and returns whether the pipe has ended.
+/// Copies a run's output from `pipe` to `printed` for as long as `holds` returns true, which is
+/// asked several times a second. Returns whether the pipe has ended.
 fn read_while(
     pipe: &mut ChildStderr,
     printed: &mut Tail,

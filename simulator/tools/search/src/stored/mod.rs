@@ -1,4 +1,9 @@
-//! Merges a stored find with the present command line into the scenario that runs. The rules are:
+//! Merges a stored find with the present command line into the scenario that runs.
+//!
+//! A *find* is a failing scenario that an earlier search has saved, with the commands and settings
+//! of that time, which are called *stored*. To test a fix, it must run with today's programs and
+//! properties, which are called *present* or *given*. For example, a find that stores
+//! `./old/server` runs `./new/server` if that follows `--`. The rules are:
 //!
 //! 1. The find contributes its generated steps and faults, its seed and its schedule.
 //! 2. What the command gives explicitly replaces its counterpart in the find: programs, properties,
@@ -6,8 +11,8 @@
 //! 3. What the command lacks comes from the find, and runs with the present programs.
 //! 4. A find of other programs runs as it was stored.
 //!
-//! [`StoredFind::adopt`] applies the rules for `--finds` and `--retry`. `quorate run` can give
-//! only a program and properties, and calls [`replaced_programs`] and [`merged_properties`].
+//! [`StoredFind::adopt`] applies the rules for `--finds` and `--retry`. `quorate run` can give only
+//! a program and properties, and calls [`replaced_programs`] and [`merged_properties`].
 
 mod programs;
 mod properties;
@@ -28,8 +33,8 @@ pub use properties::merged_properties;
 use crate::histories::{ADDED_NODE, History, RunSettings};
 use crate::{base_scenario, command};
 
-/// The programs, properties and settings that the present command line gives explicitly, and that
-/// replace a find's stored ones.
+/// The programs, properties and settings that the command line of this search gives explicitly.
+/// When a saved failing scenario runs again, they replace those that were saved with it.
 #[derive(Clone, Debug)]
 pub struct Given {
     /// The keys of the file `--scenario`, and the scenario keys that options such as `--nodes`
@@ -48,7 +53,8 @@ pub struct Given {
     pub check: Option<String>,
 }
 
-/// The scenario of a find, as it was stored.
+/// A failing scenario that an earlier search has saved (a find), with its original programs and
+/// properties. `adopt` combines it with those of the current command line.
 #[derive(Clone, Debug)]
 pub struct StoredFind {
     pub(crate) scenario: Scenario,
@@ -62,7 +68,8 @@ pub struct StoredFind {
     pub(crate) own_steps: Option<usize>,
 }
 
-/// A stored find after it has been merged with the present command line, ready to run.
+/// A saved failing scenario with the programs, properties and settings of the current command line
+/// put in, ready to run.
 #[derive(Clone, Debug)]
 pub struct Adopted {
     pub history: History,
@@ -71,7 +78,9 @@ pub struct Adopted {
     pub remarks: Vec<Remark>,
 }
 
-/// Something that the user must know to understand the verdict on a stored find.
+/// A note that tells the user how a saved failing scenario was combined with the current command
+/// line, such as which command was replaced or kept. "Stored" means from the saved scenario, and
+/// "present" from the command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Remark {
     /// The present command of a program, a property or a check has replaced the stored command.
@@ -112,6 +121,8 @@ impl Remark {
         })
     }
 
+    /// Returns a warning that the `stored` command was kept, if the `present` command starts the
+    /// same tool and so may have been meant to replace it.
     fn of_same_tool(stored: &str, present: &str) -> Option<Self> {
         (command::name(stored) == command::name(present)).then(|| Self::SameTool(stored.to_owned()))
     }
@@ -198,6 +209,7 @@ impl StoredFind {
             merge.remarks.push(Remark::Present("cluster"));
         }
         let mut settings = self.settings(given);
+        // The stored directory is for finding the stored programs. Present programs do not need it.
         if !given.programs.is_empty() {
             settings.directory = None;
         }
@@ -207,8 +219,9 @@ impl StoredFind {
         })
     }
 
-    /// Merges the find with the present command line. A find of other programs is no error here,
-    /// and runs as it was stored.
+    /// Like `adopt`, puts the programs and properties of the command line into the saved scenario.
+    /// But if its programs are unrelated to those, or it is unclear which to replace, returns the
+    /// scenario as it was stored instead of an error.
     pub(crate) fn adopt_or_keep(&self, given: &Given) -> Result<Adopted, AdoptError> {
         let remarks = match self.adopt(given) {
             Err(AdoptError::OtherPrograms(names)) => vec![Remark::OtherPrograms(names)],
@@ -245,7 +258,9 @@ fn runnable(table: &Table, own_steps: Option<usize>) -> Result<History, AdoptErr
     Ok(history)
 }
 
-/// Changes a copy of the find's table into the scenario that runs, one part after another.
+/// The work in progress of combining a saved failing scenario (`find`) with the current command
+/// line (`given`). `table` begins as the find's TOML, and each method merges one part of it and
+/// notes the differences in `remarks`.
 struct Merge<'a> {
     find: &'a StoredFind,
     given: &'a Given,
@@ -261,6 +276,8 @@ impl Merge<'_> {
         let mut present = section(&self.given.keys, "cluster");
         present.remove("seed");
         let mut cluster = section(&self.table, "cluster");
+        // A cluster is described either by a corosync.conf or by keys such as `nodes`. Drop the
+        // stored keys that conflict with the present description.
         cluster.retain(|key, _| match key {
             "seed" => true,
             _ if self.given.is_scenario => false,
@@ -336,6 +353,7 @@ impl Merge<'_> {
                 // The find keeps its schedule, except for the delays that the user has turned off.
                 "stalls" | "slow_children" if value.as_bool() == Some(true) => continue,
                 "stalls" | "slow_children" => {
+                    // Turning off `stalls` removes `slow_children` too.
                     let removed = [self.table.remove(key), self.table.remove("slow_children")];
                     if removed.contains(&Some(true.into())) {
                         self.remarks

@@ -1,9 +1,21 @@
-//! Decides which programs run in a stored find.
+//! Decides which programs run in a stored find: a failing scenario that an earlier search has
+//! saved.
 //!
-//! A program of the present scenario replaces the stored program with its name. The program after
-//! `--` may have any name, because it is often another build. The replacement of a stored program
-//! is called its *successor*. A stored program without a successor still runs, since the bug may
-//! need it. If no stored program has a successor, the find belongs to other programs.
+//! The find names its *stored* programs, and the user's scenario and command line name the
+//! *present* ones. The *typed* program is the one after `--`.
+//!
+//! A program of the present scenario replaces the stored program with its name. The typed program
+//! may have any name, because it is often another build. The replacement of a stored program is
+//! called its *successor*. A stored program without a successor still runs, since the bug may need
+//! it. If no stored program has a successor, the find belongs to other programs.
+//!
+//! For example, with a find that stores a server and a client, `-- ./new/server` gives:
+//!
+//! ```text
+//! stored           successor        what runs
+//! ./old/server     ./new/server     ./new/server, on the stored nodes
+//! ./client.py      none             ./client.py
+//! ```
 
 use std::ffi::OsString;
 
@@ -13,7 +25,8 @@ use toml::{Table, Value};
 use super::{AdoptError, Merge, Remark, command, list, pair, section, set_list};
 use crate::base_scenario::{self, table_of, tables};
 
-/// The program that the user has typed after `--` on the command line.
+/// The program after `--` on the command line, with the options that say where it runs and which
+/// program of a saved scenario it replaces.
 #[derive(Clone, Debug)]
 pub struct TypedProgram {
     pub words: Vec<OsString>,
@@ -23,8 +36,8 @@ pub struct TypedProgram {
     pub replaces: Option<String>,
 }
 
-/// The programs of the present scenario and command line, which may replace a find's stored
-/// programs.
+/// The programs that this search's scenario and command line name. When a saved failing scenario
+/// runs again, they may replace the programs that were saved with it.
 #[derive(Clone, Debug)]
 pub struct GivenPrograms {
     all: Vec<ProgramTable>,
@@ -86,12 +99,14 @@ impl ProgramTable {
         self.name == other.name && !command::is_wrapper(&self.name)
     }
 
+    /// Returns whether the two programs' commands start a file of the same name, perhaps in another
+    /// directory or with other arguments.
     fn is_version_of(&self, other: &Self) -> bool {
         command::are_versions(&self.command(), &other.command())
     }
 
-    /// Returns this stored program with the command of its replacement, and with the replacement's
-    /// nodes if it names any.
+    /// Returns this program of a saved scenario with the keys of its replacement `new` written over
+    /// its own: the command, and the nodes if `new` names any. The other keys stay.
     fn overlaid(&self, new: &Self) -> Self {
         let mut keys = self.keys.clone();
         keys.extend(new.keys.clone());
@@ -117,8 +132,9 @@ fn line(command: &Value) -> String {
 }
 
 impl GivenPrograms {
-    /// Collects the present programs. `table` contains all of them, whereas `scenario` lacks the
-    /// programs of the command line.
+    /// Collects the programs of this search. The TOML `table` contains all of them, whereas
+    /// `scenario` lacks those of the command line. `typed` identifies the program after `--`, if
+    /// there is one.
     #[must_use]
     pub fn new(table: &Table, scenario: &Scenario, typed: Option<TypedProgram>) -> Self {
         let mut given = Self {
@@ -135,6 +151,9 @@ impl GivenPrograms {
         };
         given.typed = given.all.iter().position(is_typed);
         given.replaces = typed.replaces;
+        // If the program after `--` is none of the scenario's `[[program]]` tables, `--node`
+        // chooses its nodes. Without that option, a program other than `[main]` inherits the nodes
+        // of the program that it replaces.
         if let Some(index) = given
             .typed
             .filter(|index| *index >= scenario.programs.len())
@@ -155,8 +174,9 @@ impl GivenPrograms {
     }
 }
 
-/// Returns the indices of a find's tables `[[program]]` whose command the program after `--`
-/// replaces. The list is empty if that program takes the place of `[main]`.
+/// Decides which programs of the saved scenario `find` are replaced by `words`, the command after
+/// `--`. `name` is the value of `--replace`. Returns indices of tables `[[program]]`, or an empty
+/// list if the command takes the place of `[main]`.
 pub fn replaced_programs(
     find: &Scenario,
     words: &[OsString],
@@ -179,8 +199,9 @@ pub fn replaced_programs(
     Ok(chosen)
 }
 
-/// Chooses which of the `candidates` among the stored programs are replaced by the program after
-/// `--`.
+/// Chooses which programs of a saved scenario are replaced by `typed`, the command after `--`.
+/// `candidates` and the result are indices into `stored`, and `name` is the value of `--replace`.
+/// Fails if no program fits, or if several different programs fit equally well.
 fn choose(
     stored: &[ProgramTable],
     candidates: &[usize],
@@ -221,8 +242,8 @@ fn names(stored: &[ProgramTable]) -> Vec<String> {
 }
 
 impl Merge<'_> {
-    /// Replaces each stored program by its present counterpart, if there is one, and adds the
-    /// present programs that replace nothing.
+    /// Replaces each program of the saved scenario by its counterpart from the current scenario or
+    /// command line, if there is one, and adds the current programs that replace nothing.
     pub(super) fn programs(&mut self) -> Result<(), AdoptError> {
         let given = &self.given.programs;
         let stored = ProgramTable::list(&self.table, &self.find.scenario);
@@ -248,6 +269,8 @@ impl Merge<'_> {
                 new.name.clone_from(&old.name);
                 new.nodes = None;
             }
+            // A `[[program]]` of a scenario file replaces the stored table completely, unless its
+            // command comes from after `--`. Any other program inherits the keys that it lacks.
             if given.typed == Some(index) || new.is_main || !self.given.is_scenario {
                 new = old.overlaid(&new);
             }
@@ -259,6 +282,7 @@ impl Merge<'_> {
             self.rename_in_steps(&old.name, &new.name);
             merged.push(new);
         }
+        // Add the present programs that replace nothing, under names that are not taken.
         for index in (0..given.all.len()).filter(|index| !successors.contains(&Some(*index))) {
             let mut added = given.all[index].clone();
             if merged.iter().any(|it| it.name == added.name) {
@@ -271,12 +295,16 @@ impl Merge<'_> {
         Ok(())
     }
 
-    /// Returns, for each stored program, the index of the present program that takes its place.
+    /// Returns, for each `stored` program of the saved scenario, the index of the current program
+    /// that replaces it, or `None` if it stays. Fails if the saved scenario tests unrelated
+    /// programs, or if it is unclear which one the program after `--` replaces.
     fn program_successors(
         &self,
         stored: &[ProgramTable],
     ) -> Result<Vec<Option<usize>>, AdoptError> {
         let given = &self.given.programs;
+        // Gives each stored program that has no successor yet the first free present program that
+        // `is_match` accepts, leaving out the program after `--`.
         let pair_untyped =
             |successors: &mut Vec<_>, is_match: &dyn Fn(&ProgramTable, &ProgramTable) -> bool| {
                 pair(successors, given.all.len(), |old, new| {
@@ -289,6 +317,7 @@ impl Merge<'_> {
                         && is_match(&stored[old], &given.all[new])
                 });
             };
+        // Pair by the strongest evidence first: the same name and the same file.
         let mut successors = vec![None; stored.len()];
         pair_untyped(&mut successors, &|old, new| {
             old.name == new.name && old.is_version_of(new)
@@ -300,6 +329,7 @@ impl Merge<'_> {
         });
         pair_untyped(&mut successors, &ProgramTable::is_version_of);
         pair_untyped(&mut successors, &ProgramTable::has_name_of);
+        // The program after `--` chooses among the stored programs that are left.
         if let Some(index) = given.typed {
             let typed = &given.all[index];
             let free = Vec::from_iter((0..stored.len()).filter(|old| successors[*old].is_none()));
@@ -322,6 +352,8 @@ impl Merge<'_> {
         if !is_related && !only_adds {
             return Err(AdoptError::OtherPrograms(names(stored)));
         }
+        // Pair whatever is left by its role: clients with clients, and other programs with each
+        // other.
         if self.given.is_scenario {
             pair_untyped(&mut successors, &|old, new| {
                 old.has("client") == new.has("client")

@@ -1,5 +1,10 @@
 //! Decides which properties judge a stored find.
 //!
+//! A *find* is a failing scenario that an earlier search has saved. A *property* is a shell command
+//! that must succeed, of the kind `invariant`, `progress` or `eventually`. The *stored* properties
+//! come from the find, and the *present* or *given* ones from the current scenario and command
+//! line.
+//!
 //! The present properties always run. The stored property that has failed runs too, unless a
 //! present property of its kind is a [version](command) of it, or its script is gone and a new
 //! property has appeared. Other stored properties run only if the command gives none of their kind.
@@ -12,7 +17,8 @@ use super::{Merge, Remark, command};
 use crate::base_scenario;
 
 impl Merge<'_> {
-    /// Writes the present properties into the table, with the stored ones that must still run.
+    /// Sets the properties (`invariant`, `progress`, `eventually`) of the merged scenario: those of
+    /// the current command line, and those of the saved scenario that must still run.
     pub(super) fn properties(&mut self) {
         let stored = StoredProperties {
             properties: &self.find.scenario.properties,
@@ -24,8 +30,9 @@ impl Merge<'_> {
     }
 }
 
-/// Merges the properties of a find with the `given` properties of the command line, and says which
-/// were replaced or kept.
+/// Merges the properties of the saved scenario `find` with the `given` properties of the command
+/// line, and says which were replaced or kept. `directory` is where the scenario first ran, and is
+/// searched for the scripts of its properties.
 #[must_use]
 pub fn merged_properties(
     find: &Scenario,
@@ -76,6 +83,8 @@ impl StoredProperties<'_> {
         let successors = successors(&commands(stored), &commands(given), self.directory);
         let mut merged = given.to_vec();
         for (old, successor) in stored.iter().zip(successors) {
+            // Without a replacement, a stored property stays if it may have caused the failure, or
+            // if none of its kind is given and its script still exists.
             let is_wanted = self.essential.contains(&old.command)
                 || (given.is_empty() && !command::is_gone(&old.command, self.directory));
             if let Some(index) = successor {

@@ -1,4 +1,8 @@
 //! Puts the present scenario's own steps and faults before those that the search has generated.
+//!
+//! The steps of a find (a saved failing scenario) are the user's *own* steps as they were then,
+//! followed by the generated steps. If the user has since edited the scenario, its *present* steps
+//! replace the first part, unless that would lose the check that has failed.
 
 use std::collections::BTreeSet;
 
@@ -18,9 +22,11 @@ impl Merge<'_> {
             .find
             .own_steps
             .or_else(|| count_own_steps(&own, &present));
+        // If the boundary is unknown, treat all steps as generated, and replace none.
         let mut generated = own.split_off(count.unwrap_or(0));
         self.update_checks(&mut generated);
 
+        // `follow_checks` also adds remarks on the replaced checks, if it returns true.
         let can_replace = count.is_some()
             && self.given.keys.contains_key("step")
             && self.follow_checks(&own, &present);
@@ -40,8 +46,9 @@ impl Merge<'_> {
         count
     }
 
-    /// Records which present checks replace the checks in the user's stored steps. Returns false if
-    /// replacing the steps would lose the check that has failed.
+    /// Matches the `check` commands in the user's `stored` steps of a saved scenario with those in
+    /// the `present` steps that would replace them, and adds a remark for each changed command.
+    /// Returns false, without remarks, if the replacement would lose the check that has failed.
     fn follow_checks(&mut self, stored: &[Table], present: &[Table]) -> bool {
         let stored = checks(stored);
         let present = checks(present);

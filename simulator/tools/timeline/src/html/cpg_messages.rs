@@ -58,11 +58,13 @@ pub(super) struct MessageTracker {
 }
 
 impl MessageTracker {
+    /// Records that `members` are now in the ring (corosync's membership) with the id `ring`.
     pub(super) fn form_ring(&mut self, ring: &str, members: &[u32]) {
         self.rings
             .extend(members.iter().map(|node| (*node, ring.to_owned())));
     }
 
+    /// Records that the sender's corosync has accepted a message, and in which ring.
     pub(super) fn send(&mut self, id: MessageId) {
         let ring = self.rings.get(&id.node).cloned().unwrap_or_default();
         self.all.insert(
@@ -80,6 +82,7 @@ impl MessageTracker {
         }
     }
 
+    /// Records that corosync on `node` has queued a message for the connection `client`.
     pub(super) fn queue(&mut self, node: u32, client: u64, id: MessageId) {
         self.queued.entry((node, client)).or_default().push_back(id);
     }

@@ -4,7 +4,11 @@
 //! lines are folded, but stay in the document as text. The page's script only adds the filters, the
 //! jump to the failure, and the curves from a cpg message to its deliveries.
 //!
-//! `page` turns the records into lines, and `draw` writes those lines as HTML.
+//! `page` turns the records into lines, and `draw` writes those lines as HTML. Three modules help:
+//!
+//! * `cpg_messages` matches each cpg message with its deliveries.
+//! * `votequorum_text` turns the log's short forms of votequorum's events into words.
+//! * `find_summary` writes the introduction for a failing scenario that a search has discovered.
 
 mod cpg_messages;
 mod draw;

@@ -111,7 +111,8 @@ impl Page {
         }
     }
 
-    /// Gives each step that has run a line of its own. Call this before the first record.
+    /// Gives each of the scenario's `steps` that has run a line of its own on the page, at the time
+    /// at which it ran. Call this before the first record is added.
     pub fn mark_steps(&mut self, steps: &[ListedStep]) {
         let lines = (1..).zip(steps).filter_map(|(number, step)| {
             Some(PageLine {
@@ -152,7 +153,8 @@ impl Page {
         }
     }
 
-    /// Returns the current state of each node that has a lane.
+    /// Returns the current state, such as quorate or down, of each node that has a lane (a colored
+    /// stripe beside the page's lines).
     fn states(&self) -> Vec<(u32, NodeState)> {
         let lanes = self.lanes.iter();
         lanes.map(|(node, lane)| (*node, lane.state())).collect()
@@ -204,7 +206,8 @@ impl Page {
         self.push(line);
     }
 
-    /// Applies a record to the state of its node, and gives a new node a lane if one is free.
+    /// Updates the state that the lane (colored stripe) of the record's node shows, such as quorate
+    /// or down. A new node gets a lane if one is free.
     fn update_lane(&mut self, record: &Record) {
         let Some(node) = record.node.map(|node| node.0) else {
             return;
@@ -307,7 +310,8 @@ impl Page {
         self.lines.push_back(line);
     }
 
-    /// Keeps the last few lines of each node's output from being folded.
+    /// Makes the last few lines of each node's output visible at once, instead of collapsed with
+    /// the routine lines, because they immediately precede the first failure.
     fn unfold_last_output(&mut self) {
         let mut counts = BTreeMap::<_, usize>::new();
         let newest_first = self.lines.iter_mut().rev();
@@ -318,8 +322,9 @@ impl Page {
         }
     }
 
-    /// Highlights the lines of output that `message`, the output of a failed check, names. Named
-    /// lines that have been dropped from the page are put back.
+    /// Highlights the lines of program output that `message`, the output of a failed check, quotes
+    /// or refers to by an identifier. Such lines are put back if they have been dropped from the
+    /// page.
     fn mark_named(&mut self, message: &str) {
         let all = self.earlier_output.iter_mut().chain(&mut self.lines);
         let mut output = Vec::from_iter(all.filter(|line| line.kind == RowKind::Output));

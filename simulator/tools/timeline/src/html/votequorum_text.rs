@@ -160,7 +160,8 @@ fn node_info(reply: &str) -> Option<String> {
     ))
 }
 
-/// Spells out a message in which a node tells its ring its own votes or those of its quorum device.
+/// Spells out a logged votequorum message in which a node tells its ring its own votes or those of
+/// its quorum device, such as `nodeinfo votes 1 expected 3 flags 0` or `qdevice votes 2`.
 fn multicast(message: &str) -> Option<String> {
     Some(match words(message)[..] {
         [
