@@ -14,8 +14,8 @@ use crate::table::{self, Recipe};
 /// The file name of a shared library, and its content.
 pub(crate) type Library = (String, Vec<u8>);
 
-/// Links all libraries that `libraries.txt` in the directory `abi` lists, and returns their
-/// contents. The output goes into a temporary directory below `scratch`.
+/// Links all libraries that `libraries.txt` in the directory `abi` lists, and returns the file name
+/// and content of each. The output goes into a temporary directory below `scratch`.
 pub(crate) fn link_all(abi: &Path, scratch: &Path) -> io::Result<Vec<Library>> {
     let linker = Linker {
         abi,

@@ -46,7 +46,8 @@ struct Walk<'a> {
     prefix: &'a [u8],
     /// The address of the function that replaces `connect`.
     connect: u64,
-    /// The number of objects with a matching name that do not import `connect`.
+    /// The number of libraries with a matching name that do not import `connect`, and so have
+    /// nothing to patch.
     objects_without_slot: usize,
     result: io::Result<()>,
 }

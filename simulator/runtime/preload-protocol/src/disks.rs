@@ -18,13 +18,13 @@ pub type AddressRange = (u64, u64);
 /// The size of an encoded [`DiskRequest`] in bytes.
 pub const LEN: usize = size_of::<WireRequest>();
 
-/// The reply to [`DiskAction::WillUse`] or [`DiskAction::WillSyncMapping`] if the call may proceed,
-/// for example because the file is not on the failing disk.
+/// The simulator's reply to [`DiskAction::WillUse`] or [`DiskAction::WillSyncMapping`] if a
+/// program's write or sync may proceed, for example because the file is not on the failing disk.
 pub const UNAFFECTED: u64 = u64::MAX;
 
-/// The length up to which the simulator copies a whole file at each sync. Before a program changes
-/// a longer file, it sends [`DiskAction::WillReplace`], so that the simulator can copy the old
-/// bytes.
+/// The length up to which the simulator copies a whole file at each sync, in order to restore it
+/// after a power cut. Before a program changes a longer file, it sends [`DiskAction::WillReplace`],
+/// so that the simulator can copy the old bytes.
 pub const SMALL_FILE: u64 = 64 << 10;
 
 /// What a call has done to a file. Offsets and lengths are in bytes.
@@ -51,7 +51,8 @@ pub enum FileUse {
     Sync,
 }
 
-/// Says which changes of a file may get synced without a report from the preload library.
+/// Says which changes of a file may get synced without a report from the preload library. A
+/// simulated power cut must not undo such changes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum HiddenSyncs {
     /// The file is open with `O_SYNC` or `O_DSYNC`, so each write that the library does not see may

@@ -46,11 +46,13 @@ pub const BROKER: &[u8] = b"broker";
 /// The deadline of a wait without a timeout, and of a timer that is not running.
 pub const NEVER: u64 = u64::MAX;
 
-/// The value of [`ClockPage::turn`] without a seeded schedule, when threads run concurrently.
+/// The value of [`ClockPage::turn`] without a seeded schedule, when threads run concurrently and
+/// need no permission from the simulator.
 pub const NO_TURNS: u64 = 0;
 
-/// The value of [`ClockPage::turn`] that lets every running thread continue without asking for a
-/// turn. The simulator sets it while it cannot wait for a thread to block.
+/// The value of [`ClockPage::turn`] that suspends the rule that only one thread runs at a time:
+/// every running thread may continue without asking the simulator. The simulator sets it while it
+/// cannot wait for a thread to block.
 pub const ANY_TURN: u64 = u64::MAX;
 
 /// The shared memory in which the simulator publishes the virtual time and other state. The
@@ -64,8 +66,8 @@ pub struct ClockPage {
     pub monotonic: AtomicU64,
     /// `CLOCK_REALTIME` at virtual time 0, in nanoseconds.
     pub realtime: AtomicU64,
-    /// The number of the current turn, which is the time in which one thread may run. A thread that
-    /// was released in an earlier turn has to ask for a new turn.
+    /// The number of the current turn, which with a seeded schedule is the time in which one thread
+    /// may run. A thread whose permission to run is from an earlier turn has to ask for a new turn.
     pub turn: AtomicU64,
     /// The load average that programs see with a seeded schedule, in hundredths.
     pub load: AtomicU64,
@@ -80,8 +82,8 @@ pub struct ClockPage {
 }
 
 impl ClockPage {
-    /// Returns the entry of `machines` for a node. If the node has no entry, returns the first
-    /// unused entry.
+    /// Returns the entry of `machines` with a node's clock skew and disk error. If the node has no
+    /// entry, returns the first unused entry, or `None` if all are used.
     #[must_use]
     pub fn machine(&self, node: u32) -> Option<&NodePage> {
         let mut all = self.machines.iter();

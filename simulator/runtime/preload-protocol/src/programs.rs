@@ -1,8 +1,8 @@
 //! The file names and environment variables that the `quorate` command and the preload library
 //! share, and the test of whether the library can be loaded into a program.
 
-/// The file name of the preload library. The directory of a served cluster has a link of this name
-/// to the library.
+/// The file name of the preload library. The directory of a cluster from `quorate serve` has a link
+/// of this name to the library.
 pub const LIBRARY: &str = "libquorate_preload.so";
 
 /// A suffix of the library's path in `LD_PRELOAD` that makes the library only redirect connections,
@@ -77,7 +77,8 @@ pub const PRELOADED: &core::ffi::CStr = c"--preloaded";
 pub const STARTING_SUBCOMMANDS: [&str; 4] = ["run", "search", "serve", "exec"];
 
 /// The paths at which to look for the `quorate` command, relative to the directory of libquorate or
-/// of the preload library. They cover an export, an installation and a built source tree.
+/// of the preload library. They cover the output of `quorate export`, an installation and a built
+/// source tree.
 pub const COMMAND_PLACES: [&str; 5] = [
     "../bin/quorate",
     "../../bin/quorate",
@@ -90,13 +91,14 @@ pub const COMMAND_PLACES: [&str; 5] = [
 /// the standard output of that process. The descendants of the process inherit the value.
 pub const FIRST_PROCESS: &core::ffi::CStr = c"QUORATE_FIRST_PROCESS";
 
-/// The placeholder with which [`FIRST_PROCESS`] starts. The preload library overwrites it in the
-/// program's first process.
+/// The value that Quorate gives to the variable [`FIRST_PROCESS`] when it starts a program, whose
+/// process id it does not know yet. The preload library overwrites it in the program's first
+/// process.
 pub const UNKNOWN_PROCESS: &str = "--------------------------------";
 
-/// The environment variable with the decimal id of the process that a test has attached to a node.
-/// It is set on a private node, where that process is only a wrapper outside the node's PID
-/// namespace.
+/// The environment variable with the decimal id of the process that a test has started on a node.
+/// It is set on a private node, one with namespaces of its own, where that process is only a
+/// wrapper outside the node's PID namespace.
 pub const ATTACHED: &core::ffi::CStr = c"QUORATE_ATTACHED";
 
 /// Returns the process id by which the cluster knows a program, given the values of the variables
@@ -136,12 +138,13 @@ impl core::fmt::Display for BacktraceFile {
 pub const PYTHON_UNBUFFERED: [&str; 2] = ["000", "001"];
 
 /// The file in the cluster's directory with the virtual time that each node owes for its attempts
-/// to connect to corosync. The count is in a file because a retry loop in a shell makes each
-/// attempt in a new process.
+/// to connect to corosync. Each attempt costs time, because time would otherwise stand still during
+/// a retry loop. The count is in a file because a retry loop in a shell makes each attempt in a new
+/// process.
 pub const DEBTS: &str = "debts";
 
-/// The file beside a private node's sockets that says where to find the node's namespaces. The file
-/// is empty while the node has no namespaces.
+/// The file beside the sockets of a private node, one with Linux namespaces of its own, that says
+/// where to find these namespaces. The file is empty while the node has no namespaces.
 pub const NAMESPACES: &str = "namespaces";
 
 /// The names of corosync's sockets.

@@ -3,6 +3,15 @@
 //!
 //! The library appends each [`Report`] to a file as one line of text. Unlike a connection to the
 //! simulator, a file also works in real time, on real nodes, and in a process that is crashing.
+//!
+//! A line has the node, the kind of event, and its details:
+//!
+//! ```text
+//! 3 listens tcp 10.0.0.1:80 9           protocol, address, inode
+//! 3 no-daemon cpg                       service
+//! 3 crash 40 11 worker 39               process, signal, name, parent
+//! 3 ends 40 39 40 First true a exit 1   the fields of an Ending, in their order
+//! ```
 
 use core::fmt;
 use core::net::{IpAddr, SocketAddr};
@@ -24,8 +33,8 @@ pub const ADDRESSES: &str = "addresses";
 /// that network namespace.
 pub const PORTS: &str = "ports";
 
-/// Returns whether an address is a multicast address, or ends in 255 like an IPv4 broadcast
-/// address.
+/// Returns whether a datagram to this address may reach several hosts: it is a multicast address,
+/// or ends in 255 like an IPv4 broadcast address.
 #[must_use]
 pub fn is_group(host: IpAddr) -> bool {
     host.is_multicast() || matches!(host, IpAddr::V4(host) if host.octets()[3] == u8::MAX)
@@ -81,7 +90,8 @@ pub enum Fact<'a> {
         /// The number of the signal.
         signal: i32,
     },
-    /// The process is failing, and was not started by a launcher that would see its exit status.
+    /// The process is failing, and reports that itself because `quorate run` has not started it,
+    /// and so does not see its exit status.
     Ends(Ending<'a>),
 }
 
@@ -97,7 +107,8 @@ pub struct Ending<'a> {
     pub program: u32,
     /// How the process is related to the first process of its program.
     pub kinship: ProcessRole,
-    /// Whether the process was linked with a client library of corosync.
+    /// Whether the process was linked with a client library of corosync, which tells a program
+    /// under test from a helper such as `grep`.
     pub is_linked: bool,
     /// The name by which the process was started.
     pub name: &'a str,

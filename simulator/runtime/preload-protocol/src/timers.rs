@@ -44,7 +44,8 @@ pub struct Notification {
 pub struct Expiry {
     /// The time of the first expiration, or [`NEVER`](crate::NEVER) to stop the timer.
     pub deadline: u64,
-    /// Replaces `deadline` if the timer runs on `CLOCK_REALTIME`.
+    /// The virtual time of the first expiration if the timer runs on `CLOCK_REALTIME`. It then
+    /// replaces `deadline`.
     pub date_deadline: u64,
     /// The period of the timer, or 0 if the timer expires only once.
     pub interval: u64,
@@ -73,7 +74,8 @@ pub enum TimerAction {
     Set(Expiry),
     /// Asks for the timer's state, and changes nothing.
     Get,
-    /// Reports that the program has received the timer's signal, or has read the timerfd.
+    /// Reports that the program has received the timer's signal, or has read the timerfd. A
+    /// periodic timer then continues, and the reply has the number of missed expirations.
     Received,
     /// Deletes the timer.
     Delete,

@@ -41,18 +41,20 @@ pub enum WaitKind {
     /// The thread is in a busy loop that reads the clock or polls, and the preload library makes it
     /// sleep. The wait ends as for [`Self::Parked`].
     Busy = 4,
-    /// The thread asks for a turn to run, because it is new, or was woken from a wait that it had
-    /// not announced.
+    /// With a seeded schedule, the thread asks for permission to run, because it is new, or was
+    /// woken from a wait of which it had not told the simulator.
     Turn = 5,
-    /// The thread gives up its turn to run, and asks for another turn.
+    /// With a seeded schedule, the thread lets other threads run, as in `sched_yield`, and asks to
+    /// continue afterwards.
     Yield = 6,
-    /// The thread has reached the [point](WaitReply::stall_point) at which the simulator wants to
-    /// pause it.
+    /// The thread has reached the [call](WaitReply::stall_point) at which the simulator wants to
+    /// pause it, so that other threads run between two of its statements.
     Stall = 7,
     /// The kernel has woken the thread from the wait with this number. If the simulator has already
     /// replied to that wait, it repeats the reply at once.
     Woken = 8,
-    /// The thread has left its wait, and continues without a reply.
+    /// Without a seeded schedule, the thread's wait has ended before the simulator's reply, for
+    /// example because data has arrived. The thread continues without a reply.
     Left = 9,
     /// Another thread of the process ends the current wait of this connection's thread, whatever
     /// the number of that wait is.
@@ -65,8 +67,9 @@ pub enum WaitKind {
     Watches = 12,
     /// The thread is about to send a signal, which can wake any thread.
     Signals = 13,
-    /// The kernel has woken the thread from a call that is not interposed, and the program has
-    /// continued without a turn.
+    /// The kernel has woken the thread from a call that the preload library does not intercept, and
+    /// the program has continued without the simulator's permission. A seed may then not repeat the
+    /// run.
     RanOutOfTurn = 14,
 }
 
@@ -100,7 +103,7 @@ impl FunctionName {
 pub struct WaitRequest {
     pub kind: WaitKind,
     /// Whether this wait continues the previous wait: the thread has woken, but found no result and
-    /// changed nothing.
+    /// changed nothing. The simulator does not count that as activity of the program.
     pub is_repeated: bool,
     /// The function in which the thread waits.
     pub call: FunctionName,
@@ -109,7 +112,8 @@ pub struct WaitRequest {
     pub date_of: u32,
     /// The id of the thread, in its own PID namespace; 0 for the first thread of a process.
     pub thread: u32,
-    /// The number of the wait, which increases with each wait of the thread.
+    /// The serial number of the wait, which increases with each wait of the thread. The simulator's
+    /// reply repeats it.
     pub number: u64,
     /// The virtual time in nanoseconds at which the wait times out, or [`NEVER`](crate::NEVER).
     pub deadline: u64,
@@ -140,7 +144,7 @@ const _: () =
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, IntoBytes, FromBytes)]
 #[repr(C)]
 pub struct WaitReply {
-    /// The number of the wait that ends.
+    /// The serial number of the wait that ends, from the thread's request.
     pub number: u64,
     /// The [turn](crate::ClockPage::turn) that begins, in which the thread may run.
     pub turn: u64,
@@ -201,11 +205,14 @@ pub fn slice_ns(start: u64, now: u64) -> u64 {
 /// They copy `Hint` in `quorate-ipc`, which the preload library does not link. `tests/layers.rs`
 /// compares the two.
 pub mod hint {
-    /// This call of `poll` is a sleep inside a client library.
+    /// This call of `poll` is a sleep inside a client library. It takes real time if virtual time
+    /// advances only on a test's request.
     pub const SLEEP: usize = 0x51ee0;
-    /// Flow control has refused a multicast.
+    /// Flow control has made the client library refuse a multicast. The preload library reports
+    /// that, and makes a loop of retries take virtual time.
     pub const REFUSED_MULTICAST: usize = 0x51ee8;
-    /// The program may be polling a function of libncssdk.
+    /// The program may be calling a function of libncssdk in a loop. The preload library makes such
+    /// a loop take virtual time.
     pub const SDK_QUERY: usize = 0x51ef0;
 }
 

@@ -2,6 +2,11 @@
 //!
 //! Such calls would bypass the other interposed functions. So `syscall` routes each number that
 //! matters to this library's function for it, and passes all other numbers to the kernel.
+//!
+//! Each helper handles one group of system calls, and returns `None` for a call that it leaves to
+//! the next helper, and finally to the kernel. An arm such as `broker::prepare()?` only takes note
+//! of the call: the function always returns `None`. The letters `a` to `f` are the call's six
+//! arguments, and a parameter `kernel` makes the real system call with given arguments.
 
 use libc::{c_int, c_long, timer_t};
 

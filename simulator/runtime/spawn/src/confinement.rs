@@ -14,7 +14,8 @@ use landlock::{
 };
 use quorate_preload_protocol::programs::{SERVICES, SOCKET_DIRECTORIES};
 
-/// Whether [`restrict`] had to set the `no_new_privs` flag.
+/// Whether [`restrict`] had to set the kernel's `no_new_privs` flag, which keeps set-user-ID
+/// programs from gaining privileges.
 static HAS_NO_NEW_PRIVILEGES: AtomicBool = AtomicBool::new(false);
 
 /// The kind of Unix sockets on which the machine's real corosync listens.
@@ -35,6 +36,11 @@ pub fn corosync() -> Option<Sockets> {
 
 /// Looks for corosync's listening sockets in `table`, the content of `/proc/net/unix`. If there are
 /// sockets of both kinds, returns [`Sockets::Files`].
+///
+/// ```text
+/// Num       RefCount Protocol Flags    Type St Inode Path
+/// 00000000: 00000002 00000000 00010000 0001 01 77    @cmap@@@@
+/// ```
 fn find_listeners(table: &str) -> Option<Sockets> {
     const ACCEPTS_CONNECTIONS: &str = "00010000";
     let sockets = table.lines().filter_map(|line| {

@@ -61,8 +61,8 @@ pub fn libraries() -> &'static [(&'static str, &'static [u8])] {
 }
 
 /// Returns a warning for the user if cargo has compiled the embedded C libraries without full
-/// optimization. The guard of `quorate-ffi` needs optimization to survive a thread that is
-/// cancelled or exits during a call.
+/// optimization. The code in `quorate-ffi` that wraps each call from C needs optimization to
+/// survive a thread that is cancelled or exits during a call.
 pub fn optimization_warning() -> Option<&'static str> {
     match env!("QUORATE_OPT_LEVEL") {
         "2" | "3" => None,

@@ -15,7 +15,7 @@ use crate::embedded::EXPORT_LIST;
 use crate::preload::own_directory;
 
 /// Returns the path of Quorate's library with this SONAME, if `make install` or a package has
-/// installed it under the same prefix as the command.
+/// installed it under the same prefix as the `quorate` command or the running executable.
 pub(crate) fn beside_command(soname: &str) -> Option<PathBuf> {
     // The RPM packages put all replacements for corosync's libraries into one directory. Debian's
     // packages have a directory for each service.

@@ -11,6 +11,9 @@
 //! Libraries::Installed   INHERITED:CLUSTER/lib-missing:CLUSTER/lib-own
 //! Libraries::Quorate     CLUSTER/lib-replacing:INHERITED:CLUSTER/lib-own
 //! ```
+//!
+//! These are the values of `LD_LIBRARY_PATH` for the two choices. `INHERITED` is the value that the
+//! program would otherwise have, and `CLUSTER` is the cluster's directory.
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -41,17 +44,20 @@ const REPLACEMENTS: [&str; 6] = [
     "libcorosync_common.so.4",
 ];
 
-/// The SONAME of libncssdk.
+/// The SONAME of libncssdk, Quorate's library of cluster-wide locks and related functions.
 pub const NCSSDK: &str = "libncssdk.so.1";
 
 /// The SONAMEs of Quorate's libraries that corosync does not have, and so no distribution provides.
 const ONLY_OURS: [&str; 2] = [NCSSDK, "libquorate.so.0"];
 
-/// The name of the cluster's directory of links to the libraries in [`ONLY_OURS`].
+/// The name of the cluster's directory of links to the libraries that only Quorate has,
+/// [`ONLY_OURS`]. It goes at the end of a program's `LD_LIBRARY_PATH`.
 const OWN: &str = "lib-own";
-/// The name of the cluster's directory of links to those [`REPLACEMENTS`] that the system lacks.
+/// The name of the cluster's directory of links to Quorate's [`REPLACEMENTS`] for those of
+/// corosync's libraries that the system lacks. It follows a program's own `LD_LIBRARY_PATH`.
 const MISSING: &str = "lib-missing";
-/// The name of the cluster's directory of links to all [`REPLACEMENTS`].
+/// The name of the cluster's directory of links to all of Quorate's [`REPLACEMENTS`] for corosync's
+/// libraries. It goes first in `LD_LIBRARY_PATH` if programs are to use Quorate's libraries.
 const REPLACING: &str = "lib-replacing";
 
 /// The file whose presence in a cluster's directory means that the cluster's programs get
@@ -70,7 +76,8 @@ pub fn choose(cluster: &Path, libraries: Libraries) -> io::Result<()> {
     }
 }
 
-/// Returns the client libraries that [`choose`] has set for the cluster with this directory.
+/// Returns whether the programs of the cluster with this directory get the installed client
+/// libraries or Quorate's by default, as [`choose`] has set it.
 pub fn chosen(cluster: &Path) -> Libraries {
     if cluster.join(MARKER_FILE).exists() {
         Libraries::Quorate

@@ -11,6 +11,7 @@ use rustix::thread::{
     set_no_new_privs,
 };
 
+/// The capabilities that programs under test lose: to set the machine's clock, and to reboot it.
 const DROPPED: CapabilitySet = CapabilitySet::SYS_TIME.union(CapabilitySet::SYS_BOOT);
 
 /// Returns whether this thread could pass `CAP_SYS_TIME` or `CAP_SYS_BOOT` on to a program.

@@ -4,6 +4,9 @@
 //! not affect the call. This library waits in the kernel's place, and has only the descriptor's
 //! number. So each thread lists the descriptors for which it waits, and a thread that closes a
 //! listed descriptor first makes a duplicate for each waiter.
+//!
+//! For example, thread A waits to read from descriptor 5, and thread B closes 5. B first duplicates
+//! 5 to 961, and notes that in A's list. A continues with 961, and closes it when its wait ends.
 
 use std::ffi::c_void;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst};
@@ -20,15 +23,17 @@ use crate::support::fd::close;
 /// handler may wait during another wait.
 pub(crate) struct AwaitedFds {
     count: AtomicUsize,
-    /// Each entry has the program's descriptor in its lower half, and a duplicate or 0 in its upper
-    /// half.
+    /// One entry for each awaited descriptor: the program's number in the lower 32 bits, and in the
+    /// upper 32 bits the duplicate that replaces it once it is closed, or 0.
     entries: [AtomicU64; MAX_FDS + 8],
 }
 
-/// Selects the program's descriptor in an entry of [`AwaitedFds`].
+/// The bits of an entry of [`AwaitedFds`] that hold the program's own descriptor number. The bits
+/// above them hold the duplicate.
 const FD_MASK: u64 = u32::MAX as u64;
 
-/// Returns the duplicate descriptor in an entry of [`AwaitedFds`], if the entry has one.
+/// Returns the duplicate that was made when the awaited descriptor in this entry of [`AwaitedFds`]
+/// was closed, or `None` if there is no duplicate.
 fn copy_in(entry: u64) -> Option<c_int> {
     (entry > FD_MASK).then_some((entry >> 32) as c_int)
 }
@@ -54,7 +59,8 @@ impl AwaitedFds {
         }
     }
 
-    /// Removes all entries but the first `count`, and closes the duplicates of the removed entries.
+    /// Forgets all awaited descriptors but the first `count`, because their wait has ended, and
+    /// closes the duplicates that were made of them.
     pub(crate) fn truncate(&self, count: usize) {
         let removed = self.used().iter().skip(count);
         removed
@@ -63,7 +69,8 @@ impl AwaitedFds {
         self.count.fetch_min(count, SeqCst);
     }
 
-    /// Returns the duplicates that other threads have made for this thread.
+    /// Returns the duplicates that keep this thread's awaited files open, after other threads have
+    /// closed the program's descriptors.
     pub(crate) fn copies(&self) -> impl Iterator<Item = c_int> {
         self.used()
             .iter()
@@ -111,6 +118,7 @@ pub(crate) fn holding_all<R>(all: Descriptors<'_>, act: impl FnOnce() -> R) -> R
     let Some(ThreadSlot { awaited, .. }) = ThreadSlot::own() else {
         return act();
     };
+    // The handler's pointer argument carries a number: the length to which it cuts the list back.
     let count_before = std::ptr::without_provenance_mut(awaited.used().len());
     with_cleanup(release, count_before, || {
         all(&mut |fd, _| awaited.push(fd));
@@ -121,6 +129,7 @@ pub(crate) fn holding_all<R>(all: Descriptors<'_>, act: impl FnOnce() -> R) -> R
 /// Calls `act`, and meanwhile keeps the file of `fd` open, even if another thread closes `fd`.
 /// `act` gets a function that returns a currently valid descriptor of the file.
 pub(crate) fn holding<R>(fd: c_int, act: impl FnOnce(&dyn Fn() -> c_int) -> R) -> R {
+    // This is the next free entry, into which `holding_all` will put `fd`.
     let entry =
         ThreadSlot::own().and_then(|slot| slot.awaited.entries.get(slot.awaited.used().len()));
     let present = || {

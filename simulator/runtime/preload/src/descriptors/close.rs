@@ -1,8 +1,26 @@
-//! Interposes `close`, `dup2` and related functions.
+//! Interposes `close`, `dup2` and related functions, so that a program cannot take away a
+//! descriptor that this library still needs.
 //!
-//! A program may close or overwrite any descriptor number. These functions hide the library's
-//! [private](super::private) descriptors from it, and keep open the files for which other threads
-//! are [waiting](super::awaited).
+//! A program may close or overwrite any descriptor number. That endangers two kinds of descriptors:
+//!
+//! * The library's [private](super::private) descriptors, such as its sockets to the simulator. To
+//!   the program they must look unused: `close`, `dup`, `fstat` and `fcntl` fail with `EBADF`,
+//!   `close_range` and `closefrom` skip them, and `dup2` first moves them to another number.
+//! * The program's descriptors for which another thread is [waiting](super::awaited). The kernel
+//!   would keep such a file open until the wait ends, so the waiter first gets a duplicate.
+//!
+//! For example, if the library has a socket at 960:
+//!
+//! ```text
+//! close(960)      fails with EBADF, and the socket stays open
+//! dup2(5, 960)    the library switches to a duplicate, 961; then the C library replaces 960
+//! closefrom(3)    closes 3 to 959, and everything from 961
+//! ```
+//!
+//! `interpose!` defines functions in place of the C library's. Each body returns an `Option`, and
+//! so do the helpers here. `Some(result)` is the result for the program. `None`, also through `?`,
+//! leaves the call to the *original*, the C library's own function, which is `NAME::original()`.
+//! `missing` is the result if there is no original, and `; ...` precedes a variadic argument.
 
 use libc::{c_int, c_uint};
 
@@ -14,9 +32,11 @@ use crate::support::interpose::interpose;
 use crate::support::kernel::direct;
 use crate::waits::unannounced;
 
-/// Keeps open the files for which other threads wait, before the program closes its descriptors
-/// from `first` to `last`. Leaves `errno` unchanged.
+/// Call this before the program closes its descriptors from `first` to `last`. Each other thread
+/// that waits for one of them gets a duplicate, on which its wait continues. Leaves `errno`
+/// unchanged.
 pub(crate) fn before_closing(first: c_int, last: c_int) {
+    // A slot holds the state of one thread, including the descriptors for which it waits.
     for slot in slots() {
         // Only other threads get a duplicate: a signal handler that closes a descriptor ends the
         // call of its own thread.
@@ -32,26 +52,30 @@ pub(crate) fn before_closing(first: c_int, last: c_int) {
     }
 }
 
-/// Fails with `EBADF` if `fd` is one of the library's private descriptors. Returns `None` for any
-/// other descriptor.
+/// Makes one of the library's own, hidden descriptors look closed to the program: returns -1 with
+/// `errno` set to `EBADF` if `fd` is such a descriptor. Returns `None` if the call may proceed.
 pub(crate) fn refusal(fd: c_int) -> Option<c_int> {
     is_private(fd).then(|| fail(libc::EBADF))
 }
 
-/// Calls `original` as a blocking call if `command` makes `fcntl` wait for a file lock. Returns
-/// `None` for any other command.
+/// If `command` makes `fcntl` wait for a file lock, calls `original`, the C library's `fcntl`, and
+/// returns its result. With a seeded schedule, the thread afterwards waits until the simulator lets
+/// it run again. Returns `None` for any other command.
 fn await_lock(command: c_int, original: impl FnOnce() -> c_int) -> Option<c_int> {
     matches!(command, libc::F_SETLKW | libc::F_OFD_SETLKW).then(|| unannounced::call(original))
 }
 
-/// Prepares for `close(fd)`. Returns the result of the call if the original must not be called.
+/// Prepares for `close(fd)`, by keeping the file open for threads that wait for it. Returns -1 with
+/// `EBADF` if `fd` belongs to this library, and otherwise `None`: the caller must then close `fd`.
 pub(crate) fn closing(fd: c_int) -> Option<c_int> {
     before_closing(fd, fd);
     refusal(fd)
 }
 
-/// Prepares for `dup2(source, target)`, and moves a private descriptor away from `target`. Returns
-/// the result of the call if the original must not be called.
+/// Prepares for `dup2(source, target)`, which closes `target`: keeps that file open for threads
+/// that wait for it, and moves this library's own descriptor away if it has that number. Returns -1
+/// with `EBADF` if `source` belongs to this library, and otherwise `None`: the caller must then
+/// make the call.
 pub(crate) fn replacing(source: c_int, target: c_int) -> Option<c_int> {
     refusal(source).or_else(|| {
         before_closing(target, target);
@@ -60,15 +84,17 @@ pub(crate) fn replacing(source: c_int, target: c_int) -> Option<c_int> {
     })
 }
 
-/// Closes the program's descriptors from `first` up to the last private descriptor in
-/// `first..=last`, and skips the private descriptors. Returns the first number that is left for the
-/// caller to close.
+/// Begins to close the range `first..=last`, and spares this library's private descriptors in it.
+/// Stops after the last private one, and returns the number from which the caller must close the
+/// rest. For 3 to 1000 with a private 960, this closes 3 to 959 and returns 961.
 fn close_around_private(mut first: c_int, last: c_int) -> c_int {
     before_closing(first, last);
     while let Some(private) = private::next(first).filter(|fd| *fd <= last) {
         // SAFETY: these calls take no pointers, and close only descriptors that the program has
         // asked to close.
         keeping_errno(|| unsafe {
+            // Close the gap below `private` in one call, or one by one if that fails, as on a
+            // kernel without `close_range`.
             if first < private && direct!(SYS_close_range(first, private - 1)) < 0 {
                 (first..private).for_each(|fd| _ = direct!(SYS_close(fd)));
             }
@@ -78,8 +104,9 @@ fn close_around_private(mut first: c_int, last: c_int) -> c_int {
     first
 }
 
-/// Implements `close_range` without closing the library's private descriptors. `original` gets the
-/// first descriptor of the remaining range. Returns `None` if the call has flags or an empty range.
+/// Implements `close_range` without closing the library's private descriptors. `original` closes
+/// the part of the range above them, and gets the first number of that part. Returns `None`, so
+/// that the caller makes the call unchanged, if the call has flags or an empty range.
 pub(crate) fn closing_range(
     first: c_uint,
     last: c_uint,
@@ -91,6 +118,7 @@ pub(crate) fn closing_range(
     }
     let last_possible = last.try_into().unwrap_or(c_int::MAX);
     let rest = close_around_private(first.try_into().ok()?, last_possible) as c_uint;
+    // Nothing is left if the range ends with a private descriptor.
     Some(if rest > last { 0 } else { original(rest) })
 }
 
@@ -126,6 +154,7 @@ interpose! {
         replacing(source, target)
     }
 
+    // Programs use `fstat` and `fcntl` to find out which descriptors are open.
     fn fstat(fd: c_int, status: *mut libc::stat) -> c_int {
         refusal(fd)
     }

@@ -19,7 +19,8 @@ use crate::support::kernel::direct;
 /// 1,024 descriptors, and keeps the kernel's descriptor table at that size.
 const FIRST: c_int = 960;
 
-/// A lower bound of the numbers that private descriptors have had so far.
+/// No private descriptor has ever had a lower number than this, so `is_private` can answer at once
+/// for the program's usual descriptors.
 static LOWEST: AtomicI32 = AtomicI32::new(FIRST);
 
 /// The private descriptors that belong to the whole process, and not to one thread.
@@ -32,8 +33,8 @@ static OF_PROCESS: [&PrivateFd; 4] = [
 
 /// A socket or file that this library keeps open and hides from the program.
 pub(crate) struct PrivateFd {
-    /// The inode number in the upper half and the descriptor in the lower half, or 0 if nothing is
-    /// open.
+    /// The descriptor in the lower 32 bits, or 0 if nothing is open. The upper 32 bits have the
+    /// file's inode number, which reveals whether the program has replaced the descriptor.
     socket: AtomicU64,
     /// The id of the process that has opened the descriptor.
     owner: AtomicI32,
@@ -108,7 +109,8 @@ pub(crate) fn is_private(fd: c_int) -> bool {
         })
 }
 
-/// Returns the lowest private descriptor that is at least `first`.
+/// Returns the lowest of this library's hidden descriptors that is at least `first`, so that a
+/// caller that closes a range can skip it.
 pub(crate) fn next(mut first: c_int) -> Option<c_int> {
     loop {
         let of_threads = slots().iter().flat_map(|slot| slot.numbers());
@@ -151,6 +153,8 @@ pub(crate) fn copy_high(fd: c_int) -> Option<c_int> {
     // Try three times, because another thread that does the same may restore the limit too early.
     let beyond_limit = || (0..3).find_map(|_| with_hard_limit(|| copy_from(FIRST)));
     let below_first = || (1..6).find_map(|halvings| copy_from(FIRST >> halvings));
+    // Prefer a number from `FIRST` upwards, if necessary beyond the program's limit of open files.
+    // Failing that, try from 480, 240 and so on.
     let copy = copy_from(FIRST)
         .or_else(beyond_limit)
         .or_else(below_first)?;

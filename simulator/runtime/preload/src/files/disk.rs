@@ -23,8 +23,9 @@ use crate::support::kernel::direct;
 use crate::time::clock::Clock;
 use crate::timers::timer_requests::{atomically, exchange};
 
-/// The node's simulated disk. A value exists only while power cuts lose writes or the disk is
-/// failing. All methods leave `errno` unchanged.
+/// A handle for telling the simulator about calls on the files of this process's node. It can be
+/// had only while the scenario simulates a disk fault: power cuts that lose unsynced writes, or a
+/// disk that returns errors. All methods leave `errno` unchanged.
 #[derive(Clone, Copy)]
 pub(crate) struct Disk(Clock);
 
@@ -67,7 +68,8 @@ impl Disk {
         Some(Refusal { error, part })
     }
 
-    /// Sends an action to the simulator on a new connection, and waits for the reply.
+    /// Tells the simulator, on a new connection, what the program is about to do to a file, and
+    /// waits for the reply. `DiskAction` says what the number in the reply means.
     fn ask(self, action: DiskAction) -> Option<u64> {
         atomically(|| {
             let socket = connection::open(self.0)?;
@@ -77,7 +79,8 @@ impl Disk {
         })
     }
 
-    /// Reports an action to the simulator without waiting for a reply, if power cuts lose writes.
+    /// Tells the simulator what the program has done to a file, without waiting for a reply. Does
+    /// nothing unless the scenario lets power cuts lose unsynced writes.
     pub(crate) fn tell(self, action: DiskAction) {
         if self.loses_writes() {
             keeping_errno(|| {
@@ -98,14 +101,15 @@ impl Disk {
     }
 }
 
-/// Returns the message that reports an action on this process's node.
+/// Returns the message that tells the simulator of a file operation on this process's node.
 fn encode(action: DiskAction) -> [u8; disks::LEN] {
     let node = environment::node();
     DiskRequest { node, action }.to_bytes()
 }
 
-/// A regular file or a directory as it was before a call, while the simulator tracks the node's
-/// disk. All methods leave `errno` unchanged.
+/// The identity and length of a regular file or a directory just before a call of the program, for
+/// reporting that call to the simulator. It can be had only while the scenario simulates a disk
+/// fault. All methods leave `errno` unchanged.
 #[derive(Clone, Copy)]
 pub(crate) struct StoredFile {
     pub(crate) disk: Disk,
@@ -147,7 +151,7 @@ impl StoredFile {
     }
 
     /// Lets the simulator save the bytes `start..end` of the file before a call
-    /// [replaces](DiskAction::WillReplace) them.
+    /// [replaces](DiskAction::WillReplace) them. A simulated power cut may have to restore them.
     pub(crate) fn before_change(self, start: u64, end: u64) {
         let file = self.id;
         if self.len == 0 {

@@ -3,6 +3,9 @@
 //! These functions report the files that they create or truncate to the simulator, and refuse the
 //! files that would reset the machine. They also replace the content of `/proc/uptime` and
 //! `/proc/loadavg` by simulated values, and recognize streams of `/dev/random` and `/dev/urandom`.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::ffi::CStr;
 use std::io::Write as _;
@@ -21,7 +24,8 @@ use crate::support::interpose::interpose;
 use crate::time::clock::Epoch;
 use crate::time::clock_gettime;
 
-/// Lets the simulator save the content of a file that an open with `O_TRUNC` is about to empty.
+/// Lets the simulator save the content of a file that an open with `O_TRUNC` is about to empty. A
+/// simulated power cut may have to restore it.
 pub(crate) fn before_opening(directory: c_int, path: *const c_char, flags: c_int) {
     if flags & libc::O_TRUNC != 0 {
         StoredFile::at(directory, path).inspect(|file| file.before_change(0, u64::MAX));
@@ -113,13 +117,16 @@ fn replace(fd: c_int, text: &ProcText) {
     }
 }
 
-/// Interposes `open` and its variants. `mode` is variadic in the originals, but arrives in the same
-/// place as a declared argument, and is ignored if the program has passed none.
+/// Interposes `open` and its variants. An entry such as `openat(dir; mode)` says whether the
+/// function has a directory before its path, and a mode after its flags. `mode` is variadic in the
+/// originals, but arrives in the same place as a declared argument, and is ignored if the program
+/// has passed none.
 macro_rules! interpose_opens {
     ($($name:ident($($dir:ident)?; $($mode:ident)?))*) => {
         interpose! {
             missing fail(libc::ENOSYS);
             $(fn $name($($dir: c_int,)? path: *const c_char, flags: c_int $(; ... $mode: mode_t)?) -> c_int {
+                // This is `dir` if the function has that argument, and otherwise `AT_FDCWD`.
                 let directory = [$($dir,)? libc::AT_FDCWD][0];
                 if let Some(refused) = refuse_opening(directory, path, flags) {
                     return Some(refused);
@@ -189,6 +196,7 @@ interpose! {
         // SAFETY: the program passes two strings, as fopen(3) requires, and `fileno` gets only a
         // stream that was just opened.
         unsafe {
+            // Of the flags that the mode implies, only these matter to the simulator.
             let flags = match *mode as u8 {
                 b'w' => libc::O_TRUNC,
                 b'a' => libc::O_CREAT,

@@ -3,6 +3,12 @@
 //! With a seeded schedule, a read must not take data outside its thread's turn, so the thread first
 //! waits until its descriptor is readable. These functions also apply a socket's timeout in virtual
 //! time, and adjust the data from timerfds, signalfds and `/dev/urandom`.
+//!
+//! `original` is a closure that makes the program's call on a given descriptor. That may be a
+//! duplicate, if another thread has closed the program's descriptor during the wait.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{c_int, c_void, iovec, size_t, ssize_t};
 use quorate_preload_protocol::NEVER;
@@ -48,6 +54,7 @@ pub(crate) fn await_input(
     if is_readable(fd) {
         return None;
     }
+    // A non-blocking read fails at once, but may be part of a loop that spins.
     // SAFETY: `F_GETFL` takes no pointers.
     if unsafe { libc::fcntl(fd, libc::F_GETFL) } & libc::O_NONBLOCK != 0 {
         busy_wait::count(clock);
@@ -58,6 +65,7 @@ pub(crate) fn await_input(
     if (is_device && file.st_rdev != FUSE) || timeout != [0; 2] {
         return None;
     }
+    // Wait until the descriptor is readable, and only then read.
     attempt().or_else(|| {
         set_errno(reason);
         let wait = Wait::new(clock, WaitKind::Polling, call, NEVER).restarting();
@@ -115,6 +123,7 @@ interpose! {
         let (original, part) = (read::original()?, iovec { iov_base: buffer, iov_len: size });
         // SAFETY: the program passes a writable buffer of `size` bytes, as read(2) requires.
         unsafe {
+            // `timed` is the result if `fd` is a socket with a timeout. Otherwise read as usual.
             let timed = (size > 0).then(|| transfer_parts(Direction::Receive, fd, &part, 1)).flatten();
             Some(timed.unwrap_or_else(|| after_read(fd, part, read_by(fd, |fd| original(fd, buffer, size)))))
         }

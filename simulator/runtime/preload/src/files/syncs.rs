@@ -3,6 +3,9 @@
 //! Each sync is reported to the simulator, takes virtual time, and may fail while the node's disk
 //! is failing. If a sync happens in the background, the library cannot see when it ends, and
 //! reports the file as having hidden syncs.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{FILE, aiocb, c_char, c_int, c_void, size_t};
 use quorate_preload_protocol::disks::{DiskAction, FileUse, HiddenSyncs};
@@ -25,8 +28,9 @@ fn sync_file(call: &'static str, fd: c_int, original: impl FnOnce() -> c_int) ->
     Some(result)
 }
 
-/// Tells the simulator that the file will be synced in the background, so that a power cut spares
-/// the file. Returns `None`, so that the original function is called.
+/// Tells the simulator that the file of `fd` will be synced in the background, at a time that this
+/// library cannot see, so that a power cut spares the file. Returns `None`, so that the original
+/// function is called.
 fn hide_syncs<R>(fd: c_int) -> Option<R> {
     StoredFile::of(fd)?.hide_syncs(HiddenSyncs::OfAll);
     None
@@ -117,6 +121,7 @@ interpose! {
     }
 
     fn msync(address: *mut c_void, size: size_t, flags: c_int) -> c_int {
+        // Leave the call to the original without `MS_SYNC`, or if no disk fault is simulated.
         let disk = (flags & libc::MS_SYNC != 0).then(Disk::current)??;
         let original = msync::original()?;
         let range = (address.addr() as u64, address.addr().saturating_add(size) as u64);
@@ -146,6 +151,8 @@ interpose! {
 interpose! {
     missing std::ptr::null_mut::<FILE>();
 
+    // The library does not see most writes of a stream, so tell the simulator now if the file is
+    // empty or syncs its own writes.
     fn fdopen(fd: c_int, mode: *const c_char) -> *mut FILE {
         Disk::current()?;
         after_opening(fd, libc::O_CREAT | flags_of(fd));

@@ -1,5 +1,8 @@
 //! Interposes `truncate`, `ftruncate` and `fallocate`, and reports the changes that they make to
 //! the simulator.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{c_char, c_int, off_t};
 use quorate_preload_protocol::disks::{Change, FileUse};
@@ -27,7 +30,8 @@ fn resize(
     Some(result)
 }
 
-/// Reports a change of a file, and also a sync if `fd` has `O_SYNC`.
+/// Tells the simulator how a call has changed a file. If `fd` has `O_SYNC`, also reports a sync,
+/// and sleeps for the virtual time that it takes.
 fn changed(file: StoredFile, fd: c_int, change: Change) {
     file.report(change);
     if file.disk.loses_writes() && is_synchronous(fd) {
@@ -35,9 +39,9 @@ fn changed(file: StoredFile, fd: c_int, change: Change) {
     }
 }
 
-/// Allocates space by calling `original`, unless the failing disk refuses that, and reports the
-/// change. Both functions return 0 or an error number. Returns `None` if the simulator does not
-/// track the file, or an argument is negative.
+/// Implements `fallocate` by calling `original`, unless the failing disk refuses that, and tells
+/// the simulator how the file has changed. Both this function and `original` return 0 or an error
+/// number. Returns `None` if the simulator does not track the file, or an argument is negative.
 pub(crate) fn allocate(
     fd: c_int,
     mode: c_int,
@@ -53,6 +57,8 @@ pub(crate) fn allocate(
     let error = file
         .error_of(FileUse::WholeWrite { start, end })
         .unwrap_or_else(original);
+    // Mode 0 may extend the file, `FALLOC_FL_KEEP_SIZE` only reserves space, and the other modes
+    // may change the content.
     match mode {
         _ if error != 0 => {}
         0 if end > from => changed(file, fd, Change::Resized { from, to: end }),

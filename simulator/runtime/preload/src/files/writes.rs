@@ -3,6 +3,9 @@
 //!
 //! stdio writes through the C library's internal calls, which cannot be interposed. Of those
 //! writes, this library sees only the ones that `fflush` and `fclose` make.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{FILE, c_int, c_uint, c_void, iovec, off_t, size_t, ssize_t};
 use quorate_preload_protocol::disks::{Change, DiskAction, FileUse};
@@ -96,6 +99,7 @@ impl Write {
     pub(crate) fn make(self, original: impl FnOnce() -> ssize_t) -> Option<ssize_t> {
         let file = StoredFile::of(self.fd)?;
         let flags = flags_of(self.fd);
+        // Find out where in the file the write will begin.
         let start = match u64::try_from(self.offset) {
             _ if flags & libc::O_APPEND != 0 || self.flags & libc::RWF_APPEND != 0 => file.len,
             Ok(offset) => offset,
@@ -111,11 +115,13 @@ impl Write {
         let end = end_of(self.size);
         let of_all = (self.size > first_len).then_some(FileUse::WholeWrite { start, end });
         file.before_change(start, end);
+        // Ask the simulator about each of the two parts. The first refusal decides.
         let result = match of_first.into_iter().chain(of_all).find_map(refusal) {
             None => original(),
             Some(refusal) if refusal.part == 0 => fail(refusal.error) as ssize_t,
             Some(refusal) => self.write_short(refusal.part),
         };
+        // Report the bytes that were really written, which a power cut may lose until a sync.
         if result > 0 && file.disk.loses_writes() {
             let end = if self.offset < 0 {
                 position(self.fd)
@@ -237,6 +243,8 @@ interpose! {
         let original = write::original()?;
         // SAFETY: the program passes a readable buffer of `size` bytes, as write(2) requires.
         unsafe {
+            // There are three cases: a file that the simulator tracks, a socket with a timeout, and
+            // any other descriptor, which gets the original call.
             let original = || unannounced::call(|| original(fd, buffer, size));
             let written = (size > 0).then(|| Write::new(fd, buffer, size).make(original)).flatten();
             Some(written.or_else(|| transfer_parts(Direction::Send, fd, &part_of(buffer, size), 1)).unwrap_or_else(original))
@@ -279,6 +287,7 @@ interpose! {
     }
 
     fn fclose(stream: *mut FILE) -> c_int {
+        // Flush separately first, because the write inside the original `fclose` cannot be seen.
         let (write, close) = (fflush::original()?, fclose::original()?);
         // SAFETY: the program passes a valid stream, which is not used after `close`.
         unsafe {

@@ -50,8 +50,9 @@ fn port_line(protocol: Protocol, address: SocketAddr) -> Text {
     Text::new(format_args!("{network} {} {address}", protocol.name()))
 }
 
-/// Returns whether this process is in the same PID namespace as the cluster's own process. Also
-/// returns true if that cannot be determined.
+/// Returns whether this process is in the host's PID namespace, that of the process that runs the
+/// cluster, where a `reboot` would hit the real machine. Also returns true if that cannot be
+/// determined.
 pub(super) fn is_in_namespace_of_machine() -> bool {
     let own = namespace(c"/proc/self/ns/pid");
     own == 0 || ADDRESSES.has_any(&[Text::new(format_args!("machine {own}"))]) != Ok(false)

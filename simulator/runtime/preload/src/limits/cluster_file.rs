@@ -17,13 +17,18 @@ use crate::support::fd::{close, status};
 use crate::support::kernel::direct;
 use crate::support::text::Text;
 
+/// The file to which programs append events that the daemons cannot see, such as crashes.
 pub(crate) static REPORTS: ClusterFile = ClusterFile::new(reports::REPORTS, libc::O_APPEND);
+/// The list of the hosts in corosync.conf, which programs must not reach.
 pub(crate) static ADDRESSES: ClusterFile = ClusterFile::new(reports::ADDRESSES, libc::O_APPEND);
+/// The list of the ports at which the cluster's own programs listen.
 pub(crate) static PORTS: ClusterFile = ClusterFile::new(reports::PORTS, libc::O_APPEND);
+/// The file with the virtual time that each node owes for its attempts to connect to corosync.
 pub(super) static DEBTS: ClusterFile = ClusterFile::new(programs::DEBTS, 0);
 
-/// A file in the cluster's directory. It is opened for each use, until the process
-/// [keeps](Self::keep) it open.
+/// A file in the cluster's directory that all programs share, such as the list of reports. It is
+/// opened for each use, until the process [keeps](Self::keep) it open because it is about to lose
+/// access to the directory.
 pub(crate) struct ClusterFile {
     name: &'static str,
     flags: c_int,

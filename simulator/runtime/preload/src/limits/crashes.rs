@@ -30,6 +30,8 @@ pub(crate) fn of_self(info: &siginfo_t) {
     let signal = info.si_signo;
     // SAFETY: a signal with a code of at most `SI_USER` was sent by a process, so `si_pid` is set.
     let is_sent = info.si_code <= libc::SI_USER && unsafe { info.si_pid() } != process;
+    // A signal from another process is no crash. The first process of a program reports as for any
+    // other failure. A descendant reports a crash, unless it belongs to a scenario's check.
     if is_sent {
         report(Fact::Sent { process, signal });
     } else if !first_process::is_descendant() {
@@ -57,8 +59,8 @@ pub(crate) fn of_child(process: pid_t, status: c_int) {
     }
 }
 
-/// Reports that this process is about to send a signal to other processes, if their death would
-/// look like a crash.
+/// Tells the cluster that this process is about to send a signal such as SIGSEGV, so that the
+/// receiver's death is not taken for a crash. `receiver` is the argument of `kill`.
 pub(crate) fn before_sending(receiver: pid_t, signal: c_int) {
     if CRASH_SIGNALS.contains(&signal) && receiver as u32 != std::process::id() {
         report(Fact::Sent {

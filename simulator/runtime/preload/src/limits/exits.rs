@@ -4,6 +4,9 @@
 //! leaves its status to a parent that may never ask, and a daemon leaves it to nobody. So such a
 //! process tells the cluster itself when it exits with an error, crashes, or has a sanitizer's
 //! report.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::ffi::{c_int, c_void};
 use std::os::unix::process::parent_id;
@@ -18,16 +21,18 @@ use crate::processes::first_process;
 use crate::processes::linkage::requires_any;
 use crate::support::interpose::interpose;
 
-/// Whether this process reports its own failures, because no launcher supervises it.
+/// Whether this process reports its own failures to the cluster, because it was not started by
+/// `quorate run`, which would get its exit status.
 static ARE_REPORTED: AtomicBool = AtomicBool::new(false);
 /// Whether an exit with an error stays unreported, because the process has a seccomp filter.
 static IS_EXIT_OMITTED: AtomicBool = AtomicBool::new(false);
 /// Whether this process was linked with a client library of corosync.
 static IS_LINKED: AtomicBool = AtomicBool::new(false);
-/// The id of the process that has loaded this library. In a forked child, it differs from the
-/// child's id.
+/// The id of the process that has loaded this library. A forked child inherits the value, and knows
+/// that it was forked because its own id differs.
 static LOADER: AtomicI32 = AtomicI32::new(0);
-/// The session of the process that has loaded this library, at the time of loading.
+/// The session id at the time when this library was loaded. A forked child with another session id
+/// has detached itself, as a daemon does.
 static SESSION: AtomicI32 = AtomicI32::new(0);
 
 unsafe extern "C" {
@@ -38,6 +43,8 @@ unsafe extern "C" {
 #[unsafe(link_section = ".init_array")]
 static START: extern "C" fn() = start;
 
+/// Runs when the library is loaded. If nobody else would learn of this process's failure, registers
+/// a handler that reports the exit status.
 extern "C" fn start() {
     extern "C" fn at_exit(status: c_int, _: *mut c_void) {
         of_exit(status);
@@ -59,6 +66,7 @@ extern "C" fn start() {
 /// Returns whether this process was started on a node, but not by `quorate run`. Call this only
 /// from constructors, because it uses `dlopen`.
 pub(crate) fn is_unsupervised() -> bool {
+    // `quorate run` sets the variable `BACKTRACE` for the programs that it supervises.
     if any_run_dir().is_none() || variable(BACKTRACE).is_some() || is_check() {
         return false;
     }
@@ -76,7 +84,8 @@ pub(crate) fn are_reported() -> bool {
     ARE_REPORTED.load(Relaxed)
 }
 
-/// Reports a failure of this process to the cluster, unless a launcher will learn of the failure.
+/// Reports a failure of this process to the cluster, unless `quorate run` has started the program,
+/// and so learns of the failure by itself.
 pub(crate) fn of_self(cause: Cause<'_>) {
     if !are_reported() {
         return;

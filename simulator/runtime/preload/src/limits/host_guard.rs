@@ -3,6 +3,9 @@
 //! Cluster software fences its own node, and tests often run as root. A private node, which has its
 //! own namespaces, may reset itself: its `reboot` ends only those namespaces, and its watchdog
 //! devices are `/dev/null`.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::ffi::{CStr, c_char, c_int, c_long, c_void};
 
@@ -33,9 +36,11 @@ fn refuse(what: &str) -> Option<c_int> {
     Some(fail(libc::EPERM))
 }
 
-/// Refuses a call like [`refuse`], except inside the namespaces of a private node, where a reset
-/// ends only that node.
+/// Refuses `what`, a function or file that resets the machine, like [`refuse`]. The exception is a
+/// process inside a private node, which has namespaces of its own, so that a reset ends only that
+/// node.
 fn refuse_unless_private(what: &str) -> Option<c_int> {
+    // Only a private node has this file. It is opened just to see whether it exists.
     let mark = Text::new(format_args!("{NODE_PREFIX}{}/{NAMESPACES}", node()));
     let mark = open_in_cluster(run_dir()?, mark.as_str(), libc::O_PATH);
     close(mark);
@@ -98,8 +103,9 @@ pub(crate) fn refuse_opening(directory: c_int, path: *const c_char, flags: c_int
     refuse_unless_private(keeping_errno(|| resetting_file(directory, path))?)
 }
 
-/// Returns [`WATCHDOG`] or [`SYSRQ`] if `path` leads to such a file, and otherwise `None`. Most
-/// paths cost one system call.
+/// Checks whether `path`, relative to `directory`, leads to a file that can reset the machine.
+/// Returns [`WATCHDOG`] or [`SYSRQ`] as the name of that file, and otherwise `None`. Most paths
+/// cost one system call.
 fn resetting_file(directory: c_int, path: *const c_char) -> Option<&'static str> {
     // SAFETY: all zeros is a valid `stat`. `path` is read here only after the kernel has read it as
     // a string.
@@ -118,6 +124,7 @@ fn resetting_file(directory: c_int, path: *const c_char) -> Option<&'static str>
         (kind, CStr::from_ptr(path).to_bytes())
     };
     let last = name.rsplit(|byte| *byte == b'/').next()?;
+    // Only a device, a link, or a file with a telling name is worth further system calls.
     let is_suspect = matches!(kind, libc::S_IFCHR | libc::S_IFLNK)
         || last.starts_with(b"watchdog")
         || last == b"sysrq-trigger";
@@ -133,7 +140,8 @@ fn resetting_file(directory: c_int, path: *const c_char) -> Option<&'static str>
     })
 }
 
-/// Returns [`WATCHDOG`] or [`SYSRQ`] if `path` is that path, optionally followed by digits.
+/// Recognizes a file that can reset the machine by its path: returns [`WATCHDOG`] or [`SYSRQ`] if
+/// `path` is that path, optionally followed by digits.
 fn by_name(path: &[u8]) -> Option<&'static str> {
     [WATCHDOG, SYSRQ].into_iter().find(|start| {
         path.strip_prefix(start.as_bytes())
@@ -141,8 +149,8 @@ fn by_name(path: &[u8]) -> Option<&'static str> {
     })
 }
 
-/// Returns [`WATCHDOG`] or [`SYSRQ`] if the descriptor refers to such a file, whichever path has
-/// led to it.
+/// Recognizes a file that can reset the machine by an open descriptor, whichever path has led to
+/// it. Returns [`WATCHDOG`] or [`SYSRQ`], or `None` for a harmless file.
 fn by_descriptor(file: c_int) -> Option<&'static str> {
     let status = status(file);
     let mut target = [0; 256];

@@ -1,6 +1,14 @@
 //! Detects what the simulator cannot do for a program, and keeps the program away from the host
 //! machine and from live nodes. The cluster turns the resulting
 //! [reports](quorate_preload_protocol::reports) into warnings.
+//!
+//! * `host_guard` refuses calls that would set the host's clock or reset the host.
+//! * `network` refuses the addresses in corosync.conf, which `addresses` looks up, and reports the
+//!   program's own traffic, which simulated network faults do not affect.
+//! * `crashes` and `exits` report failures of processes whose exit status Quorate does not get.
+//! * `refusals` reports calls to corosync that fail without reaching a daemon.
+//! * `polling` makes a loop of such calls take virtual time.
+//! * `report` writes the reports, through `cluster_file`, which opens the cluster's shared files.
 
 mod addresses;
 pub(crate) mod cluster_file;

@@ -4,6 +4,9 @@
 //! A simulated node has no address. The address that cmap shows is either made up, or belongs to a
 //! live node. So a program may use such an address only if it leads to another program of this
 //! cluster.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::ffi::{CStr, c_char, c_int};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
@@ -33,6 +36,7 @@ pub(crate) unsafe fn refuse_or_report(
     address: *const sockaddr,
     len: socklen_t,
 ) -> Option<c_int> {
+    // There is nothing to check without a readable address, or outside a simulated node.
     std::ptr::NonNull::new(address.cast_mut())?;
     run_dir()?;
     if is_unmapped(address) {
@@ -51,6 +55,8 @@ pub(crate) unsafe fn refuse_or_report(
         // Without the list, the address might be that of a live node, so fail the call.
         return Some(fail(error));
     }
+    // Refuse an address of corosync.conf, unless it belongs to this machine and a program of the
+    // cluster listens at the port.
     let is_configured = listed == Ok(true);
     if is_configured
         && !(protocol.is_some_and(|it| addresses::has_port(it, peer)) && is_local(host))
@@ -72,12 +78,13 @@ pub(crate) unsafe fn refuse_or_report(
     None
 }
 
-/// Reports that a socket sends to an address. A repeated report within one [`period`] is usually
-/// left out.
+/// Tells the cluster that a socket of the program connects or sends to an address. A repeated
+/// report within one [`period`] of 10 ms is usually left out.
 fn report_sending(socket: Socket) {
     static RECENT: [AtomicU64; 64] = [const { AtomicU64::new(0) }; 64];
     let key = (socket.inode, socket.address, period());
     let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(key);
+    // `swap` stores the hash of this report, and returns the one that was there before.
     if RECENT[hash as usize % RECENT.len()].swap(hash, Relaxed) != hash {
         report(Fact::Sends(socket));
     }

@@ -34,23 +34,23 @@ const MILLISECOND: u64 = 1_000_000;
 /// than a call, so one long wait is cheaper than many short waits.
 const WAIT_GRANULARITY: u64 = 10 * MILLISECOND;
 
-/// The virtual time that a kind of call costs a polling loop, in nanoseconds. Each cost is several
-/// times the real time of the call, so that loops on several nodes still keep up with the wall
-/// clock.
+/// The virtual time that one kind of call costs a program that repeats it without a pause, in
+/// nanoseconds. Each cost is several times the real time of the call, so that loops on several
+/// nodes still keep up with the wall clock.
 #[derive(Clone, Copy)]
 struct Price {
     cost: u64,
-    /// The debt that a caller may have without waiting.
+    /// How much unpaid cost, in virtual nanoseconds, a caller may run up before it has to sleep.
     allowance: u64,
 }
 
-/// The price of an attempt to connect to corosync.
+/// The virtual time that an attempt to connect to corosync costs a retry loop.
 const CONNECTION: Price = Price {
     cost: 8 * MILLISECOND,
     allowance: 8000 * MILLISECOND,
 };
-/// The price of a process's first attempt to connect, which also pays for starting the process and
-/// its helpers.
+/// The virtual time that a process's first attempt to connect to corosync costs. It is higher,
+/// because it also pays for starting the process and its helpers.
 const FIRST_CONNECTION: Price = Price {
     cost: 80 * MILLISECOND,
     ..CONNECTION
@@ -64,8 +64,8 @@ const SDK_QUERY: Price = Price {
     allowance: 5000 * MILLISECOND,
 };
 
-/// The number of entries in the cluster's file of debts. Nodes whose ids differ by this number
-/// share a debt.
+/// The number of entries in the cluster's file of debts, which has the virtual time that each node
+/// owes for attempts to connect. Nodes whose ids differ by this number share an entry.
 const DEBT_SLOTS: usize = 4093;
 
 /// Charges the node for an attempt to connect to its corosync, and waits if the node has made too
@@ -91,9 +91,9 @@ pub(crate) fn charge_connection() {
     });
 }
 
-/// Charges the process for a refused multicast, but only with a seeded schedule. Otherwise the
-/// number of refusals depends on the machine, and the simulator recognizes the loop by its CPU time
-/// instead.
+/// Makes a loop that retries a refused multicast take virtual time, by sleeping once there have
+/// been too many refusals. Acts only with a seeded schedule. Otherwise the number of refusals
+/// depends on the machine, and the simulator recognizes the loop by its CPU time instead.
 pub(super) fn charge_refused_multicast() {
     static PAID_OFF: AtomicU64 = AtomicU64::new(0);
     if turns::are_enabled() {
@@ -101,14 +101,15 @@ pub(super) fn charge_refused_multicast() {
     }
 }
 
-/// Charges the process for a call of `NCS_Query_Epoch`, or for a failed call about a lock in
-/// libncssdk.
+/// Makes a loop that polls libncssdk take virtual time, by sleeping once there have been too many
+/// calls. It counts calls of `NCS_Query_Epoch`, and failed calls about a lock.
 pub(crate) fn charge_sdk_query() {
     static PAID_OFF: AtomicU64 = AtomicU64::new(0);
     charge_process(SDK_QUERY, &PAID_OFF);
 }
 
-/// Charges a call to a debt of this process alone, which is kept in `paid_off`.
+/// Adds the cost of a call to the virtual time that this process alone owes, and sleeps if it owes
+/// too much. `paid_off` holds the virtual time at which the debt is gone.
 fn charge_process(price: Price, paid_off: &AtomicU64) {
     charge(price, |change| {
         let new = change(paid_off.load(Relaxed));

@@ -7,6 +7,12 @@
 //!
 //! Only the C library knows which clock a condition variable uses, so this library [guesses the
 //! clock](crate::time::clock::Clock::epoch_of) from the deadline.
+//!
+//! With a seeded schedule, threads run one at a time, and `turns::may_stall` marks a call at which
+//! the simulator may switch to another thread. It returns `None` without such a schedule.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::cell::Cell;
 use std::ffi::c_void;
@@ -27,8 +33,8 @@ use crate::time::clock::{Clock, Epoch, nanoseconds_at};
 /// The mutex that a wait on a condition variable releases, and must lock again at its end.
 struct Released {
     mutex: *mut pthread_mutex_t,
-    /// `None` until the mutex is unlocked. Then the error number of the unlock, and finally of the
-    /// new lock.
+    /// The result of the last operation on the mutex, as 0 or an error number: first of the unlock,
+    /// and finally of the new lock. `None` until the mutex is unlocked.
     error: Cell<Option<c_int>>,
 }
 
@@ -55,6 +61,8 @@ unsafe fn park(
     condition: *mut pthread_cond_t,
     mutex: *mut pthread_mutex_t,
 ) -> c_int {
+    // A variable that processes share has a count that each signal changes. Note its value now.
+    // Only polling notices such a change, so the kind of wait depends on this.
     // SAFETY: the caller passes a valid variable. After a signal from this process, which may then
     // unmap the variable, the variable is not read again.
     let shared = unsafe { SharedCondition::of(condition) }.map(|it| (it, it.first_count()));
@@ -86,6 +94,7 @@ unsafe fn park(
     let result = with_cleanup(lock_again, (&raw const released).cast_mut().cast(), || {
         parking::until(wait, condition.addr(), attempt, block)
     });
+    // An error of the mutex takes precedence over a timeout.
     let error = released.error.get().filter(|error| *error != 0);
     error.or(result.err()).unwrap_or(0)
 }
@@ -139,6 +148,7 @@ interpose! {
 
     fn pthread_cond_signal(condition: *mut pthread_cond_t) -> c_int {
         turns::may_stall("pthread_cond_signal");
+        // If no thread was woken here, the original signals those that wait in the C library.
         // SAFETY: the program passes a valid condition variable.
         unsafe { wake(condition, 1) }.then(|| {
             turns::may_stall("pthread_cond_signal");

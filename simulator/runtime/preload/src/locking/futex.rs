@@ -62,8 +62,9 @@ pub(crate) unsafe fn call(number: c_long, arguments: [usize; 6]) -> Option<c_lon
     unsafe { wake(number, arguments).or_else(|| wait(number, arguments)) }
 }
 
-/// Handles a futex operation that wakes threads, and returns its result, which includes the parked
-/// threads. Returns `None` for any other system call.
+/// Handles a futex operation that wakes threads. Returns the number of woken threads, both those
+/// that waited in the kernel and those that waited in this library, or -1. Returns `None` for any
+/// other system call.
 ///
 /// # Safety
 ///
@@ -72,6 +73,7 @@ unsafe fn wake(number: c_long, mut arguments: [usize; 6]) -> Option<c_long> {
     let [address, operation, count, _, second, bits] = arguments;
     let operation =
         (number == libc::SYS_futex).then_some(operation as c_int & libc::FUTEX_CMD_MASK)?;
+    // A plain operation wakes up to `count` waiters of one address, and does nothing else.
     let is_plain = match operation {
         libc::FUTEX_WAKE => true,
         libc::FUTEX_WAKE_BITSET => bits as u32 == u32::MAX,
@@ -80,6 +82,7 @@ unsafe fn wake(number: c_long, mut arguments: [usize; 6]) -> Option<c_long> {
     };
     turns::regain();
     let count = (count as c_int).max(1) as usize;
+    // Wake the threads that wait in this library first. The kernel gets the rest of the count.
     let mut parked = 0;
     if is_plain {
         parked = parking::wake(address, count);
@@ -124,6 +127,7 @@ unsafe fn wait(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
     }
     .restarting();
     let result = Cell::new(0);
+    // An attempt makes the program's system call with a real deadline in place of its timeout.
     let attempt = |until: &timespec| {
         let until = if is_relative {
             time_until(epoch, until)
@@ -137,6 +141,8 @@ unsafe fn wait(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
         result.set(unsafe { kernel(number, arguments) });
         if result.get() < 0 { errno() } else { 0 }
     };
+    // Wait in this library if possible. Otherwise repeat the attempt until the virtual deadline, or
+    // leave a call without a timeout to the kernel.
     let error = without_deferred_cancellation(|| {
         // SAFETY: the caller's arguments are valid for `futex`.
         let parked = (number == libc::SYS_futex)

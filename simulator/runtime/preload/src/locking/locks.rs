@@ -3,6 +3,13 @@
 //! The C library still keeps the state of each lock. This library only waits in the C library's
 //! place: if the call has a timeout, and always with a seeded schedule. It then tries the lock
 //! through the original timed function, so that no attempt blocks for long.
+//!
+//! With a seeded schedule, threads run one at a time. `turns::regain` waits until this thread may
+//! run, and `turns::may_stall` also lets the simulator switch to another thread. They and
+//! `turns::clock` return `None` without such a schedule.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{c_int, clockid_t, pthread_mutex_t, pthread_rwlock_t, pthread_spinlock_t, timespec};
 use quorate_preload_protocol::waits::WaitKind;
@@ -21,9 +28,11 @@ use crate::time::clock::{Clock, Epoch};
 /// The index of `__lock` among the `int` fields of a `pthread_mutex_t`. The field is 0 while the
 /// mutex is free.
 const MUTEX_LOCK: usize = 0;
-/// The index of `__kind` among the `int` fields of a `pthread_mutex_t`.
+/// The index of `__kind`, which has a mutex's type and flags, among the `int` fields of glibc's
+/// `pthread_mutex_t`.
 const MUTEX_KIND: usize = 4;
-/// The index of `__shared` among the `int` fields of a `pthread_rwlock_t`.
+/// The index of `__shared` among the `int` fields of glibc's `pthread_rwlock_t`. The field is
+/// nonzero if processes share the lock.
 const RWLOCK_SHARED: usize = 7;
 
 /// The flags in the field `__kind` of a mutex that mark it as robust or as shared between
@@ -92,6 +101,7 @@ unsafe fn take<L: Lock>(
         None => Object::Other,
     };
     let attempt = |until: &timespec| {
+        // A reader that must let a waiting writer go first acts as if the lock were taken.
         // SAFETY: the caller passes a valid lock of the type that `access` implies.
         if turns::are_enabled() && unsafe { access.is_overtaking(lock) } {
             return libc::ETIMEDOUT;
@@ -103,8 +113,8 @@ unsafe fn take<L: Lock>(
     without_deferred_cancellation(|| unsafe { access.queued(lock, wait) })
 }
 
-/// Locks a mutex, without giving the simulator a point at which to pause the thread. Returns 0 or
-/// an error number, or `None` if the C library lacks a function.
+/// Locks a mutex like `pthread_mutex_lock`, except that the simulator cannot pause the thread
+/// before its first try. Returns 0 or an error number, or `None` if the C library lacks a function.
 ///
 /// # Safety
 ///
@@ -127,8 +137,9 @@ pub(crate) unsafe fn lock_mutex(mutex: *mut pthread_mutex_t) -> Option<c_int> {
     })
 }
 
-/// Unlocks a mutex and wakes the threads that are parked on it, without giving the simulator a
-/// point at which to pause the thread.
+/// Unlocks a mutex, and wakes the threads that wait for it in this library. Unlike in the
+/// interposed `pthread_mutex_unlock`, the simulator cannot pause the thread afterwards. Returns 0
+/// or an error number, or `None` if the C library lacks the function.
 ///
 /// # Safety
 ///
@@ -152,7 +163,8 @@ pub(crate) fn try_once(call: &'static str, attempt: impl FnOnce() -> c_int) -> O
 }
 
 /// Interposes the non-blocking, timed and optionally the plain locking function for each way of
-/// taking a lock.
+/// taking a lock. A row has the type of the lock, the `Access`, and the names of the functions:
+/// non-blocking, timed, timed with a choice of clock, and plain.
 macro_rules! interpose_locks {
     ($($type:ty, $access:ident: $try:ident $timed:ident $clock:ident $($untimed:ident)?;)*) => {$(
         interpose! {
@@ -236,6 +248,7 @@ interpose! {
     fn pthread_spin_lock(lock: *mut pthread_spinlock_t) -> c_int {
         loop {
             turns::regain()?;
+            // Spinning would never end, because the holder cannot run until this thread yields.
             // SAFETY: the program passes a valid lock of this function's type.
             match unsafe { libc::pthread_spin_trylock(lock) } {
                 libc::EBUSY => turns::ask(WaitKind::Yield, "pthread_spin_lock"),

@@ -16,14 +16,17 @@ use crate::scheduling::wait::Wait;
 use crate::support::cleanup::with_cleanup;
 use crate::support::errno::{errno, set_errno};
 
-/// The number of threads that are parked, so that [`wake`] can return quickly if there are none.
+/// The number of threads that are parked, that is, queued in this library for a lock or another
+/// object. It lets [`wake`] return quickly if there are none.
 static PARKED: AtomicUsize = AtomicUsize::new(0);
 
-/// The next ticket. Tickets order the parked threads by their arrival.
+/// The serial number for the next thread that queues for a lock or another object. The waiter with
+/// the lowest number is woken first.
 static TICKETS: AtomicU64 = AtomicU64::new(0);
 
-/// Parks the calling thread on `address`, and waits like [`Wait::until`]. The argument of `attempt`
-/// says whether [`wake`] has chosen this thread since the previous attempt.
+/// Queues the calling thread for the lock or other object at `address`, and waits like
+/// [`Wait::until`]. The argument of `attempt` says whether [`wake`] has chosen this thread since
+/// the previous attempt.
 pub(crate) fn until<R>(
     wait: Wait<'_>,
     address: usize,
@@ -66,8 +69,9 @@ extern "C-unwind" fn leave(address: *mut c_void) {
     }
 }
 
-/// Wakes at most `count` of the threads that are parked on `address`, the longest waiting first,
-/// and returns their number. Leaves `errno` unchanged.
+/// Wakes at most `count` of the threads that are queued in this library for the lock or other
+/// object at `address`, the longest waiting first, and returns their number. Leaves `errno`
+/// unchanged.
 pub(crate) fn wake(address: usize, count: usize) -> usize {
     // Either the waiter sees what the caller has changed, or this function sees the waiter.
     fence(SeqCst);
@@ -86,6 +90,7 @@ pub(crate) fn wake(address: usize, count: usize) -> usize {
         let Some((_, slot)) = tickets.filter(|it| it.0 < end).min_by_key(|it| it.0) else {
             break;
         };
+        // Clearing the address marks the thread as woken. That fails if another waker was faster.
         let claim = slot.address.compare_exchange(address, 0, SeqCst, SeqCst);
         if claim.is_ok() {
             slot.wake();

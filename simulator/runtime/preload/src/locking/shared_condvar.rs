@@ -71,8 +71,9 @@ impl SharedCondition {
         unsafe { AtomicU32::from_ptr(self.word()) }.load(Ordering::SeqCst)
     }
 
-    /// Returns the count that a new waiter compares with. The count is first made nonzero, so that
-    /// the waiter also notices a signal after which the program has cleared the variable.
+    /// Returns the condition variable's count of waits for a thread that begins to wait: a later
+    /// change of the count means a signal. The count is first made nonzero, so that the waiter also
+    /// notices a signal after which the program has cleared the variable.
     pub(super) fn first_count(self) -> u32 {
         if self.count() == 0 {
             self.notify();
@@ -96,7 +97,8 @@ impl SharedCondition {
         cancellable(wait) == 0 || errno() != libc::ETIMEDOUT
     }
 
-    /// Changes the variable's count, and wakes the threads in all processes that watch the count.
+    /// Signals the condition variable to the threads, in all processes, that wait for it through
+    /// this library. They watch the variable's count of waits, which a dummy wait changes.
     pub(super) fn notify(self) {
         let mut mutex = libc::PTHREAD_MUTEX_INITIALIZER;
         // SAFETY: the variable and the local mutex are valid, and the C library does not bind a

@@ -53,8 +53,8 @@ pub(crate) unsafe fn timed(
     Some(Wait::absolute(clock, call, epoch, time))
 }
 
-/// Creates the wait for a function without a timeout. Returns `None` without a seeded schedule,
-/// where the original can do the waiting.
+/// Creates the wait for the function `call`, which has no timeout. Returns `None` without a seeded
+/// schedule, where the C library can do the waiting.
 pub(crate) fn untimed(call: &'static str) -> Option<Wait<'static>> {
     Some(Wait::new(turns::regain()?, WaitKind::Parked, call, NEVER))
 }
@@ -75,6 +75,7 @@ pub(crate) fn wait(
     epoch: Epoch,
     attempt: impl Fn(&timespec) -> c_int,
 ) -> c_int {
+    // A deadline in the past makes the original function try once without blocking.
     let (address, past) = match object {
         Object::Private(address) | Object::Shared(address) => (address, LONG_AGO),
         Object::Other => (0, timespec_of(0)),
@@ -87,6 +88,8 @@ pub(crate) fn wait(
     };
     let wait = Wait { kind, ..wait };
     let park = |socket, timeout| wait.park(socket, timeout);
+    // Between attempts, the thread queues until the object is released (`Parked`), waits for the
+    // simulator's cue (`Retrying`), or blocks in the original for a short real time (`Sliced`).
     let result = match kind {
         WaitKind::Parked => result_by(&past).map_or_else(
             || parking::until(wait, address, |_| result_by(&past), park),

@@ -14,9 +14,11 @@ use crate::locking::parking;
 use crate::scheduling::connection::{ThreadSlot, slots};
 use crate::support::cleanup::with_cleanup;
 
-/// The index of `__cur_writer` among the `int` fields of a `pthread_rwlock_t`.
+/// The index of `__cur_writer` among the `int` fields of glibc's `pthread_rwlock_t`. The field has
+/// the id of the thread that holds the lock for writing, or 0.
 const WRITER: usize = 6;
-/// The index of `__flags` among the `int` fields of a `pthread_rwlock_t`.
+/// The index of `__flags` among the `int` fields of glibc's `pthread_rwlock_t`. The field says
+/// whether the lock prefers readers or writers.
 const FLAGS: usize = 12;
 
 /// `PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP`, the only kind of lock whose readers wait for a
@@ -45,8 +47,8 @@ impl Access {
             && slots().iter().any(|slot| slot.wanted_lock.load(SeqCst) == lock.addr())
     }
 
-    /// Calls `wait`. If this access is a write to a lock that prefers writers, new readers are held
-    /// back meanwhile.
+    /// Calls `wait`, which waits for `lock`, and returns its result. If the thread wants to write
+    /// and the lock prefers writers, new readers are held back meanwhile.
     ///
     /// # Safety
     ///

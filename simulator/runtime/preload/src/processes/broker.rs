@@ -4,6 +4,9 @@
 //! the change, the library maps the clock and opens a [broker
 //! connection](quorate_preload_protocol::BROKER). For each later connection it creates a socket
 //! pair, and passes one end to the simulator through the broker connection.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{c_char, c_int, uid_t};
 use quorate_preload_protocol::BROKER;
@@ -22,9 +25,10 @@ const KIND: c_int = libc::SOCK_SEQPACKET | libc::SOCK_CLOEXEC;
 /// reach the cluster's directory.
 pub(crate) static CONNECTION: PrivateFd = PrivateFd::new();
 
-/// Opens the broker connection and the cluster's files, before a call that may make the cluster's
-/// directory unreachable. Leaves `errno` unchanged. Returns `None`, so that the original function
-/// is called.
+/// Call this before `setuid`, `chroot` or another call that may make the cluster's directory
+/// unreachable. Opens the cluster's files, and the broker connection through which later
+/// connections reach the simulator. Leaves `errno` unchanged. Returns `None`, so that the original
+/// function is called.
 pub(crate) fn prepare() -> Option<c_int> {
     crate::limits::cluster_file::keep_all();
     let clock = Clock::current()?;
@@ -40,8 +44,9 @@ pub(crate) fn prepare() -> Option<c_int> {
     None
 }
 
-/// Replaces `socket` by a new connection to the simulator that is made through the broker. Returns
-/// whether that succeeded. Leaves `errno` unchanged.
+/// Connects to the simulator without its socket file: replaces `socket` by one end of a socket
+/// pair, and sends the other end through the connection that `prepare` has opened. Returns whether
+/// that succeeded. Leaves `errno` unchanged.
 pub(crate) fn connect(socket: c_int) -> bool {
     let reason = errno();
     let mut ends = [0; 2];

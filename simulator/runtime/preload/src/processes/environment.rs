@@ -54,8 +54,9 @@ impl Inherited {
         possibly_empty(self.name).filter(|value| self.accepts(value.to_bytes()))
     }
 
-    /// Returns whether a value counts as set. An empty scenario does, because a misspelled shell
-    /// variable must not lead a test to the machine's corosync.
+    /// Returns whether this variable counts as set if it has `value`. An empty value does not,
+    /// except for `QUORATE_SCENARIO`, because a misspelled shell variable must not lead a test to
+    /// the machine's corosync.
     fn accepts(&self, value: &[u8]) -> bool {
         !value.is_empty() || self.name == programs::SCENARIO
     }
@@ -223,11 +224,13 @@ fn value_of<'a>(entry: &'a CStr, name: &CStr) -> Option<&'a [u8]> {
     rest.strip_prefix(b"=")
 }
 
-/// An environment variable to add: its name, and three pieces that together form its value.
+/// An environment variable to add for a new program: its name, and three pieces that together form
+/// its value. Pieces need no allocation, as in this library's path, a space and the old
+/// `LD_PRELOAD`.
 type Variable<'a> = (&'static CStr, [&'a [u8]; 3]);
 
-/// The name and value of an optional variable that is different for each new program, such as its
-/// random key.
+/// The name and value of an optional environment variable that is different for each new program,
+/// such as the one from which the program derives its random numbers.
 pub(crate) type Extra<'a> = Option<(&'static CStr, &'a [u8])>;
 
 /// Returns the variables that must be added to or replaced in `envp`, so that a new program stays
@@ -250,6 +253,7 @@ unsafe fn missing<'a>(envp: Strings, extra: Extra<'a>) -> [Option<Variable<'a>>;
             .clone()
             .filter_map(move |entry| value_of(entry, name))
     };
+    // A request for a cluster is passed on, unless the `quorate` command has already acted on it.
     let is_request = is_cluster_requested() && values(programs::CONSUMED).next().is_none();
     let own = match saved(&OWN_PATH) {
         Some(own) if is_in_cluster || is_request => own.to_bytes(),
@@ -261,6 +265,7 @@ unsafe fn missing<'a>(envp: Strings, extra: Extra<'a>) -> [Option<Variable<'a>>;
             .next()
             .is_some_and(|value| variable.accepts(value))
     };
+    // Each variable that `envp` lacks gets the value that applies to this process.
     let restored = |variable: &Inherited| {
         if has(variable) {
             return None;
@@ -274,6 +279,7 @@ unsafe fn missing<'a>(envp: Strings, extra: Extra<'a>) -> [Option<Variable<'a>>;
     } else {
         [None; 3]
     };
+    // Put this library at the front of `LD_PRELOAD`, unless a copy of it is listed.
     let others = values(PRELOAD).last().unwrap_or_default();
     let mut libraries = others.split(|byte| b" :".contains(byte));
     let has_library = libraries.any(|path| path == own || path.ends_with(LIBRARY.as_bytes()));

@@ -3,6 +3,9 @@
 //! The new program gets the cluster's [`environment`], and is recorded if this library cannot be
 //! loaded into it. The C library calls its own `execve` directly, so every variant has to be
 //! interposed.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{FILE, c_char, c_int, c_void, pid_t};
 use quorate_preload_protocol::waits::WaitKind;
@@ -18,21 +21,23 @@ use crate::support::interpose::interpose;
 use crate::timers::posix_timers;
 use crate::waits::unannounced;
 
-/// Calls `exec`, which replaces the program, and tells the timers and the turns about it.
+/// Calls `exec`, which replaces the program. The simulator deletes the process's POSIX timers if
+/// that succeeds, and with a seeded schedule the parent of a `vfork` must then ask to run again.
 fn during_exec<R>(exec: impl FnOnce() -> R) -> R {
     posix_timers::during_exec(|| turns::during_exec(exec))
 }
 
-/// Ends the thread's turn after the function `call` has started a process, and returns that
-/// function's `result`. Such a function returns while the child is still being executed.
+/// With a seeded schedule, lets other threads run after the function `call`, such as `posix_spawn`,
+/// has started a process. Returns that function's `result`. Such a function returns while the child
+/// is still being executed.
 fn spawned<R>(call: &'static str, result: R) -> R {
     turns::ask(WaitKind::Turn, call);
     turns::may_stall(call);
     result
 }
 
-/// Calls `start` with the environment for a new program: `envp`, plus the cluster's variables and a
-/// new random key. Returns `None` if there is no memory.
+/// Calls `start` with the environment for a new program: `envp`, plus the cluster's variables and
+/// the key from which the program derives its random numbers. Returns `None` if there is no memory.
 ///
 /// # Safety
 ///
@@ -187,6 +192,8 @@ unsafe extern "C-unwind" fn execvp(file: *const c_char, argv: Strings) -> c_int 
 }
 
 /// Defines `execl` and its variants, which take [variadic arguments](crate::processes::varargs).
+/// The list in brackets names the declared arguments. Each closure makes the call, given the path,
+/// the arguments as an array, and the address of what follows the array's null.
 macro_rules! with_lists {
     ($arguments:tt $($name:ident => $start:expr;)*) => {
         $(with_lists!(@ $name, $start, $arguments);)*

@@ -3,6 +3,12 @@
 //! Quorate starts the program with a placeholder in `QUORATE_FIRST_PROCESS`. The first process
 //! overwrites the placeholder with its id and the identity of its standard output. Its descendants
 //! inherit that value, and compare it with their own id and output.
+//!
+//! ```text
+//! --------------------------------    as Quorate sets it
+//! 2d4000000000000087c5000000000030    written by process 1234 (0x4d2)
+//! <- process id -><--- output --->
+//! ```
 
 use std::ffi::CStr;
 
@@ -11,12 +17,15 @@ use quorate_preload_protocol::programs::{self, UNKNOWN_PROCESS};
 use super::environment::{FIRST_PROCESS, variable};
 use crate::support::fd::status;
 
-/// A number as 16 hexadecimal digits, the lowest first. `QUORATE_FIRST_PROCESS` contains two such
-/// numbers: a process id, and the identity of a standard output.
+/// A process id, or the number that identifies a standard output, as text for the environment
+/// variable `QUORATE_FIRST_PROCESS`, by which a process tells whether Quorate has started it. The
+/// text is 16 hexadecimal digits, the lowest first: 0x4d2 is `2d40000000000000`. The width is fixed
+/// so that the two numbers can overwrite the variable's placeholder in place.
 type Digits = [u8; UNKNOWN_PROCESS.len() / 2];
 
-/// Writes this process's id and standard output into `QUORATE_FIRST_PROCESS`, if the variable still
-/// has its placeholder.
+/// Marks this process as the one that Quorate has started for its program, by writing its id and
+/// standard output into `QUORATE_FIRST_PROCESS`. Does nothing unless the variable still has its
+/// placeholder, which an ancestor would have overwritten.
 pub(crate) fn identify() {
     if variable(programs::FIRST_PROCESS).map(CStr::to_str) != Some(Ok(UNKNOWN_PROCESS)) {
         return;

@@ -1,5 +1,8 @@
 //! Interposes `uname` and `gethostname`, so that they return the node's name from
 //! `QUORATE_HOSTNAME`.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{c_char, c_int, size_t, utsname};
 

@@ -1,5 +1,16 @@
-//! The functions that start programs and threads, install signal handlers, send signals, change the
-//! user, and return the host name.
+//! Keeps a program and all its descendants on their simulated node and under the simulator's
+//! control, while they start programs and threads, handle signals, or change their user.
+//!
+//! * `exec` interposes the functions that start programs, and `varargs` reads the arguments of
+//!   `execl`. `environment` passes the cluster's variables on, and `not_preloaded` records the
+//!   programs that this library cannot reach.
+//! * `threads` and `signals` make new threads, forked children and signal handlers wait for their
+//!   turn to run.
+//! * `broker` keeps the simulator reachable after `setuid` or `chroot`.
+//! * `hostname` returns the node's name as the host name.
+//! * `own_cluster` starts a cluster for a program that is run with `QUORATE_SCENARIO`.
+//! * `first_process` and `linkage` say whether Quorate has started this very process, and which
+//!   libraries it was linked with.
 
 pub(crate) mod broker;
 pub(crate) mod environment;

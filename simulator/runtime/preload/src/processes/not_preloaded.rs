@@ -33,6 +33,7 @@ extern "C" fn record_if_go() {
             let mut notes = headers
                 .iter()
                 .filter(|header| header.p_type == libc::PT_NOTE);
+            // A note has its type, which is 4 for a build id of Go, right before its owner's name.
             let is_go = notes.any(|header| {
                 let start = ((*info).dlpi_addr + header.p_vaddr) as *const u8;
                 let bytes = std::slice::from_raw_parts(start, header.p_memsz as usize);
@@ -133,7 +134,8 @@ pub(crate) unsafe fn check_in_path(file: *const c_char) {
     }
 }
 
-/// Appends a program and its obstacle to the cluster's file [`NOT_PRELOADED`].
+/// Notes in the cluster's file [`NOT_PRELOADED`] that this library cannot intercept the calls of
+/// the program at `path`, and why, so that the command can warn of it.
 fn record(run_dir: &CStr, obstacle: Obstacle, path: &CStr) {
     let flags = libc::O_WRONLY | libc::O_CREAT | libc::O_APPEND;
     let file = open_in_cluster(run_dir, NOT_PRELOADED, flags);

@@ -67,6 +67,7 @@ unsafe extern "C" fn start(count: c_int, arguments: Strings) {
     let Some(program) = std::env::current_exe().ok().and_then(c_string) else {
         exit_with(&[b"QUORATE_SCENARIO needs /proc to start a cluster; mount /proc"]);
     };
+    // Execute `quorate --preloaded PROGRAM ARGV...`. The code after that runs only if it fails.
     let command = command();
     let mut words = vec![command.as_ptr(), PRELOADED.as_ptr(), program.as_ptr()];
     // SAFETY: `arguments` has `count` strings and a null, which also ends `words`. `strerror`
@@ -112,8 +113,9 @@ pub(super) unsafe fn before_reexec(path: *const c_char, arguments: Strings) {
     }
 }
 
-/// Ends the process with a message if it is meant to be a test. Call this before the process
-/// connects to the machine's corosync.
+/// Ends the process with a message if `QUORATE_SCENARIO` or `QUORATE_OPTIONS` marks it as a test,
+/// but it has no simulated cluster. Call this before the process connects to the machine's
+/// corosync.
 pub(crate) fn forbid_corosync() {
     if !is_cluster_requested() {
         return;

@@ -6,6 +6,9 @@
 //! kernel still chooses the thread, and keeps the flags and masks.
 //!
 //! A signal can wake any thread, so the functions that send a signal first tell the simulator.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::cell::Cell;
 use std::ffi::c_void;
@@ -30,7 +33,8 @@ static HANDLERS: [AtomicUsize; 65] = [const { AtomicUsize::new(0) }; 65];
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct HandlerCounts {
     all: u32,
-    /// The number of handlers without `SA_RESTART`.
+    /// How many of the signal handlers that have run lacked `SA_RESTART`, and so make a call such
+    /// as `read` fail with `EINTR`.
     pub(crate) interrupting: u32,
 }
 
@@ -69,6 +73,8 @@ unsafe extern "C-unwind" fn trampoline(number: c_int, info: *mut siginfo_t, cont
     // A fault of the thread's own instructions needs no new turn. During a wait, such a signal must
     // have come from another thread.
     let is_sent = !CRASH_SIGNALS.contains(&number) || wait::is_active();
+    // With a seeded schedule, end the interrupted wait, wait until this thread may run, and count
+    // the handler, so that the wait notices it.
     if let Some(clock) = is_sent.then(turns::clock).flatten() {
         wait::interrupt(clock);
         turns::resume();
@@ -102,6 +108,7 @@ fn replace(
     const SIG_HOLD: sighandler_t = 2;
     let own = trampoline as Handler as sighandler_t;
     let saved = HANDLERS.get(number as usize)?;
+    // The values up to `SIG_HOLD` are no addresses: the others are `SIG_DFL` and `SIG_IGN`.
     let is_function = new > SIG_HOLD && new != libc::SIG_ERR && new != own;
     let is_replaced = is_function && (overruns::is_watched(number) || turns::are_enabled());
     let before = if is_replaced {
@@ -110,6 +117,8 @@ fn replace(
         saved.load(Relaxed)
     };
     let old = install(if is_replaced { own } else { new });
+    // Hide this library's two handlers. The trampoline stands for the program's saved handler, and
+    // the crash handler for the default action.
     Some(if old == own {
         before
     } else if old == backtrace::handler() {
@@ -128,6 +137,8 @@ interpose! {
         // copy of `new` that may have another handler.
         unsafe {
             let new = new.as_ref().copied();
+            // The closure makes the real call with the handler that `replace` has chosen, keeps the
+            // call's result in `result`, and returns the kernel's previous handler.
             let before = replace(number, new.map_or(libc::SIG_DFL, |new| new.sa_sigaction), |sa_sigaction| {
                 let new = new.map(|new| libc::sigaction { sa_sigaction, ..new });
                 result = original(number, wait::pointer(new.as_ref()), old);
@@ -169,8 +180,9 @@ macro_rules! interpose_installers {
 
 interpose_installers!(signal bsd_signal sysv_signal __sysv_signal sigset);
 
-/// Waits for the thread's turn, and tells the simulator if the thread `sends` a signal, because a
-/// signal can wake any thread. Returns `None`, so that the original function is called.
+/// Prepares for a call such as `kill`. With a seeded schedule, waits until this thread may run, and
+/// tells the simulator of the signal, which can wake any thread. `sends` is false for a call that
+/// only probes, with signal 0. Returns `None`, so that the original function is called.
 pub(crate) fn announce<R>(sends: bool) -> Option<R> {
     let (clock, reason) = (turns::regain()?, errno());
     if sends {

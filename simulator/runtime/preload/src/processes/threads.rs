@@ -1,6 +1,9 @@
 //! Interposes `pthread_create` and `fork`. With a seeded schedule, a new thread or process waits
 //! for its first turn before it runs the program's code. A forked child also drops the state that
 //! belongs to its parent.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::ffi::c_void;
 
@@ -33,8 +36,9 @@ unsafe extern "C-unwind" fn begin(start: *mut c_void) -> *mut c_void {
     }
 }
 
-/// With a seeded schedule, starts a thread that first waits for its turn. `original` creates the
-/// thread, and returns 0 for success. Like the original, this function allocates.
+/// With a seeded schedule, starts a thread that waits for the simulator's permission to run before
+/// it calls the program's function in `start`. `original` creates the thread, and returns 0 for
+/// success. Returns `None` without such a schedule. Like the original, this function allocates.
 fn create(start: Start, original: impl FnOnce(Routine, *mut c_void) -> c_int) -> Option<c_int> {
     turns::regain()?;
     // SAFETY: the new allocation has room for a `Start`. The new thread frees it, or this code does

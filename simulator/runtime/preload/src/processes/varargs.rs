@@ -11,8 +11,9 @@ use crate::processes::environment::Strings;
 use crate::support::errno::fail;
 use crate::support::scratch::with_words;
 
-/// The index in `execl`'s argument list of the argument that the ABI would put at the canonical
-/// frame address (CFA). The index does not count the path, which precedes the list.
+/// Locates the arguments that `execl` gets on the stack: the index of the argument that the ABI
+/// would put at the canonical frame address (CFA), the frame's base as the unwinder reports it. The
+/// index does not count the path, which precedes the list.
 const INDEX_AT_CFA: isize = if cfg!(target_arch = "x86_64") {
     5
 } else if cfg!(target_arch = "s390x") {
@@ -65,6 +66,7 @@ pub(crate) unsafe fn with_list(
     declared: &[*const c_char; 64],
     start: impl FnOnce(Strings, *const Strings) -> c_int,
 ) -> c_int {
+    // Usually the null, and one argument after it, are among the declared arguments.
     if let Some(end) = declared.windows(2).position(|pair| pair[0].is_null()) {
         return start(declared.as_ptr(), declared[end + 1..].as_ptr().cast());
     }
@@ -75,6 +77,7 @@ pub(crate) unsafe fn with_list(
     // SAFETY: at first the stack is read only as far as the declared arguments reach. If those are
     // found there, the program's list continues up to its null.
     let on_stack = |at: usize| unsafe { list.wrapping_add(at).read_volatile() };
+    // Make sure that this is the right place: the declared arguments must be there too.
     if (ON_STACK..declared.len()).any(|at| on_stack(at) != declared[at]) {
         return fail(libc::E2BIG);
     }

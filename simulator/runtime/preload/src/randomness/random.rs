@@ -1,5 +1,8 @@
 //! Interposes `getrandom`, `arc4random` and the other sources of random numbers, so that they
 //! return bytes from [the seed](crate::randomness::random_stream) if there is one.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::sync::atomic::{AtomicPtr, Ordering};
 
@@ -11,7 +14,8 @@ use crate::support::fd::status;
 use crate::support::interpose::interpose;
 use crate::waits::unannounced;
 
-/// The stream that `fopen` has most recently opened for `/dev/random` or `/dev/urandom`.
+/// The stream that `fopen` has most recently opened for `/dev/random` or `/dev/urandom`. `fread`
+/// replaces the bytes from this stream by bytes from the seed.
 static DEVICE_STREAM: AtomicPtr<FILE> = AtomicPtr::new(std::ptr::null_mut());
 
 /// Fills a buffer with bytes that are derived from the seed. Returns `None` without a seed.

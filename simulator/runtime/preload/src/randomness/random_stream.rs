@@ -29,11 +29,12 @@ static STATE: AtomicU8 = AtomicU8::new(UNKNOWN);
 static SEED: AtomicU64 = AtomicU64::new(0);
 /// The key from which this process derives its random numbers and the keys of its children.
 static KEY: AtomicU64 = AtomicU64::new(0);
-/// How many keys this process has derived from [`KEY`].
+/// How many keys this process has derived from [`KEY`], for requests of random bytes and for
+/// children. The count goes into each new key, so that they all differ.
 static USES: AtomicU64 = AtomicU64::new(0);
 
 thread_local! {
-    /// The random key for the child that this thread is forking.
+    /// The key from which the child that this thread is forking will derive its random numbers.
     static CHILD_KEY: Cell<u64> = const { Cell::new(0) };
 }
 
@@ -72,7 +73,8 @@ fn load() -> Option<()> {
     Some(())
 }
 
-/// Derives a new key from this process's key and its number of uses.
+/// Returns a new seed for one request of random bytes, or for one child. It depends only on this
+/// process's own key, and on how many keys were derived before.
 fn next_key() -> u64 {
     // Mix the key first, so that related seeds do not share keys.
     let key = Rng::new(KEY.load(Ordering::Relaxed)).next_u64();

@@ -25,18 +25,22 @@ use crate::support::fd::close;
 use crate::support::kernel::{direct, yield_processor};
 use crate::time::clock::{Clock, kernel_now};
 
-/// The state of one thread that the other threads of the process can read and change.
+/// One thread's entry in this library's table of threads: its socket to the simulator, and what it
+/// is waiting for. Other threads use the entry to wake the thread, or to rescue its descriptors
+/// before the program closes them.
 pub(crate) struct ThreadSlot {
     is_taken: AtomicBool,
     socket: PrivateFd,
-    /// The descriptor number under which the thread is polling its socket right now, or 0.
+    /// The descriptor number under which the thread is polling its socket to the simulator right
+    /// now, or 0. A thread that moves the socket to another number waits until this changes.
     polled: AtomicI32,
     pub(crate) poller: Poller,
     pub(crate) awaited: AwaitedFds,
     /// The address of the lock or other object on which the thread is
     /// [parked](crate::locking::parking), or 0.
     pub(crate) address: AtomicUsize,
-    /// The thread's place in the order in which threads were parked.
+    /// The thread's place in the queue for the lock or other object at `address`. The waiter with
+    /// the lowest ticket is woken first.
     pub(crate) ticket: AtomicU64,
     /// The address of the read-write lock that the thread is waiting to lock for writing, or 0.
     pub(crate) wanted_lock: AtomicUsize,
@@ -56,7 +60,8 @@ static SLOTS: [ThreadSlot; 8192] = [const {
     }
 }; 8192];
 
-/// The number of entries at the start of [`SLOTS`] that have ever been taken.
+/// The number of entries at the start of [`SLOTS`] that have ever been taken, so that a search
+/// through all threads can stop there.
 static USED: AtomicUsize = AtomicUsize::new(0);
 
 /// The pthread key whose destructor frees a thread's slot, plus 1. The value is 0 until the key is
@@ -69,11 +74,13 @@ thread_local! {
     /// The process in which this thread has connected. The child of a `vfork` shares this variable
     /// with its parent.
     static PROCESS_ID: Cell<c_int> = const { Cell::new(0) };
-    /// The value of `thread` in this thread's requests.
+    /// The id by which this thread names itself to the simulator: its kernel thread id, or 0 for
+    /// the first thread of a process.
     static THREAD_ID: Cell<u32> = const { Cell::new(0) };
 }
 
-/// Returns all slots that a thread may be using. Some of them may be free.
+/// Returns the table with the state of each thread of this process, as far as it has ever been
+/// used. Some of the slots may be free.
 pub(crate) fn slots() -> &'static [ThreadSlot] {
     SLOTS.get(..USED.load(SeqCst)).unwrap_or(&SLOTS)
 }
@@ -83,6 +90,7 @@ impl ThreadSlot {
     /// `None` if no slot is available.
     pub(crate) fn own() -> Option<&'static Self> {
         OWN.get().or_else(|| {
+            // `swap` takes the first free slot in the same step in which it finds it.
             let at = SLOTS
                 .iter()
                 .position(|it| !it.is_taken.swap(true, SeqCst))?;
@@ -181,14 +189,16 @@ fn key() -> Option<libc::pthread_key_t> {
     KEY.load(SeqCst).checked_sub(1)
 }
 
-/// Closes the connections that the child of a `fork` has inherited, and frees all slots.
+/// In the child of a `fork`, closes the connections to the simulator that the parent's threads had,
+/// and frees the slots of these threads.
 pub(crate) fn forget_all() {
     slots().iter().for_each(ThreadSlot::free);
     OWN.set(None);
 }
 
-/// Returns whether the calling thread has not connected in this process. That is the case in the
-/// child of a `vfork`, which shares the thread-local variables of its parent.
+/// Returns whether the caller is the child of a `vfork`, which shares the thread-local variables of
+/// its parent, and so must not use the parent's connection to the simulator. Also true for any
+/// other thread that has not connected in this process.
 pub(crate) fn is_vfork_child() -> bool {
     // SAFETY: `getpid` takes no pointers.
     PROCESS_ID.get() != unsafe { libc::getpid() }
@@ -203,6 +213,7 @@ impl Connection {
     /// thread cannot reach the simulator.
     pub(crate) fn own(clock: Clock) -> Option<Self> {
         let slot = ThreadSlot::own().filter(|_| !clock.has_ended())?;
+        // The thread is already connected, unless the program has closed the socket.
         if slot.socket.get().is_some() && !is_vfork_child() {
             return Some(Self(slot));
         }
@@ -240,7 +251,8 @@ impl Connection {
         while send() < 0 && errno() == libc::EINTR {}
     }
 
-    /// Sends a notification, which is a request that begins no wait.
+    /// Sends the simulator a notification, which is a request that begins no wait. `number` names
+    /// the wait that the notification is about, or is 0.
     pub(crate) fn tell(self, kind: WaitKind, number: u64) {
         self.send(request(kind, number));
     }
@@ -263,7 +275,8 @@ impl Connection {
     }
 }
 
-/// Returns a request from the calling thread that has no deadline and no function name.
+/// Builds a message from the calling thread to the simulator about the wait `number`. It has no
+/// deadline and no function name, which a caller that begins a wait fills in.
 pub(crate) fn request(kind: WaitKind, number: u64) -> WaitRequest {
     WaitRequest {
         kind,

@@ -5,6 +5,9 @@
 //! epoll instance, of which the simulator has a copy. The kernel marks the instance as ready before
 //! the call that made a descriptor ready returns. One call after a turn thus tells the simulator
 //! who was woken, however many threads are waiting.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering::Relaxed};
 
@@ -26,10 +29,12 @@ pub(crate) type Descriptors<'a> = &'a dyn Fn(&mut dyn FnMut(c_int, c_short)) -> 
 /// polls them itself.
 pub(crate) const MAX_FDS: usize = 128;
 
-/// Whether the process has ever created a signalfd.
+/// Whether the process has ever created a signalfd, which the simulator cannot watch in a thread's
+/// place.
 static HAS_SIGNALFD: AtomicBool = AtomicBool::new(false);
 
-/// The descriptor of a thread's epoll instance, or 0. The program may close the descriptor and
+/// The epoll instance through which the simulator watches the descriptors for which one thread
+/// waits. The value is the instance's descriptor, or 0. The program may close the descriptor and
 /// reuse its number, so the instance is recognised by containing the thread's connection.
 pub(crate) struct Poller(AtomicI32);
 
@@ -46,6 +51,7 @@ impl Poller {
     /// Returns the descriptor if it still refers to the thread's epoll instance.
     pub(crate) fn get(&self, connection: Connection) -> Option<c_int> {
         let poller = self.0.load(Relaxed);
+        // `EPOLL_CTL_MOD` changes nothing here. It fails unless the instance has the connection.
         (poller != 0 && control(poller, EPOLL_CTL_MOD, connection.fd(), 0, 0)).then_some(poller)
     }
 
@@ -83,6 +89,7 @@ impl Poller {
             merged[at] = (fd, merged[at].1 | events);
             count = count.max(at + 1);
         });
+        // A wait without any descriptors needs no watching, and so counts as a success.
         if !is_described || count == 0 || count > MAX_FDS || may_await_signalfd() {
             return is_described && count == 0;
         }
@@ -98,8 +105,9 @@ impl Poller {
     }
 }
 
-/// Calls `epoll_ctl` for a one-shot event whose data is the number of a wait. Returns whether the
-/// call succeeded.
+/// Adds `fd` to the epoll instance `poller`, or changes its entry, so that it fires once for
+/// `events`. The event carries `number`, which tells the simulator which wait to end. Returns
+/// whether `epoll_ctl` succeeded.
 fn control(poller: c_int, operation: c_int, fd: c_int, events: c_short, number: u64) -> bool {
     let mut event = epoll_event {
         events: u32::from(events as u16) | libc::EPOLLONESHOT as u32,

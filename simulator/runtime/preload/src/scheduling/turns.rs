@@ -27,8 +27,9 @@ use crate::time::clock::Clock;
 use crate::time::cpu_time;
 use crate::tools::debugger;
 
-/// The number of stall points, such as lock operations, after which a thread gives up its turn. The
-/// thread may be polling a variable under a mutex, which only another thread can change.
+/// The number of stall points (calls at which the simulator may pause a thread, such as lock
+/// operations) after which a thread lets the others run. The thread may be polling a variable under
+/// a mutex, which only another thread can change.
 const LONGEST_TURN: u32 = 100_000;
 
 /// Whether the threads of this process run one at a time, in turns. Constructors of other libraries
@@ -36,14 +37,17 @@ const LONGEST_TURN: u32 = 100_000;
 static ARE_ENABLED: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
-    /// The turn in which the simulator last released this thread.
+    /// The number of the turn in which the simulator last let this thread run. Once the clock page
+    /// shows another number, the thread has to ask for a new turn.
     static TURN: Cell<u64> = const { Cell::new(NO_TURNS) };
-    /// Counts down the stall points until the thread must pause, or is 0. See
-    /// [`WaitReply::stall_point`].
+    /// Counts down the thread's stall points, the calls at which it can be paused, until the one at
+    /// which the simulator wants a pause. 0 means no pause. See [`WaitReply::stall_point`].
     static POINTS: Cell<u32> = const { Cell::new(0) };
-    /// The number of stall points that the thread has passed in its current turn.
+    /// How many calls at which it could be paused the thread has made since the simulator last let
+    /// it run. At `LONGEST_TURN`, the thread lets the others run.
     static PASSED: Cell<u32> = const { Cell::new(0) };
-    /// Whether the thread is inside [`unscheduled`].
+    /// Whether the thread is inside [`unscheduled`], where interposed functions do not wait for the
+    /// simulator's permission to run.
     static IS_UNSCHEDULED: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -61,7 +65,8 @@ extern "C" fn start() {
     }
 }
 
-/// Returns the virtual clock if the calling thread runs in turns, and otherwise `None`.
+/// Returns the virtual clock if the calling thread runs in turns, that is, one at a time with all
+/// other threads under a seeded schedule. Otherwise returns `None`.
 pub(crate) fn clock() -> Option<Clock> {
     if !ARE_ENABLED.load(Relaxed) || IS_UNSCHEDULED.get() {
         return None;
@@ -83,7 +88,8 @@ pub(crate) fn unscheduled<R>(act: impl FnOnce() -> R) -> R {
     result
 }
 
-/// Records the turn that the simulator's reply begins, with its stall point and its CPU time.
+/// Takes note of the reply with which the simulator lets this thread run: the number of the new
+/// turn, the call at which the thread must pause, and the CPU time that the turn costs.
 pub(crate) fn begin(reply: &WaitReply) {
     TURN.set(reply.turn);
     POINTS.set(reply.stall_point);
@@ -91,8 +97,10 @@ pub(crate) fn begin(reply: &WaitReply) {
     cpu_time::begin_turn(reply.cpu_time);
 }
 
-/// Asks the simulator for a new turn, and blocks until that turn begins. `call` names the function
-/// for reports. This is no cancellation point, and leaves `errno` unchanged.
+/// Lets other threads run: asks the simulator for a new turn, and blocks until that turn begins.
+/// `kind` gives the reason (`Turn`, `Yield` or `Stall`), and `call` names the function for reports.
+/// Does nothing without a seeded schedule. This is no cancellation point, and leaves `errno`
+/// unchanged.
 pub(crate) fn ask(kind: WaitKind, call: &'static str) {
     let Some(clock) = clock() else {
         return;
@@ -108,7 +116,8 @@ pub(crate) fn ask(kind: WaitKind, call: &'static str) {
     set_errno(reason);
 }
 
-/// Returns whether the simulator has begun another turn since it last released this thread.
+/// Returns whether this thread's permission to run has expired, because the simulator has begun
+/// another turn since it last let this thread run.
 fn has_lost_turn(clock: Clock) -> bool {
     ![TURN.get(), ANY_TURN].contains(&clock.turn())
 }
@@ -122,7 +131,8 @@ extern "C" fn end() {
     regain();
 }
 
-/// Tells the simulator if the program's own code has run outside this thread's turn.
+/// Tells the simulator if the program's own code has run while it was another thread's turn,
+/// because a seed may then not repeat the run.
 fn report_lost_turn() {
     let Some(clock) = clock() else {
         return;
@@ -135,7 +145,7 @@ fn report_lost_turn() {
 
 /// Blocks until it is the calling thread's turn, like [`resume`], and also tells the simulator if
 /// the thread has run out of turn. Interposed functions call this on entry, after the program's own
-/// code has run.
+/// code has run. Returns the clock, or `None` without a seeded schedule.
 pub(crate) fn regain() -> Option<Clock> {
     report_lost_turn();
     resume()
@@ -155,6 +165,8 @@ pub(crate) fn resume() -> Option<Clock> {
 /// waits for the thread's turn, like [`regain`]. Returns `None` without a seeded schedule.
 pub(crate) fn may_stall(call: &'static str) -> Option<Clock> {
     let clock = regain()?;
+    // Both conditions count this call, and compare the count from before it. The thread pauses at
+    // the point that the simulator has chosen, and yields if its turn has lasted too long.
     if POINTS.replace(POINTS.get().saturating_sub(1)) == 1 {
         ask(WaitKind::Stall, call);
     } else if PASSED.replace(PASSED.get().wrapping_add(1)) == LONGEST_TURN {

@@ -37,9 +37,11 @@ const UNCONNECTED_NS: u64 = 1_000_000;
 /// What happens to a wait after a signal handler has run.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum OnSignal {
+    /// The wait goes on after any signal handler, as that of `pthread_mutex_lock` does.
     Continues,
     /// The wait continues if the handler has `SA_RESTART`, and otherwise fails with `EINTR`.
     Restarts,
+    /// The wait fails with `EINTR` after any signal handler, as that of `poll` does.
     Ends,
 }
 
@@ -61,12 +63,13 @@ pub(crate) struct Wait<'a> {
     /// The descriptors that the wait polls, if the simulator can watch them for the thread.
     pub(crate) descriptors: Option<Descriptors<'a>>,
     /// Whether the thread has already blocked for this call, and has woken without a result or a
-    /// signal.
+    /// signal. The simulator then does not count the next announcement as activity of the program.
     pub(crate) is_repeated: bool,
 }
 
 thread_local! {
-    /// The number of the last wait that this thread has announced.
+    /// The serial number of the last wait that this thread has announced to the simulator. A reply
+    /// with another number belongs to an earlier wait, and is ignored.
     static NUMBER: Cell<u64> = const { Cell::new(0) };
     /// Whether the simulator has yet to reply to this thread's last wait.
     static IS_PENDING: Cell<bool> = const { Cell::new(false) };
@@ -75,7 +78,8 @@ thread_local! {
     static ACTIVE: Cell<u64> = const { Cell::new(0) };
 }
 
-/// What the cleanup handler [`finish`] needs in order to end an announced wait.
+/// A wait of which the simulator has been told, with all that the cleanup handler [`finish`] needs
+/// in order to tell the simulator of its end.
 struct Announced<'a> {
     wait: Wait<'a>,
     connection: Connection,
@@ -99,7 +103,8 @@ impl<'a> Wait<'a> {
         }
     }
 
-    /// Creates a wait that lasts until the program's clock with this epoch shows `time`.
+    /// Creates a wait that lasts until the program's clock shows `time`, in nanoseconds. `epoch`
+    /// says whether that is a monotonic clock or the date, and `call` names the waiting function.
     pub(crate) fn absolute(clock: Clock, call: &'static str, epoch: Epoch, time: u64) -> Self {
         Self {
             date: (epoch == Epoch::Unix).then_some(time),
@@ -160,10 +165,12 @@ impl<'a> Wait<'a> {
                 }
             }
             self.deadline = self.current_deadline();
+            // There is no result, so give up after an error of `block`, or at the deadline.
             if error != 0 || self.clock.now() >= self.deadline {
                 set_errno(reason);
                 break Err(if error == 0 { libc::ETIMEDOUT } else { error });
             }
+            // Block, and keep watched files open meanwhile, in case another thread closes them.
             let before = signals::handler_counts();
             error = match self.descriptors {
                 Some(all) if turns::are_enabled() => {
@@ -217,6 +224,8 @@ impl<'a> Wait<'a> {
         let error = with_cleanup(finish, (&raw mut announced).cast(), || {
             NUMBER.set(number);
             IS_PENDING.set(true);
+            // If the simulator can watch the program's descriptors, the thread needs to wait only
+            // for the reply. `arm` sets that up, and returns whether it has worked.
             let arm = |all| {
                 ThreadSlot::own().is_some_and(|slot| slot.poller.arm(connection, number, all))
             };
@@ -238,6 +247,8 @@ impl<'a> Wait<'a> {
                 return 0;
             }
             loop {
+                // Block until the reply has come or the call may succeed. A reply to an earlier
+                // wait also wakes the thread, which then blocks again.
                 let ready = connection.poll(|socket| {
                     if is_watched {
                         self.park(socket, None)
@@ -326,7 +337,8 @@ fn is_pending(connection: Connection, clock: Clock) -> bool {
 }
 
 /// Tells the simulator that the thread's last wait is over, unless the simulator has already
-/// replied. With a seeded schedule, this blocks until the thread's next turn.
+/// replied. With a seeded schedule, this then blocks, with the signal mask `mask`, until the
+/// simulator lets the thread run.
 fn leave(connection: Connection, clock: Clock, mask: Option<&sigset_t>) {
     if !IS_PENDING.get() {
         return;
@@ -367,7 +379,8 @@ fn wake_outer_wait(connection: Connection) {
     }
 }
 
-/// Returns whether the calling thread is inside an announced wait.
+/// Returns whether the calling thread is inside a wait of which it has told the simulator, or in a
+/// signal handler that has interrupted such a wait.
 pub(crate) fn is_active() -> bool {
     ACTIVE.get() != 0
 }

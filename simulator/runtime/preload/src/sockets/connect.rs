@@ -3,6 +3,9 @@
 //!
 //! Programs that were sandboxed separately cannot reach each other's abstract sockets. If such a
 //! connection fails with `EPERM`, the library asks the cluster's server to make it.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::ffi::CStr;
 
@@ -26,6 +29,7 @@ interpose! {
     missing fail(libc::ENOSYS);
 
     fn connect(fd: c_int, address: *const sockaddr, len: socklen_t) -> c_int {
+        // An address that is no Unix socket might be that of a live node.
         // SAFETY: the program passes an address with `len` readable bytes, as connect(2) requires.
         let Some(path) = (unsafe { unix_path(address, len) }) else {
             // SAFETY: the program passes an address with `len` readable bytes, as connect(2)
@@ -43,15 +47,18 @@ interpose! {
             }
             return Some(connected);
         };
+        // Corosync's own client libraries ask for the machine's socket, and get the node's.
         if let Some(service) = service_of(path) {
             let name = service.as_bytes();
             return Some(to_daemon(name, || node_socket::connect(fd, dir, false, name)));
         }
+        // Quorate's client libraries already ask for the node's socket.
         if let Some(name) = name_in_node(path, dir) {
             let original = connect::original()?;
             // SAFETY: the program's arguments are valid for `connect`, and are passed on unchanged.
             return Some(to_daemon(name, || unsafe { original(fd, address, len) }));
         }
+        // Log messages go to the node's socket for them, or to `/dev/log` if there is none.
         if path.split(|byte| *byte == 0).next() == Some(b"/dev/log") {
             let connected = node_socket::connect(fd, dir, false, SYSLOG.as_bytes());
             let has_socket = connected == 0 || errno() != libc::ECONNREFUSED;

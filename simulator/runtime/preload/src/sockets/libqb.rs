@@ -18,7 +18,8 @@ use crate::scheduling::turns;
 use crate::support::cleanup::with_cleanup;
 use crate::support::interpose::find_in_library;
 
-/// The id in the header of libcpg's multicast request.
+/// The id in the header of libcpg's multicast request, which tells it from the other requests that
+/// libqb sends.
 const MULTICAST: i32 = 2;
 
 /// The libqb connections on which a thread is in the middle of a multicast. Unused entries are
@@ -87,6 +88,7 @@ fn multicast(connection: *mut c_void, send: impl FnOnce() -> ssize_t + Copy) -> 
     {
         Connection::own(clock).inspect(|own| own.tell(WaitKind::SendsConcurrently, 0));
     }
+    // Enter the connection into a free entry of `SENDING` for as long as `send` runs.
     let null = std::ptr::null_mut();
     let mut slots = SENDING.iter();
     match slots.find(|slot| {

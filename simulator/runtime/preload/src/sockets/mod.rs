@@ -1,5 +1,14 @@
 //! The functions for sockets. They connect corosync's own client libraries to the simulated node,
 //! run socket timeouts in virtual time, and capture `syslog`.
+//!
+//! * `connect` redirects connections to the node's sockets, which `node_socket` finds.
+//!   `got_redirect` applies that to a process that has started without this library.
+//! * `socket_timeouts` interposes sending, receiving and accepting.
+//! * `tcp_nodelay` keeps the kernel from holding back data while virtual time passes.
+//! * `syslog` sends log messages to the run's output.
+//! * `libqb` watches the multicasts of corosync's own libcpg, and `sparse_rings` keeps libqb's ring
+//!   buffers from filling the memory.
+//! * `inet` parses and examines IP addresses.
 
 pub(crate) mod connect;
 mod got_redirect;

@@ -8,6 +8,13 @@
 //!
 //! With a seeded schedule, these functions also keep the calls without a timeout within their
 //! thread's turn.
+//!
+//! The interposed functions mostly have the form `transfer(...).or_else(...)`. `transfer` handles a
+//! socket with a timeout. For any other socket, `receive` or `send_by` handles the seeded schedule,
+//! under which only one thread runs at a time.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -30,9 +37,12 @@ use crate::waits::unannounced;
 /// The virtual time between attempts if a socket polls as ready although the call would block.
 const RETRY_NS: u64 = 1_000_000;
 
-/// Whether this process has ever set `SO_RCVTIMEO` or `SO_SNDTIMEO` on a socket.
+/// Whether this process has ever set `SO_RCVTIMEO` or `SO_SNDTIMEO` on a socket. Until then, calls
+/// on sockets skip the check for a timeout.
 static HAS_TIMEOUTS: AtomicBool = AtomicBool::new(false);
 
+/// Whether a call on a socket receives or sends, which decides whether `SO_RCVTIMEO` or
+/// `SO_SNDTIMEO` is its timeout.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Direction {
     Receive,
@@ -308,7 +318,8 @@ fn receive(
         .or_else(|| Some(unannounced::call(|| original(fd, flags))))
 }
 
-/// Checks the destination address of a message with [`refuse_or_report`].
+/// Checks the destination address of a message with [`refuse_or_report`], which keeps programs from
+/// the addresses of live nodes. Returns -1 with `errno` if the message must not be sent.
 ///
 /// # Safety
 ///
@@ -322,8 +333,9 @@ unsafe fn refuse_message(fd: c_int, message: *const msghdr) -> Option<c_int> {
     }
 }
 
-/// With a seeded schedule, sends by calling `original` during the thread's turn. Otherwise returns
-/// `None`, so that the original gets the call unchanged.
+/// With a seeded schedule, waits until the simulator lets this thread run, and sends by calling
+/// `original`. `call` names the function for reports. Otherwise returns `None`, so that the
+/// original gets the call unchanged.
 fn send_by(call: &'static str, original: impl FnOnce() -> ssize_t) -> Option<ssize_t> {
     turns::may_stall(call)?;
     Some(unannounced::call(original))
@@ -417,6 +429,7 @@ interpose! {
             Some(clock.now().saturating_add(unsafe { nanoseconds_at(timeout) }?))
         };
         let receive = |message, index| {
+            // With `MSG_WAITFORONE`, only the first message is waited for.
             let later = if index > 0 && flags & libc::MSG_WAITFORONE != 0 { libc::MSG_DONTWAIT } else { 0 };
             // SAFETY: `message` is one of the program's valid messages.
             let size = unsafe { recvmsg(fd, message, flags & !libc::MSG_WAITFORONE | later) };

@@ -2,6 +2,9 @@
 //!
 //! libqb allocates all pages of every ring buffer that it opens, 3 MiB for each connection.
 //! Pacemaker on five nodes would then not fit into the 64 MB of a container's `/dev/shm`.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{c_int, off_t};
 
@@ -16,6 +19,7 @@ interpose! {
 
     fn posix_fallocate(fd: c_int, offset: off_t, len: off_t) -> c_int {
         let original = posix_fallocate::original()?;
+        // For a ring buffer, report success without allocating anything.
         // SAFETY: `posix_fallocate` takes no pointers.
         is_ring(fd).then_some(0).or_else(|| allocate(fd, 0, offset, len, || unsafe { original(fd, offset, len) }))
     }

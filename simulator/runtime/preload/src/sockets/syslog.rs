@@ -8,6 +8,9 @@
 //! Rust cannot define a variadic function. `syslog` is therefore declared with more arguments than
 //! a message has, and passes all of them to `asprintf`, which expects each argument in the same
 //! register or stack slot.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::ffi::{CStr, c_char, c_int, c_void};
 use std::ptr::null_mut;
@@ -32,8 +35,8 @@ unsafe extern "C" {
     fn vasprintf(text: *mut *mut c_char, format: *const c_char, list: VaList) -> c_int;
 }
 
-/// The number of integer arguments after the format that this library's `syslog` declares and
-/// passes on.
+/// The number of integer and pointer arguments after the format that this library's `syslog`
+/// declares and passes on, because Rust cannot define a variadic function.
 const WORDS: usize = 48;
 
 /// The name that the program has passed to `openlog`, or null.
@@ -101,11 +104,12 @@ fn send(socket: c_int, text: &[u8]) {
     }
 }
 
-/// Returns whether the arguments that a format reads certainly fit into [`WORDS`] words. A
-/// `long double` can take three words.
+/// Returns whether this library's `syslog` certainly passes on all arguments that `format` reads,
+/// that is, whether they fit into [`WORDS`] words. A `long double` can take three words.
 fn fits(format: &CStr) -> bool {
     let is_modifier = |byte: &&u8| b"0123456789.-+ #'$*L".contains(byte);
     let conversions = format.to_bytes().split(|byte| *byte == b'%').skip(1);
+    // Count one word for each `%`, and two more for each `*` or `L` among its modifiers.
     let words = conversions.map(|rest| {
         1 + 2 * rest
             .iter()

@@ -3,6 +3,18 @@
 //! An interposed function finds its original with `dlsym`, which may allocate and lock. A signal
 //! handler must do neither. So all originals are looked up when this library is initialized. Only a
 //! call that comes earlier, from the constructor of another library, looks up its own original.
+//!
+//! For example, this makes `dup` fail for descriptor 7, and leaves all other calls to the original:
+//!
+//! ```text
+//! interpose! {
+//!     missing fail(libc::ENOSYS);
+//!
+//!     fn dup(fd: c_int) -> c_int {
+//!         (fd == 7).then(|| fail(libc::EBADF))
+//!     }
+//! }
+//! ```
 
 use std::cell::Cell;
 use std::ffi::CStr;
@@ -50,16 +62,18 @@ fn find(name: &CStr) -> *mut c_void {
 }
 
 thread_local! {
-    /// Whether this thread is inside [`find`], which must not be entered again.
+    /// Whether this thread is looking up one of the C library's functions in [`find`], which must
+    /// not be entered again.
     static IS_FINDING: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Returns the address of an original function from `cache`, and looks it up if the cache is empty.
-/// Returns null for a recursive lookup, which happens if `dlsym` calls an allocator that calls an
-/// interposed function.
+/// Returns the address of the C library's own function `name`, which this library has replaced.
+/// `cache` keeps the address after the first lookup. Returns null for a recursive lookup, which
+/// happens if `dlsym` calls an allocator that calls an interposed function.
 #[inline]
 pub(crate) fn find_cached(name: &CStr, cache: &AtomicPtr<c_void>) -> *mut c_void {
     let mut address = cache.load(Ordering::Relaxed);
+    // `replace` sets the flag, and returns whether a lookup was already in progress.
     if address.is_null() && !IS_FINDING.replace(true) {
         address = find(name);
         cache.store(address, Ordering::Relaxed);
@@ -108,6 +122,7 @@ macro_rules! declare_original {
                 };
                 static ADDRESS: AtomicPtr<c_void> = AtomicPtr::new(std::ptr::null_mut());
 
+                // This constructor fills the cache when the library is loaded.
                 #[used]
                 #[unsafe(link_section = ".init_array")]
                 static LOOK_UP: extern "C" fn() = look_up;

@@ -9,6 +9,7 @@ use crate::support::cleanup::with_cleanup;
 /// child of a `vfork` executes a program.
 const WORDS: usize = 256;
 
+/// A buffer from `mmap`, as the cleanup handler `unmap` needs to know it.
 #[repr(C)]
 struct Mapping {
     address: *mut c_void,

@@ -28,11 +28,12 @@ use crate::time::cpu_time;
 /// processor.
 const CALLS: u32 = 2000;
 
-/// Replaces [`CALLS`] once a process has used up its yields, and so is known to be busy waiting.
+/// The number of clock readings and polls between two sleeps of a process that is known to be busy
+/// waiting, because it still spins after all its yields. It then replaces [`CALLS`].
 const CALLS_WHILE_WAITING: u32 = 100;
 
-/// The number of rounds without an event that an event loop may make at one virtual time before it
-/// counts as busy waiting.
+/// How often an event loop may call `epoll_wait` with timeout 0 and get no event, at one virtual
+/// time, before it counts as busy waiting.
 const EMPTY_ROUNDS: u32 = 200;
 
 /// How often a spinning process yields its processor before it is put to sleep in virtual time.
@@ -46,9 +47,11 @@ const SLEEP_NS: u64 = 1_000_000;
 /// would make the number of calls depend on real time.
 const LIMIT_NS: u64 = 10_000_000;
 
-/// The virtual time of the last call that [`count`] has seen.
+/// The virtual time of the last clock reading or poll that [`count`] has seen. If time has advanced
+/// since then, the process is not stuck, and the counts start again.
 static TIME: AtomicU64 = AtomicU64::new(0);
-/// The number of counted calls since virtual time last changed, or since the last yield or sleep.
+/// The number of clock readings and polls since virtual time last changed, or since the last yield
+/// or sleep.
 static CALLED: AtomicU32 = AtomicU32::new(0);
 /// The number of yields and sleeps since the process began to spin.
 static YIELDED: AtomicU32 = AtomicU32::new(0);
@@ -57,6 +60,7 @@ static YIELDED: AtomicU32 = AtomicU32::new(0);
 /// there have been too many such calls. Leaves `errno` unchanged.
 pub(crate) fn count(clock: Clock) {
     let now = clock.now();
+    // Virtual time has advanced since the last call, so begin to count anew.
     if TIME.swap(now, Ordering::Relaxed) != now {
         CALLED.store(0, Ordering::Relaxed);
         YIELDED.store(0, Ordering::Relaxed);
@@ -66,6 +70,7 @@ pub(crate) fn count(clock: Clock) {
         0..YIELDS => CALLS,
         _ => CALLS_WHILE_WAITING,
     };
+    // After each batch of calls, yield, or sleep once yielding has not helped.
     if CALLED.fetch_add(1, Ordering::Relaxed) >= calls {
         CALLED.store(0, Ordering::Relaxed);
         let reason = errno();
@@ -79,8 +84,8 @@ pub(crate) fn count(clock: Clock) {
     }
 }
 
-/// Counts a round of an event loop that has neither waited nor found an event, and sleeps after too
-/// many such rounds. Leaves `errno` unchanged.
+/// Counts a call of `epoll_wait` with timeout 0 that has found no event, and sleeps after too many
+/// such calls at one virtual time. Leaves `errno` unchanged.
 ///
 /// libqb's loop spins in this way through the last fraction of a millisecond before each timer. The
 /// sleep applies only with a seeded schedule. No other process can reply during a turn, so yielding
@@ -137,6 +142,7 @@ fn let_time_pass(clock: Clock, deadline: u64) {
 fn block(wait: Wait<'_>, limit: Option<u64>) {
     let poll = |socket, timeout: Option<_>| {
         let timeout = timeout.or(limit.map(timespec_of));
+        // Report the real timeout as readiness, because `once` would otherwise block again.
         match kernel_poll(&mut [readable(socket)], timeout, None) {
             0 => 1,
             other => other.min(0),

@@ -139,8 +139,10 @@ impl Clock {
         }
     }
 
-    /// Returns this node's clock skew and disk error, or `None` if the scenario has set neither.
+    /// Returns the clock skew and disk error that the scenario has set for this process's node, or
+    /// `None` if it has set neither.
     pub(crate) fn machine(self) -> Option<&'static NodePage> {
+        // Entries are used from the start, so an unused first entry means that there are none.
         if self.0.machines[0].node.load(Ordering::Acquire) == 0 {
             return None;
         }
@@ -154,7 +156,8 @@ impl Clock {
         self.0.is_manual.load(Ordering::Acquire)
     }
 
-    /// Returns the virtual nanoseconds that a sync takes, or 0 while power cuts lose no writes.
+    /// Returns the virtual nanoseconds that a call such as `fsync` takes, or 0 unless the scenario
+    /// lets power cuts lose unsynced writes.
     pub(crate) fn sync_time(self) -> u64 {
         self.0.sync_time.load(Ordering::Acquire)
     }
@@ -191,7 +194,8 @@ impl Clock {
         let _ = ENDED.compare_exchange(0, start.max(1), Ordering::Relaxed, Ordering::Relaxed);
     }
 
-    /// Returns the number of the current turn of a seeded schedule. See [`ClockPage::turn`].
+    /// Returns the number of the current turn, the period in which one thread may run under a
+    /// seeded schedule. See [`ClockPage::turn`].
     pub(crate) fn turn(self) -> u64 {
         self.0.turn.load(Ordering::Acquire)
     }

@@ -1,5 +1,8 @@
 //! Interposes `clock_gettime`, `time` and the other functions that read a clock, so that they
 //! return virtual time.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{c_int, c_void, clock_t, clockid_t, time_t, timespec, timeval, timex, tms};
 
@@ -25,7 +28,7 @@ pub(crate) fn read(epoch: Epoch) -> Option<timespec> {
     Some(timespec_of(clock.read(epoch)))
 }
 
-/// The C library's `struct timeb`.
+/// The C library's `struct timeb`, in which `ftime` returns the date.
 #[repr(C)]
 struct Timeb {
     seconds: time_t,

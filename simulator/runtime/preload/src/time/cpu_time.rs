@@ -3,6 +3,9 @@
 //!
 //! The simulator's reply says how much CPU time each turn costs. Each reading of a CPU clock adds a
 //! little more, so that a loop that waits for CPU time to pass comes to an end.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::cell::Cell;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -43,6 +46,7 @@ impl Owner {
     /// Returns whose CPU time a clock measures, or `None` if it is no CPU clock. The clocks of
     /// other threads and processes, which have negative ids, show the time of this process.
     pub(crate) fn of(clock: clockid_t) -> Option<Self> {
+        // A negative clock id with this value in its lowest three bits is the clock of a device.
         const DEVICE: clockid_t = 3;
         // SAFETY: the result pointer of `clock_getres` is null, which is permitted.
         let exists = || unsafe { direct!(SYS_clock_getres(clock)) } == 0;
@@ -71,7 +75,7 @@ pub(super) fn add(time: u64) {
     PROCESS.fetch_add(time, Relaxed);
 }
 
-/// Adds the CPU time that the simulator charges for a new turn.
+/// Adds the CPU time that the simulator charges each time it lets this thread run.
 pub(crate) fn begin_turn(microseconds: u32) {
     add(u64::from(microseconds) * 1000);
 }

@@ -1,4 +1,9 @@
-//! The functions that read clocks and CPU time, and the detection of loops that spin on them.
+//! Makes a program's clocks show simulated time.
+//!
+//! * `clock` reads virtual time from memory that the simulator shares with all programs.
+//! * `clock_gettime` interposes the functions that read a clock.
+//! * `cpu_time` simulates CPU time and the load average, so that a seed repeats them.
+//! * `busy_wait` detects a loop that spins on a clock, and lets virtual time pass for it.
 
 pub(crate) mod busy_wait;
 pub(crate) mod clock;

@@ -1,5 +1,8 @@
 //! Interposes the functions for the timer `ITIMER_REAL`: `alarm`, `ualarm`, `setitimer` and
 //! `getitimer`. The simulator keeps the timer, and sends SIGALRM in virtual time.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::sync::atomic::{AtomicI32, Ordering};
 
@@ -15,8 +18,9 @@ use crate::timers::timer_requests::{Setting, atomically, request};
 
 const SECOND: u64 = 1_000_000_000;
 
-/// Sets the process's alarm in the simulator, in virtual nanoseconds, and returns its previous
-/// state. Returns `None` if the kernel has to keep the alarm.
+/// Sets the process's alarm in the simulator to expire after `value` virtual nanoseconds, or never
+/// for 0, and then every `interval`. Returns the alarm's previous state, or `None` if the kernel
+/// has to keep the alarm.
 fn set(value: u64, interval: u64) -> Option<TimerReply> {
     let before = Setting {
         value,
@@ -43,6 +47,8 @@ fn create_marker_timer() -> Option<()> {
     unsafe {
         let is_cut_off =
             libc::access(run_dir()?.as_ptr(), libc::X_OK) != 0 || Clock::current().is_some();
+        // `swap` records this process, so that it creates only one timer. A forked child has
+        // another id, and creates its own.
         if is_cut_off && PROCESS.swap(libc::getpid(), Ordering::Relaxed) != libc::getpid() {
             let mut event: libc::sigevent = std::mem::zeroed();
             event.sigev_notify = libc::SIGEV_NONE;
@@ -103,6 +109,7 @@ interpose! {
     missing fail(libc::ENOSYS);
 
     fn setitimer(which: c_int, new: *const itimerval, old: *mut itimerval) -> c_int {
+        // The other timers count CPU time, and stay with the kernel.
         (which == libc::ITIMER_REAL as c_int).then_some(())?;
         // SAFETY: the program passes null or a valid `itimerval`. Linux takes null for a stopped
         // timer.

@@ -5,6 +5,9 @@
 //! signal that it has sent. So this library asks the simulator for the count wherever a program
 //! gets a `siginfo_t`: in a handler, from `sigwaitinfo`, and from a signalfd. Other signals are
 //! left alone.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -23,7 +26,8 @@ const ANON_INODE_FS_MAGIC: u64 = 0x0904_1934;
 /// The signals that periodic timers of this process send, with bit `n - 1` for signal `n`.
 static WATCHED: AtomicU64 = AtomicU64::new(0);
 
-/// The first fields of the `siginfo_t` of a timer's signal on 64-bit Linux.
+/// The first fields of the `siginfo_t` of a timer's signal on 64-bit Linux, through which this
+/// library writes the count of missed expirations.
 #[repr(C)]
 struct TimerInfo {
     signal: c_int,
@@ -58,7 +62,8 @@ pub(crate) fn watch(signal: c_int) {
     }
 }
 
-/// Returns the overrun count of a reply, limited to `c_int::MAX` as in the kernel.
+/// Returns from the simulator's reply how many expirations of a timer the program has missed,
+/// limited to `c_int::MAX` as in the kernel.
 pub(crate) fn count(reply: TimerReply) -> c_int {
     c_int::try_from(reply.overrun).unwrap_or(c_int::MAX)
 }

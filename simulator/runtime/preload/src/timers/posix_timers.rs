@@ -3,6 +3,9 @@
 //! The library still creates a timer in the kernel, which checks the arguments and provides the id,
 //! but does not start that timer. The simulator keeps the setting, and sends the signal in virtual
 //! time.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::sync::atomic::{AtomicI32, Ordering};
 
@@ -16,8 +19,8 @@ use crate::time::clock::{Clock, Epoch};
 use crate::timers::timer_requests::{Setting, atomically, open, request, write_setting};
 use crate::timers::{overruns, timer_thread};
 
-/// The id of the last process that has created a timer. A forked child inherits the value but no
-/// timers, and sees that the id is not its own.
+/// The id of the last process that has created a timer, which tells whether an `exec` has timers to
+/// delete. A forked child inherits the value but no timers, and sees that the id is not its own.
 static OWNER: AtomicI32 = AtomicI32::new(0);
 
 fn own_process() -> libc::pid_t {

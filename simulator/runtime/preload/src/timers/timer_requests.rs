@@ -17,7 +17,7 @@ use crate::support::fd::close;
 use crate::time::clock::{Clock, Epoch, kernel_now, nanoseconds, timespec_of};
 
 /// Calls `act` as if it were one system call: no signal handler runs, the thread cannot be
-/// cancelled, and it does not wait for turns. Leaves `errno` unchanged.
+/// cancelled, and it does not wait for the simulator's permission to run. Leaves `errno` unchanged.
 pub(crate) fn atomically<R>(act: impl FnOnce() -> R) -> R {
     let (mut all, mut before) = (MaybeUninit::uninit(), MaybeUninit::uninit());
     let reason = errno();

@@ -17,18 +17,19 @@ use crate::time::clock::timespec_of;
 use crate::timers::posix_timers::{timer_gettime, timer_settime};
 use crate::timers::timer_requests::{atomically, request};
 
-/// The signal by which the simulator wakes the relay thread. The C library reserves it for its own
-/// timer thread, so programs cannot use it.
+/// The signal by which the simulator tells this library's relay thread that a `SIGEV_THREAD` timer
+/// is due. The C library reserves it for its own timer thread, so programs cannot use it.
 const SIGNAL: c_int = 32;
 
 /// The stack size of the relay thread. It also has to hold the program's thread-local variables,
 /// and is enough for most programs.
 const STACK: usize = 256 * 1024;
 
-/// The id of the process that has started the relay thread. A forked child needs a new relay
-/// thread.
+/// The id of the process that has started the relay thread, which expires `SIGEV_THREAD` timers for
+/// the simulator. A forked child has another id, and needs a new relay thread.
 static PROCESS: AtomicI32 = AtomicI32::new(0);
-/// The id of the relay thread, or 0 until the thread is ready.
+/// The id of the relay thread, which the simulator signals when a `SIGEV_THREAD` timer is due, or 0
+/// until that thread can take the signal.
 static THREAD: AtomicI32 = AtomicI32::new(0);
 
 /// The spin lock of [`exclusively`]: the id of the process whose thread holds the lock, or 0. A

@@ -4,6 +4,9 @@
 //! the kernel can make a real timerfd readable. So the program gets a connection to the simulator
 //! in place of its timerfd. The simulator sends the first expiration on that connection, and the
 //! interposed `read` adds the expirations that have followed.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{c_int, c_void, clockid_t, itimerspec, socklen_t};
 use quorate_preload_protocol::timers::{Notification, TimerAction, TimerId, TimerRequest};
@@ -54,7 +57,9 @@ interpose! {
         let is_known = flags & !(libc::TFD_CLOEXEC | libc::TFD_NONBLOCK) == 0;
         let (clock, epoch) = (Clock::current()?, Epoch::of(clock_id).filter(|_| is_known)?);
         let create = TimerAction::Create { is_date: epoch == Epoch::Unix, notification: Notification::default() };
+        // The connection that creates the timer stays open, and becomes the program's descriptor.
         let (socket, _) = atomically(|| open(clock, |socket| TimerRequest(id(socket), create)))?;
+        // Mark the socket as a timerfd, and give it the flags that the program has asked for.
         let mark = MARK;
         // SAFETY: the only pointer is to `mark`, which has `MARK_LEN` bytes.
         unsafe {
@@ -71,6 +76,7 @@ interpose! {
         // SAFETY: the program passes null or a valid `itimerspec` as `new`.
         let setting = unsafe { Setting::at(new, flags & libc::TFD_TIMER_ABSTIME != 0) }.filter(|_| is_known)?;
         let setting = Setting { cancels: setting.is_absolute && flags & libc::TFD_TIMER_CANCEL_ON_SET != 0, ..setting };
+        // A timerfd of the kernel needs an absolute deadline converted to real time.
         let Some(timer) = timer(fd) else {
             // SAFETY: the program's arguments are valid for `timerfd_settime`, and only the timeout
             // is replaced, by a local value.

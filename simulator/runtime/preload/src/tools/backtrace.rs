@@ -32,8 +32,9 @@ static IS_ENABLED: AtomicBool = AtomicBool::new(false);
 thread_local! {
     /// The signal for which this thread is writing a backtrace, or 0.
     static CRASH: Cell<c_int> = const { Cell::new(0) };
-    /// Whether this thread has restored a default action, as a program's handler does before it
-    /// raises its signal again.
+    /// Whether this thread has given a crash signal its default action again, as a program's
+    /// handler does before it raises the signal once more. The backtrace then skips that handler's
+    /// frames.
     static HAS_RESET: Cell<bool> = const { Cell::new(false) };
 }
 

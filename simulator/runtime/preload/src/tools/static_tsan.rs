@@ -66,6 +66,8 @@ unsafe extern "C" fn replace(object: *mut dl_phdr_info, _: usize, all: *mut c_vo
             .filter(|it| it.p_type == libc::PT_LOAD && it.p_flags & libc::PF_W != 0)
         {
             let start = object.dlpi_addr + segment.p_vaddr;
+            // The `.bss` is the part of the segment beyond its bytes in the file. `at` counts
+            // words.
             for at in (start + segment.p_filesz).div_ceil(8)..(start + segment.p_memsz) / 8 {
                 let word = (8 * at) as *mut usize;
                 if let Some((_, own)) = all.iter().find(|pair| pair.0 == Some(word.read())) {

@@ -1,5 +1,8 @@
 //! Interposes the less common functions with a timeout: the timed joins of threads, and the timed
 //! waits for message queues, System V semaphores, asynchronous I/O and name lookups.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{
     c_char, c_int, c_uint, c_void, clockid_t, mqd_t, pthread_t, sembuf, size_t, ssize_t, timespec,
@@ -30,6 +33,7 @@ unsafe fn wait_for(
     let clock = Clock::regained()?;
     // SAFETY: the caller passes null or a valid `timespec`.
     let deadline = clock.after(unsafe { nanoseconds_at(timeout) }?);
+    // `timed_waits::wait` knows a timeout only as `ETIMEDOUT`, so translate in both directions.
     let replace = |error, from, to| if error == from { to } else { error };
     let wait = Wait::new(clock, WaitKind::Sliced, call, deadline);
     let error = timed_waits::wait(wait, Object::Other, Epoch::Boot, |until| {
@@ -48,6 +52,7 @@ interpose! {
         // timeout is replaced, by a local value.
         unsafe {
             let wait = timed_waits::timed("pthread_timedjoin_np", Epoch::Unix, until)?.uninterruptible();
+            // A thread's end is no lock whose release this library sees, so it has no address.
             Some(timed_waits::wait(wait, Object::Shared(0), Epoch::Unix, |until| original(thread, result, until)))
         }
     }

@@ -3,6 +3,9 @@
 //! As in [`poll`](crate::waits::poll), the thread waits on copies of the program's sets, to which
 //! it adds the simulator's socket. The size of a copy depends on the highest descriptor, and not on
 //! `FD_SETSIZE`.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{c_int, c_short, fd_set, sigset_t, timespec, timeval};
 
@@ -137,8 +140,9 @@ fn table_size() -> Option<usize> {
     std::str::from_utf8(size).ok()?.parse().ok()
 }
 
-/// Removes all open descriptors from the sets, and returns how many closed descriptors remain.
-/// Linux reports a descriptor as ready if it was closed during the wait.
+/// Builds the result of a `select` during which descriptors were closed, which Linux reports as
+/// ready. Removes all open descriptors from the sets, and returns how many closed ones remain.
+/// `sets` has the three sets one after the other, each with `count` bits in whole words.
 fn keep_closed(sets: &mut [u64], count: usize) -> c_int {
     let mut closed = 0;
     for set in sets.chunks_mut(count.div_ceil(BITS).max(1)) {
@@ -188,6 +192,8 @@ unsafe fn select_for(
     // SAFETY: the caller passes null or a valid signal mask.
     let wait = unsafe { poll_wait(clock, "select", timeout, mask) };
     let mut has_waited = false;
+    // The wait alternates between `attempt`, which selects without blocking, and `block`. The
+    // program's sets change only when the call is over, because later attempts need them.
     let attempt = || {
         // SAFETY: the caller passes valid sets, and `copy` has `sets.words` words for each of them.
         let ready = scratch::with_words(3 * sets.words, |copy| unsafe {

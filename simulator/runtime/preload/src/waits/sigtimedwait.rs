@@ -2,6 +2,9 @@
 //!
 //! The thread polls a signalfd for the same signals together with the simulator's socket, and then
 //! takes the signal without blocking.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::ffi::c_void;
 
@@ -22,6 +25,7 @@ interpose! {
 
     fn sigtimedwait(set: *const sigset_t, info: *mut siginfo_t, timeout: *const timespec) -> c_int {
         let (clock, original) = (Clock::regained()?, sigtimedwait::original()?);
+        // `take` calls the original, and adds the count of missed expirations to a timer's signal.
         // SAFETY: `set` and `info` are the program's arguments for `sigtimedwait`, and `timeout` is
         // null or a local value.
         let take = |timeout: *const timespec| unsafe { overruns::fill_in(original(set, info, timeout), info) };
@@ -31,6 +35,7 @@ interpose! {
         // SAFETY: the program passes a valid `timespec`, and the mask is null.
         let wait = unsafe { poll_wait(clock, "sigtimedwait", clock.timeout_at(timeout)?, std::ptr::null()) };
         let attempt = || Some(take(&timespec_of(0))).filter(|signal| *signal >= 0 || errno() != libc::EAGAIN);
+        // A signalfd is readable while one of the signals is pending, and polling does not take it.
         let block = |socket, timeout| {
             // SAFETY: `set` is the program's signal set, which the kernel has just accepted in the
             // attempt.

@@ -1,4 +1,7 @@
 //! Interposes `sleep`, `nanosleep` and their variants, so that they sleep in virtual time.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{c_int, c_uint, clockid_t, timespec, useconds_t};
 use quorate_preload_protocol::waits::WaitKind;

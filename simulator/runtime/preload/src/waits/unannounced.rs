@@ -5,6 +5,9 @@
 //! announce their wait. With a seeded schedule, the simulator sees in `/proc` that the thread is
 //! blocked. When the kernel wakes the thread, the thread asks for a turn before it returns to the
 //! program.
+//!
+//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
+//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::ffi::c_void;
 
@@ -20,8 +23,8 @@ use crate::support::errno::fail;
 use crate::support::interpose::interpose;
 use crate::time::{busy_wait, cpu_time};
 
-/// Calls a function that may block in the kernel. With a seeded schedule, waits for the thread's
-/// turn both before and after the call.
+/// Calls a function that may block in the kernel. With a seeded schedule, waits for the simulator's
+/// permission to run both before and after the call, because other threads run while it blocks.
 pub(crate) fn call<R>(function: impl FnOnce() -> R) -> R {
     turns::regain();
     let result = function();
@@ -89,6 +92,8 @@ interpose! {
         // SAFETY: `status` is the program's pointer or points to `own`, and the other arguments are
         // the program's.
         let child = call(|| unsafe { original(process, status, options, usage) });
+        // With a seeded schedule, a `WNOHANG` that finds nothing may be part of a loop that spins,
+        // and a child that is found gets a simulated CPU time.
         match (child, turns::clock()) {
             (0, Some(clock)) => busy_wait::count(clock),
             // SAFETY: the program passes null or a writable `rusage`.
