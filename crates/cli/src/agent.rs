@@ -21,7 +21,7 @@ use crate::corosync_client::{QuorumState, query};
 use crate::exit::{CommandError, Exit};
 use crate::output;
 
-/// The pause before the agent connects again, or repeats a request.
+/// The pause before the agent connects to corosync again, or repeats a request that has failed.
 const RETRY: Duration = Duration::from_millis(20);
 /// The time between two queries of the node's state, which reveal the changes that cause no event.
 const INTERVAL: Duration = Duration::from_millis(200);
@@ -37,6 +37,8 @@ pub(crate) struct Arguments {
     operation: Option<String>,
 }
 
+/// Runs `quorate agent`. With `--do`, sends that request to corosync and prints the result.
+/// Otherwise reports the state of the node until this process is killed.
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     let endpoint = Endpoint::with_run_dir(None);
     let mut options = Options {
@@ -55,6 +57,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     options.timeout = Some(RETRY * ATTEMPTS);
     let operation: Operation = toml::from_str(text).map_err(CommandError::usage)?;
     let mut code = CsError::CS_OK;
+    // Repeat the request while corosync is busy or cannot be reached yet.
     for _ in 0..ATTEMPTS {
         code = request(&options, &operation).map_or_else(|error| error.code(), |()| CsError::CS_OK);
         if ![CsError::CS_ERR_TRY_AGAIN, CsError::CS_ERR_LIBRARY].contains(&code) {
@@ -127,6 +130,7 @@ fn observe(options: &Options, last: &mut Option<Observation>) -> Result<(), Erro
             status,
             is_synchronized: synchronized == Some(ring.seq),
         };
+        // After a change, query again without waiting, because further changes may have followed.
         if last.as_ref() != Some(&observation) {
             // Serializing numbers and strings cannot fail, and the reader outlives this process.
             let _ = output::print(serde_json::to_string(&observation).unwrap_or_default());

@@ -3,7 +3,7 @@
 //! All ways to describe a cluster end in a [`Scenario`]. `--scenario` names a file. Without that
 //! option, this module writes the text of a scenario without steps from `--nodes` or `--config`,
 //! and parses that text like a file. So both ways get the same validation, and a search can store
-//! either in a find.
+//! either in a *find*, the scenario with which it reproduces a failure.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -132,8 +132,8 @@ impl ClusterArguments {
     ///
     /// The scenario's key `directory` says where its programs are. That key is used only if the
     /// first file that the programs' command lines name exists there, and not in the working
-    /// directory. So a find replays from anywhere, and also after it was copied to another build of
-    /// its programs.
+    /// directory. So a find (a failing scenario that a search has stored) replays from anywhere,
+    /// and also after it was copied to another build of its programs.
     pub(crate) fn directory(&self, scenario: &Scenario) -> Option<PathBuf> {
         let beside = input::directory_of(self.scenario.as_ref()?);
         let directory = beside.join(scenario.directory.as_ref()?);
@@ -148,8 +148,9 @@ impl ClusterArguments {
         (!first.is_file()).then_some(directory)
     }
 
-    /// Returns the options that a search must pass to each `quorate run`, because a scenario has no
-    /// key for them.
+    /// Returns the options of this command line that a search must repeat for each `quorate run`
+    /// that it starts, because a scenario has no key for them. The only such option is
+    /// `--allow-users`.
     pub(crate) fn run_options(&self) -> Vec<OsString> {
         Vec::from_iter(self.allow_users.then(|| "--allow-users".into()))
     }
@@ -174,7 +175,8 @@ impl ClusterArguments {
         self.seed
     }
 
-    /// Returns the names that the user has given to `--compat`, without validating them.
+    /// Returns the names of the corosync defects that `--compat` asks to reproduce, without
+    /// validating them.
     pub(crate) fn compat(&self) -> &[String] {
         &self.compat
     }
@@ -240,6 +242,7 @@ impl ClusterArguments {
                 option.cloned().unwrap_or(name.into())
             }
         };
+        // The parser calls the closure for each file that the scenario names.
         let files = RefCell::new(BTreeMap::<String, Vec<u8>>::new());
         let scenario = Scenario::parse(&file, &text, &|name| {
             let mut files = files.borrow_mut();
@@ -251,6 +254,7 @@ impl ClusterArguments {
             Ok(files[name].clone())
         });
         let mut scenario = scenario.map_err(|error| anyhow!(error.render()))?;
+        // If the scenario is a find, note which release of Quorate has stored it.
         scenario.found_by = find_text::release_of(&scenario, &text);
         if source.is_none() {
             // The rules for how a program must use corosync apply only if the user has written a
@@ -290,7 +294,9 @@ impl ClusterArguments {
 /// Raises the soft open-file limit if it is too low for this number of nodes. Fails if the hard
 /// limit is too low.
 fn raise_open_file_limit(nodes: usize) -> anyhow::Result<()> {
+    /// The number of descriptors that are budgeted for each node.
     const PER_NODE: u64 = 10;
+    /// The number of descriptors that a raised limit adds for the programs and their connections.
     const FOR_PROGRAMS: u64 = 1024;
     let needed = PER_NODE * (nodes as u64 + 1);
     match getrlimit(Resource::RLIMIT_NOFILE) {

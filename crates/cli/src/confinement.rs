@@ -12,8 +12,8 @@ use quorate_spawn::confinement::{Sockets, corosync, restrict};
 
 use crate::output;
 
-/// The end of each warning. It names the programs whose connections the preload library cannot
-/// redirect.
+/// The end of each warning that programs may reach this machine's real corosync. It names the
+/// programs whose connections the preload library cannot redirect.
 const ESCAPING: &str = "static and set-user-ID programs, and those of sudo, can reach it";
 
 /// The option of the commands that start programs.
@@ -25,9 +25,12 @@ pub(crate) struct Confinement {
 }
 
 impl Confinement {
-    /// Confines this thread and its future children if a corosync runs on this machine. Prints a
-    /// warning if confinement is turned off or impossible.
+    /// Keeps this thread and its future children from connecting to a real corosync on this
+    /// machine, by a Landlock restriction. Does nothing if no corosync runs. Prints a warning if
+    /// this confinement is turned off or impossible.
     pub(crate) fn apply(self) {
+        // Landlock blocks only abstract sockets, so corosync stays reachable if its sockets are
+        // files.
         let warning = match corosync() {
             None => return,
             Some(_) if self.no_confine => "--no-confine is given",

@@ -52,8 +52,8 @@ const CLIENT: u64 = 1;
 /// between.
 const MAX_ATTEMPTS: usize = 100;
 
-/// Connections to the services votequorum, quorum and cmap, on which this command receives every
-/// change.
+/// This command's connections to the services votequorum, quorum and cmap of one corosync.
+/// `quorate record` and `quorate watch` receive corosync's events on them, and query its state.
 pub(crate) struct Connections {
     /// The connection that receives the notifications of votequorum.
     events: VoteQuorum,
@@ -103,12 +103,14 @@ impl Connections {
         Ok(LogEvent::Configured { keys })
     }
 
-    /// Queries the present membership, and the votes of all nodes.
+    /// Asks corosync for the present membership and the votes of all nodes, in the form in which a
+    /// recording stores them.
     pub(crate) fn view(&self) -> Result<View, Error> {
         Ok(query(&self.queries)?.view)
     }
 
-    /// Returns the connections to votequorum and cmap on which the caller may make queries.
+    /// Lends out the connections to votequorum and cmap, for queries such as a snapshot of
+    /// `quorate watch`. Such queries add nothing to the events that `next_event` returns.
     pub(crate) fn sessions(&self) -> (&VoteQuorum, &Cmap) {
         (&self.queries, &self.cmap)
     }
@@ -141,8 +143,8 @@ impl Connections {
         }
     }
 
-    /// Blocks until an event arrives, the descriptor `signals` is readable, or the time `limit` has
-    /// passed.
+    /// Blocks until corosync sends an event, the signalfd `signals` has a pending signal, or the
+    /// time `limit` has passed.
     pub(crate) fn wait(&self, signals: BorrowedFd<'_>, limit: Duration) -> Result<(), Error> {
         let [a, b] = self.events.descriptors();
         let [c, d] = self.quorum.descriptors();
@@ -182,6 +184,7 @@ pub(crate) fn query(votequorum: &VoteQuorum) -> Result<QuorumState, Error> {
         let nodes = nodes.collect::<Result<_, Error>>()?;
         let after = Membership::query(votequorum)?;
         let quorate = local.flags.contains(InfoFlags::QUORATE);
+        // The answers are consistent only if nothing has changed while they were collected.
         if before == after && quorate == after.quorate {
             let view = View {
                 ring: after.ring.to_string(),
@@ -204,8 +207,9 @@ pub(crate) fn query(votequorum: &VoteQuorum) -> Result<QuorumState, Error> {
     ))
 }
 
-/// The content of votequorum's two notifications, NODELIST and QUORUM. The lists are sorted, so
-/// that two memberships can be compared.
+/// Which nodes are members and whether they are quorate, as votequorum's two notifications NODELIST
+/// and QUORUM report it. `query` compares two such values to detect a change during its queries, so
+/// the lists are sorted.
 #[derive(Default, PartialEq)]
 struct Membership {
     ring: RingId,
@@ -278,7 +282,8 @@ fn quorum_event(event: &quorum::Event) -> String {
     }
 }
 
-/// The prefixes of the cmap keys that a recording contains. Each is a section of corosync.conf.
+/// The prefixes of the cmap keys that `quorate record` writes into a recording. Each is a section
+/// of corosync.conf.
 const SECTIONS: [&str; 3] = ["totem.", "quorum.", "nodelist."];
 
 /// Returns whether a cmap key belongs in a recording. The secret `totem.key` does not, nor does

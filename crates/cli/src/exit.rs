@@ -12,8 +12,8 @@ pub(crate) enum Exit {
     Success,
     /// The subcommand could not do what the user asked for.
     Failure,
-    /// `quorate check --strict` has found a dangerous setting, or an edit that is not known to be
-    /// safe.
+    /// `quorate check --strict` has found a dangerous setting, or an edit of corosync.conf that is
+    /// not known to be safe.
     Advice,
     /// `quorate check` has found that corosync would refuse the configuration file.
     Refused,
@@ -23,7 +23,7 @@ pub(crate) enum Exit {
     PoweredOff,
     /// An argument, or a file that an argument names, is invalid.
     Usage,
-    /// The served cluster that the subcommand should use does not exist.
+    /// No test cluster is running under the name that the subcommand should use.
     NoCluster,
     /// An expectation or a property of the scenario did not hold.
     Expectation,

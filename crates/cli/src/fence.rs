@@ -72,7 +72,8 @@ enum Action {
     ValidateAll,
 }
 
-/// The maximum number of bytes that the agent reads from standard input.
+/// The maximum number of bytes that the fence agent reads from standard input, so that endless
+/// input cannot exhaust its memory.
 const LONGEST_INPUT: u64 = 1 << 20;
 
 /// The description of the agent's parameters and actions, which a fencer requests by the action
@@ -117,8 +118,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     act(arguments).map_err(|error| error.cause.into())
 }
 
-/// Carries out the action. An option on the command line overrides the same parameter on standard
-/// input.
+/// Carries out the fence action, such as `off` or `status`, on the simulated cluster. The
+/// parameters come from the command line and, unless that has `--action`, from standard input. An
+/// option overrides the same parameter on standard input.
 fn act(arguments: &Arguments) -> Result<Exit, CommandError> {
     let input = match arguments.action {
         Some(_) => Input::default(),
@@ -178,9 +180,17 @@ fn act(arguments: &Arguments) -> Result<Exit, CommandError> {
     Ok(Exit::Success)
 }
 
-/// Parses the `NAME=VALUE` lines of a fencer, as FenceAgentAPI of fence-agents describes them. A
-/// malformed line is an error, because ignoring it could select the default action, which is to
-/// reboot.
+/// Parses the `NAME=VALUE` lines that a fencer such as Pacemaker writes to standard input, as
+/// FenceAgentAPI of fence-agents describes them:
+///
+/// ```text
+/// action=off
+/// plug=node2
+/// delay=5
+/// ```
+///
+/// Unknown names are ignored. A malformed line is an error, because ignoring it could select the
+/// default action, which is to reboot.
 fn parse(input: &str) -> anyhow::Result<Input> {
     let mut values = BTreeMap::new();
     for (number, line) in (1..).zip(input.trim_start_matches('\u{feff}').lines().map(str::trim)) {
@@ -201,6 +211,7 @@ fn parse(input: &str) -> anyhow::Result<Input> {
     }
     let action = values.get("action").copied();
     let delay = values.get("delay").filter(|delay| !delay.is_empty());
+    // Fencers name the node by any of these three parameters. The first with a value counts.
     let mut plugs = ["plug", "port", "nodename"]
         .into_iter()
         .filter_map(|name| values.get(name));

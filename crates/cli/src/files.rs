@@ -106,7 +106,8 @@ impl FileIdentity {
 }
 
 /// Returns the existing files, such as programs and scripts, that occur as words in the commands of
-/// `scenario` or in `others`.
+/// `scenario` or in the further commands `others`. They count as inputs, which an option such as
+/// `--log` must not overwrite.
 ///
 /// The output of an earlier run is left out. A check may read the log, and the next run must still
 /// be allowed to replace that log.
@@ -116,6 +117,7 @@ pub(crate) fn named_by<'a>(
 ) -> Vec<PathBuf> {
     let arguments = scenario.programs.iter().flat_map(|program| &program.words);
     let texts = others.into_iter().chain(arguments.map(OsString::as_os_str));
+    // A text may be a whole shell command, so try both its parts and the text itself as paths.
     let words = texts
         .chain(scenario.commands().map(OsStr::new))
         .flat_map(|text| {
@@ -130,9 +132,12 @@ pub(crate) fn named_by<'a>(
         .collect()
 }
 
-/// Returns whether a path is a regular file that is not empty, and does not begin like a log, a
-/// test report or a find that Quorate has written.
+/// Returns whether a file is worth protecting from being overwritten: it is a regular file, is not
+/// empty, and does not begin like a log, a test report or a failing scenario that Quorate has
+/// written.
 fn has_user_content(path: &Path) -> bool {
+    /// Texts near the beginning of Quorate's event log, TAP report, JUnit report and stored failing
+    /// scenario, in this order.
     const MARKS: [&str; 4] = [
         "{\"time_us\":",
         "TAP version",
@@ -165,6 +170,7 @@ pub(crate) fn validate_outputs(outputs: &[Output<'_>], inputs: &[PathBuf]) -> an
             format!("the input {}", path.display()),
         ))
     };
+    // `taken` has each file that is in use, with its description for the error message.
     let mut taken: Vec<_> = inputs.iter().filter_map(input).collect();
     for (option, path) in outputs {
         let Some(path) = path.as_ref().filter(|path| !input::is_stdio(path)) else {

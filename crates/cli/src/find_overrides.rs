@@ -11,8 +11,9 @@ use quorate_timeline::text::truncate;
 /// The number of characters after which a shell command in a message is cut off.
 const COMMAND_WIDTH: usize = 100;
 
-/// Prints what the command line changes in a find that runs on its own. Stored commands that simply
-/// stay as they are go unmentioned.
+/// Prints how the command line changes the programs and properties of a find (a stored failing
+/// scenario) that is replayed by itself, outside a directory of `--finds`. Stored commands that
+/// simply stay as they are go unmentioned.
 pub(crate) fn show(remarks: &[Remark]) {
     let is_change = |remark: &&Remark| !matches!(remark, Remark::Kept { .. });
     for remark in remarks.iter().filter(is_change) {
@@ -20,7 +21,9 @@ pub(crate) fn show(remarks: &[Remark]) {
     }
 }
 
-/// Returns a remark as the end of a sentence that begins with "the find runs" or "it ran".
+/// Describes in words one way in which a replay treats the commands or settings of a find (a stored
+/// failing scenario), as in "with 'a' in place of 'b'". The result completes a sentence that begins
+/// with "the find runs" or "it ran".
 pub(crate) fn text(remark: &Remark) -> String {
     let short = |command: &str| truncate(&command.replace('\n', " "), COMMAND_WIDTH);
     match remark {

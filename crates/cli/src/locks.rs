@@ -19,7 +19,10 @@ use crate::corosync_client::connection_error;
 #[derive(Debug, Serialize)]
 pub(crate) struct LockGroup {
     state: TableState,
+    /// The number by which libncssdk counts memberships, or `None` if no process has sent the lock
+    /// table.
     epoch: Option<u32>,
+    /// The id of the node that libncssdk reports as the cluster's master, if that is known.
     master: Option<u32>,
     processes: Vec<Process>,
     /// The locks that are held. `None` means that the lock table is unknown, which a script must
@@ -41,9 +44,11 @@ enum TableState {
     Full,
 }
 
+/// A cluster-wide lock of libncssdk, with the process that holds it and those that wait for it, in
+/// order.
 #[derive(Debug, Serialize)]
 struct Lock {
-    /// The key's bytes, escaped to printable ASCII.
+    /// The key that names the lock, with its bytes escaped to printable ASCII.
     key: String,
     holder: Process,
     waiters: Vec<Process>,
@@ -111,8 +116,9 @@ impl LockGroup {
 }
 
 impl Lock {
-    /// Converts a key and its queue, in which the holder precedes the waiters. Returns `None` for
-    /// an empty queue.
+    /// Converts an entry of libncssdk's lock table: the lock's key, and a queue of processes in
+    /// which the holder precedes the waiters. Returns `None` for an empty queue, because nobody
+    /// holds that lock.
     fn new((key, queue): (Vec<u8>, Vec<Address>)) -> Option<Self> {
         let mut queue = queue.into_iter().map(Process::from);
         Some(Self {

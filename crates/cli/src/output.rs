@@ -108,9 +108,9 @@ pub(crate) fn warn(message: impl Display) {
     report(format_args!("warning: {message}"));
 }
 
-/// Runs a subcommand whose programs print through a [`Relay`], which delays their SIGPIPE when the
-/// reader of standard output has gone. If the relay has lost output, a success becomes
-/// [`Exit::Internal`].
+/// Calls `run`, which starts the user's programs, while a [`Relay`] passes their standard output
+/// on. The relay delays their SIGPIPE when the reader of that output, such as `head`, has gone. If
+/// the relay has lost output, a success becomes [`Exit::Internal`].
 pub(crate) fn relayed(
     run: impl FnOnce() -> Result<Exit, CommandError>,
 ) -> Result<Exit, CommandError> {

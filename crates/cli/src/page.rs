@@ -18,11 +18,13 @@ use quorate_timeline::text::{Text, truncate};
 /// most this many events.
 const EVENT_LINES: u16 = 5;
 
-/// The style of an ordinary line. The following styles mark a line as good news, as bad news, and
-/// so on.
+/// The style of an ordinary line of a status page, without color or emphasis.
 pub(crate) const PLAIN: Style = Style::new();
+/// The style of a line with good news, such as a quorate node.
 pub(crate) const GOOD: Style = Style::new().fg(Color::Green);
+/// The style of a line that needs attention, such as a partition or a link that is down.
 pub(crate) const WARNING: Style = Style::new().fg(Color::Yellow);
+/// The style of a line with bad news, such as lost quorum or a failed expectation.
 pub(crate) const BAD: Style = Style::new().fg(Color::Red).add_modifier(Modifier::BOLD);
 /// The style of a node that is down, or whose state is outdated.
 pub(crate) const ABSENT: Style = Style::new().add_modifier(Modifier::DIM);
@@ -88,13 +90,14 @@ impl Page {
         text
     }
 
-    /// Returns the number of lines and the number of columns in which the nodes are shown in
-    /// `area`.
+    /// Decides how the nodes are arranged on a screen of the size `area`. Returns the number of
+    /// lines that they get, and the number of nodes side by side on each line.
     fn grid(&self, area: Rect) -> (usize, usize) {
         let summary = u16::try_from(self.summary.len()).unwrap_or(u16::MAX);
         // Five further lines are taken: the title, a blank line, the heading, another blank line,
         // and the keys.
         let space = area.height.saturating_sub(summary.saturating_add(5));
+        // Reserve lines for events only if the nodes keep more lines than the events get.
         let events = if space > 2 * EVENT_LINES {
             EVENT_LINES
         } else {
@@ -148,12 +151,14 @@ fn cell(text: &str, width: usize, style: Style) -> Span<'static> {
 }
 
 impl Page {
-    /// Returns the heading and the lines of the nodes. Several columns are filled from top to
-    /// bottom.
+    /// Returns the table of nodes for a screen of the size `area`, with its heading first. If the
+    /// nodes need several columns, each column is filled from top to bottom before the next.
     fn node_lines(&self, area: Rect) -> Vec<Line<'static>> {
         let width = usize::from(area.width);
         let (rows, columns) = self.grid(area);
         let count = self.rows.len();
+        // If each node has a line of its own, show the full rows. Otherwise show the short forms of
+        // as many nodes as fit, beginning at the scroll position.
         if columns == 1 && rows == count {
             let nodes = self
                 .rows

@@ -56,7 +56,10 @@ pub(crate) fn consume_variables() -> Result<(), CommandError> {
     }
     command.env_remove(variable(SCENARIO));
     command.env_remove(variable(OPTIONS));
+    // Tell the preload library that the variables were removed on purpose, or it would restore
+    // them.
     command.env(variable(CONSUMED), "1");
+    // `exec` returns only if it has failed.
     Err(CommandError::internal(command.exec()))
 }
 
@@ -69,8 +72,9 @@ fn is_preloaded() -> bool {
     env::var_os("LD_PRELOAD").is_some_and(|list| list.to_string_lossy().contains(LIBRARY))
 }
 
-/// Returns the options for `quorate run`: the scenario, the defaults of a preloaded program, and
-/// the words of `QUORATE_OPTIONS`.
+/// Returns the options of the `quorate run` that stands for a program started with
+/// `QUORATE_SCENARIO`: the file `scenario`, the defaults `-q` and `--libraries=quorate`, and the
+/// words of `QUORATE_OPTIONS`.
 fn options_of_run(scenario: OsString) -> Result<Vec<OsString>, CommandError> {
     if scenario.is_empty() {
         return Err(CommandError::usage(anyhow!(
@@ -82,6 +86,7 @@ fn options_of_run(scenario: OsString) -> Result<Vec<OsString>, CommandError> {
     let given = given.ok_or_else(|| {
         CommandError::usage(anyhow!("QUORATE_OPTIONS has an unclosed quote; close it"))
     })?;
+    // Tests whether the user has given an option, as `NAME` or `NAME=VALUE`, before any `--`.
     let has = |name: &str| {
         let mut options = given.iter().take_while(|word| *word != b"--");
         options.any(|word| word.split(|byte| *byte == b'=').next() == Some(name.as_bytes()))

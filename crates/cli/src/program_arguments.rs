@@ -15,6 +15,9 @@
 //!
 //! A scenario may name programs too. The program after `--` takes the place of the scenario's
 //! `[main]`, or of a `[[program]]` that is marked as replaceable or stored in a find.
+//!
+//! In the code, the program after `--` is called *typed*, as opposed to the programs that are
+//! *stored* in a scenario. A *find* is a failing scenario that a search has written.
 
 use std::borrow::Cow;
 use std::ffi::OsString;
@@ -66,8 +69,8 @@ pub(crate) struct Placement {
     /// `[main]`. Empty if there is neither. A program that replaces a `[[program]]` is in the
     /// scenario instead.
     pub(crate) words: Vec<OsString>,
-    /// The program after `--` with its options `--node` and `--replace`, if the user has typed a
-    /// program.
+    /// The program that the user has named after `--`, with its options `--node` and `--replace`,
+    /// or `None` if the command line has no such program.
     pub(crate) typed: Option<TypedProgram>,
     /// The node of the main program, or the first node if `--node` names several.
     pub(crate) node: NodeId,
@@ -86,6 +89,7 @@ impl ProgramArguments {
         scenario: &mut Scenario,
         recorded: Option<NodeId>,
     ) -> anyhow::Result<Placement> {
+        // Resolve the nodes of `--node` and `--on`, and check that the cluster has them all.
         let known = scenario.nodes();
         let names = NodeNames::of_config(&scenario.config);
         let named = match &self.node {
@@ -105,6 +109,7 @@ impl ProgramArguments {
             node: named.first().copied(),
             replaces: self.replace.clone(),
         });
+        // Put the typed command into the `[[program]]` entries that it replaces.
         let replaced = self.replaced(scenario, typed, &named)?;
         for &index in &replaced {
             scenario.programs[index].words = typed.to_vec();
@@ -117,6 +122,7 @@ impl ProgramArguments {
             Some(main) if typed.is_empty() => &main.words,
             _ => typed,
         };
+        // The value of `--node` is a list or `all` if it does not parse as a single node.
         let is_list = !replaces
             && self
                 .node
@@ -141,9 +147,9 @@ impl ProgramArguments {
         })
     }
 
-    /// Returns the indices of the scenario's `[[program]]` entries whose command the program after
-    /// `--` replaces. If `--node` names other nodes than an entry has, the program runs in addition
-    /// to that entry.
+    /// Returns the indices of the scenario's `[[program]]` entries whose command is replaced by
+    /// `typed`, the program after `--`. `nodes` are the nodes of `--node`. If they differ from an
+    /// entry's nodes, the program runs in addition to that entry.
     fn replaced(
         &self,
         scenario: &Scenario,
@@ -154,6 +160,7 @@ impl ProgramArguments {
         if typed.is_empty() || programs.is_empty() {
             return Ok(Vec::new());
         }
+        // An entry can be replaced if `--node` is absent, or names exactly the nodes of the entry.
         let has_nodes = |index: &usize| nodes.is_empty() || nodes == programs[*index].nodes;
         let all = 0..programs.len();
         // A scenario that a user has written marks its replaceable programs. In a find, or with
@@ -169,6 +176,7 @@ impl ProgramArguments {
             Ok(_) if self.replace.is_some() => Err(anyhow!(
                 "--replace: the program keeps its nodes; leave out --node"
             )),
+            // A failure to choose is an error only if the user can have meant to replace a program.
             Err(error) if self.replace.is_some() || all.into_iter().any(|at| has_nodes(&at)) => {
                 Err(anyhow!("{}: {error}", scenario.file))
             }
@@ -204,6 +212,8 @@ fn split_commands<'a>(
             let words = command.to_vec();
             others.push(NodeCommand { node, words });
         }
+        // The command is followed by nothing, by the next `--on NODES --`, or by `--` and the main
+        // program.
         (node, rest) = match further {
             [] => (None, further),
             [on, number, dashes, rest @ ..] if on == "--on" && dashes == "--" => {

@@ -30,7 +30,8 @@ pub(crate) struct PropertyArguments {
 }
 
 impl PropertyArguments {
-    /// Returns the properties that the options define, without the properties of a scenario.
+    /// Returns the properties (shell commands that must succeed) of `--invariant`, `--progress` and
+    /// `--eventually`, without the properties of a scenario.
     pub(crate) fn given(&self) -> anyhow::Result<Properties> {
         if self.all_nodes && self.invariant.is_empty() && self.eventually.is_empty() {
             bail!("--all-nodes: requires --invariant or --eventually");
@@ -52,8 +53,9 @@ impl PropertyArguments {
         })
     }
 
-    /// Adds the properties of the options to `scenario`, whose commands run in `directory`. If the
-    /// scenario is a find of an earlier search, the new properties replace their stored versions.
+    /// Adds the properties of the command line, and `--within`, to `scenario`, whose commands run
+    /// in `directory`. If the scenario is a find (a failure that a search has stored), the new
+    /// properties replace their stored versions.
     pub(crate) fn add_to(
         &self,
         scenario: &mut Scenario,

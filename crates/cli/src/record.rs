@@ -78,6 +78,7 @@ impl Recorder {
     /// Records, and reconnects whenever the connection is lost. Ends at a termination signal, if
     /// corosync refuses the user, or if the file cannot be written.
     fn run(mut self) -> anyhow::Result<()> {
+        // Start as if connected, so that a failure of the very first attempt is reported too.
         let mut connected = true;
         loop {
             let Err(error) = self.record_connection(&mut connected) else {
@@ -103,7 +104,8 @@ impl Recorder {
         }
     }
 
-    /// Connects to corosync, sets `connected`, and records until a termination signal arrives. The
+    /// Connects to corosync, and records its events and votes until a termination signal arrives.
+    /// Sets `connected` once the connection stands, so that the caller reports the next outage. The
     /// error is an [`Error`] if the connection fails, and has another type if the recording cannot
     /// be written.
     fn record_connection(&mut self, connected: &mut bool) -> anyhow::Result<()> {

@@ -36,6 +36,8 @@ pub(crate) struct Arguments {
     locks: bool,
 }
 
+/// Runs `quorate status`: queries the local node and prints its view of the cluster. The exit
+/// status says whether the node is quorate.
 pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
     let mut options = corosync_client::options()?;
     options.timeout = control::timeout();
@@ -102,6 +104,7 @@ pub(crate) struct Snapshot {
     ring: String,
     quorate: bool,
     expected_votes: u32,
+    /// The highest expected votes of any member, as votequorum reports them.
     highest_expected: u32,
     total_votes: u32,
     /// The number of votes that the cluster needs to be quorate.
@@ -163,8 +166,8 @@ struct Qdevice {
 }
 
 impl Snapshot {
-    /// Queries the membership, the votes and the names of the nodes. Leaves the links and the locks
-    /// unknown.
+    /// Asks corosync for the membership, the votes and the names of the nodes. Leaves the network
+    /// links and the locks of libncssdk unknown, because they need other connections.
     pub(crate) fn take(votequorum: &VoteQuorum, cmap: &Cmap) -> Result<Self, Error> {
         let mut names = node_names(cmap)?;
         let cluster = text(cmap, "totem.cluster_name")?;
@@ -198,8 +201,9 @@ impl Snapshot {
         })
     }
 
-    /// Asks corosync for the links to each peer. An error only leaves them unknown. In particular,
-    /// `Cfg` refuses to send the request to an old corosync, which would crash.
+    /// Asks corosync for the state of its network links to each other node, and adds that to the
+    /// snapshot. An error only leaves the links unknown. In particular, `Cfg` refuses to send the
+    /// request to an old corosync, which would crash.
     fn add_links(&mut self, options: &Options) {
         let Ok(cfg) = Cfg::connect(options) else {
             return;

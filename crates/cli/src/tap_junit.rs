@@ -8,7 +8,8 @@ use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
 use quorate_conf::escape;
 use quorate_scenario::{Check, CommandResult, Verdict};
 
-/// For line breaks and tabs: the character, its placeholder, and its XML character reference.
+/// The table by which line breaks and tabs survive in a JUnit report. Each entry has the character,
+/// its placeholder, and its XML character reference.
 ///
 /// quick-junit drops tabs, and an XML parser turns a line break in an attribute into a space. So
 /// both pass through quick-junit as placeholders, which are then replaced by the references. A
@@ -35,6 +36,7 @@ pub(crate) fn tap(verdict: &Verdict) -> String {
         verdict.checks.len()
     );
     for (number, check) in (1..).zip(&verdict.checks) {
+        // In TAP, a `#` begins a directive such as SKIP, so a title must escape it.
         let title = one_line(&check.title())
             .replace('\\', "\\\\")
             .replace('#', "\\#");
@@ -112,8 +114,8 @@ pub(crate) fn junit(verdict: &Verdict) -> String {
     })
 }
 
-/// Escapes control characters, and replaces line breaks and tabs by the placeholders of
-/// [`WHITE_SPACE`].
+/// Prepares a text for the JUnit report: escapes control characters, and replaces line breaks and
+/// tabs by the placeholders of [`WHITE_SPACE`], so that they survive in the XML.
 fn xml_text(text: &str) -> String {
     let [(line_break, line_mark, _), (tab, tab_mark, _)] = WHITE_SPACE;
     let lines: Vec<_> = text.split(line_break).map(escape).collect();

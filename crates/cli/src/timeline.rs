@@ -104,8 +104,9 @@ impl Arguments {
         Ok(shown)
     }
 
-    /// Returns how to draw on this terminal. The options override its width, its locale and its
-    /// colors.
+    /// Returns the width, the character set and the colors with which the timeline is drawn as
+    /// text. They follow the terminal and the locale, unless `--width`, `--ascii` or `--color` is
+    /// given.
     fn style(&self) -> Style {
         let set = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
         let locale = ["LC_ALL", "LC_CTYPE", "LANG"].into_iter().find_map(set);

@@ -2,6 +2,9 @@
 //!
 //! The thread runs the same event loop as `quorate serve`. The test controls the cluster through
 //! its control socket, as any other process would.
+//!
+//! A `TestCluster` starts no programs, so it gives the event loop a program manager, `NoPrograms`,
+//! that discards all requests to start or signal them.
 
 use std::io::{self, Write as _};
 use std::sync::mpsc;
@@ -81,6 +84,8 @@ impl TestCluster {
         let thread = Builder::new().name("quorate".to_owned()).spawn(move || {
             match start_server(own_name, &scenario, pace, log) {
                 Ok(mut server) => {
+                    // Tell the event loop which thread and process are the test that controls the
+                    // cluster.
                     server.set_test_thread(test_thread);
                     server.set_owner(Some(std::process::id()));
                     // Sending cannot fail, because the caller is waiting for this message.
@@ -95,6 +100,7 @@ impl TestCluster {
             }
         })?;
         let ended = |_| Err(io::Error::other("the thread of the cluster ended").into());
+        // Wait until the thread reports whether the cluster has started.
         result.recv().unwrap_or_else(ended)?;
         Ok(Self {
             name: name.clone(),

@@ -3,6 +3,9 @@
 //!
 //! Each function sends one request to the cluster's process. Its body is a closure, which runs
 //! again after each wait for that process (see the module `resumable`).
+//!
+//! The helpers `apply`, `ask` and `call_status` take the name of the C function as their first
+//! argument, which becomes the prefix of the message that `quorate_error_text` returns.
 
 use std::ffi::CStr;
 use std::time::Duration;
@@ -19,9 +22,9 @@ use crate::registry;
 use crate::resumable::call_status;
 use crate::types::{quorate_error_t, quorate_t};
 
-/// Implements the C function named `function` by making the cluster run a scenario's operation. The
-/// operation is built by a closure, because no value with a destructor may exist while the function
-/// waits.
+/// Implements the C function named `function` by making the cluster run an operation, such as
+/// killing a node. The operation is built by a closure, because no value with a destructor may
+/// exist while the function waits for the reply: the thread may be cancelled there.
 #[inline(always)]
 fn apply(
     function: &str,

@@ -90,9 +90,9 @@ impl StartingServer {
         })
     }
 
-    /// Collects the command's output and exit status. Returns the cluster's directory, or an error
-    /// with the command's message. Call this only when `stdout` is readable, because it blocks
-    /// otherwise.
+    /// Learns whether `quorate serve` has started its cluster, by collecting the command's output
+    /// and exit status. Returns the cluster's directory, or an error with the command's message.
+    /// Call this only when `stdout` is readable, because it blocks otherwise.
     pub(crate) fn finish(&mut self) -> Result<PathBuf, Error> {
         let program = self.program.display();
         let failed = |error: io::Error| Error::system(format!("{program}: {error}"));

@@ -15,7 +15,8 @@ use crate::waiting::Wait;
 /// The reason why the body of a C function has ended without a result.
 #[derive(Debug)]
 pub(crate) enum Error {
-    /// The function is not finished: it must perform this wait, and then run again. See
+    /// The function has not failed, but needs something that has not arrived, such as the cluster's
+    /// reply. The caller must perform this wait, and then run the function's body again. See
     /// [`crate::resumable`].
     Pending(Wait),
     /// The function has failed. C receives `code`, and can get `text` from `quorate_error_text`.

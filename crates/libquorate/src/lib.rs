@@ -8,6 +8,11 @@
 //! a forked child can use the clusters of its parent.
 //!
 //! The public modules contain the exported items. Their doc comments become the header `quorate.h`.
+//!
+//! `start` starts and stops clusters, `calls` changes them, `query` reads their state, and `types`
+//! declares the C types. Behind them, `command` spawns the server, `registry` maps pointers to
+//! clusters, and `redirect` leads corosync's own libraries to a node. `resumable` and `waiting` let
+//! a function wait safely, and `error` keeps the error messages.
 #![deny(missing_docs)]
 #![allow(non_camel_case_types, reason = "the names are those of the C API")]
 

@@ -48,6 +48,7 @@ pub(crate) unsafe fn use_node(run_dir: &Path) -> io::Result<()> {
     // clocks alone.
     let directory = library.parent().unwrap_or(&library).as_os_str();
     let library = [directory.as_bytes(), ONLY_CONNECTING.as_bytes()].concat();
+    // For future children, append the library to `LD_PRELOAD` unless it is there already.
     let inherited = std::env::var_os(OsStr::from_bytes(PRELOAD.to_bytes())).unwrap_or_default();
     let mut paths = inherited.as_bytes().split(|byte| b" :".contains(byte));
     if !paths.any(|path| path.ends_with(LIBRARY.as_bytes())) {
@@ -88,15 +89,17 @@ fn is_preloaded() -> bool {
     !unsafe { libc::dlsym(libc::RTLD_DEFAULT, c"quorate_is_preloaded".as_ptr()) }.is_null()
 }
 
-/// Loads each version of libqb that the machine has, and returns whether there is any.
+/// Loads each version of libqb, the IPC library of corosync's client libraries, that the machine
+/// has. Returns whether there is any.
 fn load_libqb() -> bool {
     // SAFETY: the name is a C string. The library is never unloaded.
     let load = |name: &CStr| unsafe { libc::dlopen(name.as_ptr(), libc::RTLD_NOW) };
     LIBQB.map(load).iter().any(|handle| !handle.is_null())
 }
 
-/// Loads a library without making its symbols global, and returns the address of the library's
-/// function `connect`.
+/// Loads the preload library from the path `library`, and returns the address of its `connect`,
+/// which leads connections to the simulated node. The library's symbols do not become global, so it
+/// replaces no other function.
 fn load_connect(library: &CStr) -> io::Result<u64> {
     // SAFETY: the names are C strings, and dlerror returns a C string after dlopen has failed. The
     // library is never unloaded.

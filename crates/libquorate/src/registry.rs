@@ -33,7 +33,9 @@ static FIRST: AtomicPtr<ServedCluster> = AtomicPtr::new(ptr::null_mut());
 pub(crate) struct ServedCluster {
     /// The cluster's directory, which contains its control socket.
     directory: PathBuf,
+    /// Whether `quorate_stop` has ended the cluster, so that its pointer is no longer valid.
     stopped: AtomicBool,
+    /// The cluster that was started before this one, or null at the end of the list.
     next: *const ServedCluster,
 }
 
@@ -44,6 +46,8 @@ pub(crate) fn add(directory: &Path) -> *mut quorate_t {
         stopped: AtomicBool::new(false),
         next: ptr::null(),
     }));
+    // Make the entry the head of the list, and try again if another thread has changed the head
+    // meanwhile.
     let mut first = FIRST.load(Ordering::Acquire);
     loop {
         cluster.next = first;
@@ -112,6 +116,7 @@ impl ServedCluster {
         // These two values survive the waits: when the call began, and its connection.
         let initial: (Instant, Option<Client>) = (Instant::now(), None);
         advance_or_suspend(initial, |(began, connection)| {
+            // Connect and begin the request, unless an earlier run of this closure has done so.
             if connection.is_none() {
                 *connection = Client::try_connect(&self.directory, limit)?;
                 connection.as_mut().map(start).transpose()?;

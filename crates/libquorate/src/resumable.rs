@@ -29,9 +29,10 @@ use crate::error::{Error, set_last};
 use crate::types::quorate_error;
 use crate::waiting::Wait;
 
-/// Runs the `body` of the C function named `function`, and runs it again from its beginning after
-/// each wait that it requests with [`Error::Pending`]. If the body fails or panics, stores the
-/// thread's error message and returns the error code.
+/// Runs the `body` of the C function named `function` until it has a result. A body never blocks,
+/// but returns [`Error::Pending`] with a wait, such as for the cluster's reply. This function
+/// performs that wait, and runs the body again from its beginning. If the body fails or panics,
+/// stores the thread's error message and returns the error code.
 #[inline(always)]
 pub(crate) fn call_result<T, F: Fn() -> Result<T, Error>>(
     function: &str,
@@ -39,6 +40,8 @@ pub(crate) fn call_result<T, F: Fn() -> Result<T, Error>>(
 ) -> Result<T, quorate_error> {
     // The closure stays on the stack during a wait, so it must not have a destructor.
     const { assert!(!needs_drop::<F>()) };
+    // `complete` calls `step` and the wait that it returns in turn, until a step is done. `after`
+    // is the previous wait, by which `resume` finds the saved state.
     let mut after = None;
     let step = || match resume(after, &body) {
         Ok(result) => Step::Done(Ok(result)),
@@ -70,7 +73,9 @@ pub(crate) fn call_status(function: &str, body: impl Fn() -> Result<(), Error>) 
     }
 }
 
-/// The state that this thread's C functions have saved in order to wait.
+/// The values, such as an open connection, that this thread's C functions keep while they wait for
+/// a cluster's process. They are stored here because a thread may be cancelled during the wait, and
+/// its stack must then have no destructors.
 #[derive(Default)]
 struct Suspended {
     /// The saved state of each waiting function, with the id of its [`Wait`]. There is more than
@@ -85,8 +90,9 @@ thread_local! {
     static SUSPENDED: RefCell<Suspended> = RefCell::default();
 }
 
-/// Runs the `body` of a C function. If this run follows the wait `after`, first makes the state
-/// that was saved for that wait available to [`advance_or_suspend`].
+/// Runs the `body` of a C function once. If the function has just finished the wait `after`, first
+/// hands the state that it has saved before that wait, such as its connection, back to
+/// [`advance_or_suspend`].
 pub(crate) fn resume<T>(after: Option<Wait>, body: impl FnOnce() -> T) -> T {
     SUSPENDED.with_borrow_mut(|suspended| {
         let waiting = &mut suspended.waiting;
@@ -96,8 +102,9 @@ pub(crate) fn resume<T>(after: Option<Wait>, body: impl FnOnce() -> T) -> T {
     body()
 }
 
-/// Calls `advance` once with an operation's state, and returns the result if the operation is done.
-/// If `advance` asks to wait, saves the state for the next run of the C function. The first run
+/// Continues an operation that may have to wait, such as a request to the cluster, by calling
+/// `advance` once with the operation's state. Returns the result if the operation is done. If
+/// `advance` asks to wait, saves the state for the next run of the C function's body. The first run
 /// uses `initial` as the state.
 ///
 /// # Errors
@@ -115,6 +122,8 @@ pub(crate) fn advance_or_suspend<S: 'static, T>(
     match advance(&mut state)? {
         Step::Done(result) => Ok(result),
         Step::Wait(mut wait) => {
+            // The address of the boxed state is unique while the state exists, so it serves as the
+            // id.
             wait.id = ptr::from_ref(&*state).addr();
             SUSPENDED.with_borrow_mut(|suspended| suspended.waiting.push((wait.id, state)));
             Err(Error::Pending(wait))

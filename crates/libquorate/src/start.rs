@@ -89,6 +89,7 @@ const RESERVED_OPTIONS: [&str; 6] = [
 
 /// Runs `quorate serve` with the options in `words`, and registers the cluster once it is ready.
 fn start(mut words: Vec<OsString>) -> Result<*mut quorate_t, Error> {
+    /// The number for this process's next cluster, which makes its name `c-PID-NUMBER` unique.
     static NUMBER: AtomicU32 = AtomicU32::new(1);
     // A privileged program must not trust its environment. The library reads variables only for a
     // cluster, so this one check covers them all.

@@ -19,8 +19,9 @@ unsafe extern "C-unwind" {
 /// expires.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Wait {
-    /// Identifies the saved state of the C function that waits, by the state's address. The id is 0
-    /// until [`crate::resumable::advance_or_suspend`] has saved the state.
+    /// The key under which the waiting C function finds its saved state, such as its connection,
+    /// after this wait. The key is the state's address, and is 0 until
+    /// [`crate::resumable::advance_or_suspend`] has saved the state.
     pub(crate) id: usize,
     /// The descriptor to poll, or -1 to wait only for the timeout.
     fd: c_int,

@@ -26,7 +26,8 @@ use crate::timeline::Timeline;
 #[must_use]
 pub struct Builder {
     source: Source,
-    /// The seed that replaces the scenario's own seed, if the test has set one.
+    /// The seed of the simulation's random decisions, if the test has set one in place of the
+    /// scenario's own.
     seed: Option<u64>,
 }
 
@@ -95,9 +96,10 @@ impl Builder {
         })
         .map_err(Error::setup)?;
         libraries::choose(&name.directory(), chosen)?;
-        // If corosync runs on this machine, programs are confined, and reach each other's abstract
-        // sockets only through the connector. Start the connector only in that case, because its
-        // thread lasts as long as the process.
+        // If corosync runs on this machine, programs are confined to keep them away from it. They
+        // then reach each other's abstract sockets only through the connector, a thread that
+        // connects on their behalf. Start the connector only in that case, because its thread lasts
+        // as long as the process.
         if confinement::corosync().is_some() {
             start_connector(&name.directory())?;
         }

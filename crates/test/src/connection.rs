@@ -39,8 +39,9 @@ impl Connection {
         Ok(lock(&self.client).ask(request)?)
     }
 
-    /// Sends a request, and returns the flag `happened` of the reply. The flag says whether a
-    /// `Step` has found an event, or whether the process of an `AdvanceUntil` has exited.
+    /// Sends a request that advances virtual time, and returns whether what it was waiting for has
+    /// happened: a `Step` has found a scheduled event, or the process of an `AdvanceUntil` has
+    /// exited.
     pub(crate) fn ask_happened(&self, request: &Request) -> Result<bool> {
         let reply = self.ask(request)?;
         Ok(matches!(reply, Reply::Done { happened: true, .. }))
@@ -77,8 +78,9 @@ impl Connection {
         failures
     }
 
-    /// Makes virtual time advance with real time from now on, in addition to the test's explicit
-    /// advances.
+    /// Makes the cluster's virtual time advance with real time from now on, in addition to the
+    /// test's explicit advances. A test that blocks in a call to a node could otherwise wait for
+    /// ever.
     pub(crate) fn follow_real_time(&self) -> Result {
         let mut follower = lock(&self.follower);
         if follower.is_none() {

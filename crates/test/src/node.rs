@@ -73,9 +73,9 @@ impl<'a> Node<'a> {
         })
     }
 
-    /// Starts a program on this node, as [`Command::spawn`] does, and returns when the program has
-    /// blocked for the first time. The variables that connect the program to the node are added to
-    /// `command`.
+    /// Starts a program on this node, as [`Command::spawn`] does, and returns when the program
+    /// first waits for something, such as input or a timer. The variables that connect the program
+    /// to the node are added to `command`.
     ///
     /// The function returns earlier if the program computes for more than a second, or keeps
     /// calling corosync for 5 s.

@@ -113,7 +113,7 @@ impl Cluster {
         self.apply(Operation::LinkUp(Link { node, link }))
     }
 
-    /// Changes the number of votes that a node has, by a request on that node.
+    /// Changes the number of votes that a node has, like `corosync-quorumtool -v` on that node.
     pub fn set_votes(&self, node: u32, votes: u32) -> Result {
         let node = NodeId(node);
         let on = None;
@@ -254,14 +254,14 @@ impl Cluster {
         ))
     }
 
-    /// Enables the faults with this name, which the `[[fault]]` tables of the cluster's scenario
-    /// define.
+    /// Enables the faults with this name, such as calls that corosync refuses or answers late. The
+    /// `[[fault]]` tables of the cluster's scenario define them.
     pub fn fault_on(&self, name: &str) -> Result {
         self.apply(Operation::FaultOn(name.to_owned()))
     }
 
-    /// Disables the faults with this name, which the `[[fault]]` tables of the cluster's scenario
-    /// define.
+    /// Disables the faults with this name, so that corosync no longer refuses or delays what they
+    /// affect. The `[[fault]]` tables of the cluster's scenario define them.
     pub fn fault_off(&self, name: &str) -> Result {
         self.apply(Operation::FaultOff(name.to_owned()))
     }
@@ -280,7 +280,9 @@ impl Cluster {
         self.apply(Operation::Qdevice(Device { node, action }))
     }
 
-    /// Makes the cluster run an operation that needs no file.
+    /// Sends an operation, such as killing a node, to the cluster, and waits until the cluster has
+    /// run it. Operations with a file, such as a reload, need another request that carries the
+    /// file's content.
     fn apply(&self, operation: Operation) -> Result {
         self.connection.ask(&(&operation).into()).map(drop)
     }

@@ -10,8 +10,8 @@ use rustix::process::Pid;
 use crate::connection::Connection;
 use crate::error::Result;
 
-/// The virtual time by which [`Program::wait`] advances the cluster in each request, until the
-/// program exits.
+/// How much virtual time [`Program::wait`] asks the cluster to advance at once. It repeats the
+/// request until the program exits.
 const TIME_PER_REQUEST: Duration = Duration::from_secs(10);
 
 /// A program that runs on a simulated node, like a [`Child`]. Virtual time passes while you wait

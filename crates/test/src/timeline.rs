@@ -20,6 +20,8 @@ impl Timeline {
         Self(Arc::new(Mutex::new(Ok(builder))))
     }
 
+    /// Adds an event of the cluster. If that makes the timeline too large, discards the timeline
+    /// and keeps the error instead.
     pub(crate) fn add(&self, record: &Record) {
         let mut builder = lock(&self.0);
         if let Ok(Err(limit)) = builder.as_mut().map(|builder| builder.add(record)) {

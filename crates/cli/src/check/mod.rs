@@ -72,6 +72,8 @@ Examples:
   quorate check --watchdog 30s --scenarios rows corosync.conf
   quorate check --json corosync.conf | jq '.failures.cases[] | select(.quorate | length > 1)'";
 
+/// Runs `quorate check`: analyses the corosync.conf, writes the scenarios of `--scenarios`, and
+/// prints the report as text or JSON.
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     let question = Question {
         hosts: arguments.hosts.as_deref().map(read).transpose()?,
@@ -110,7 +112,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     })
 }
 
-/// Reads an input file. A file that cannot be read counts as an invalid argument.
+/// Reads a corosync.conf or hosts file that is to be checked. A file that cannot be read counts as
+/// an invalid argument.
 fn read(path: &Path) -> Result<SourceFile, CommandError> {
     let name = path.display().to_string();
     match quorate_conf::input::bytes(path) {

@@ -10,6 +10,7 @@ use quorate_check::{
 use quorate_conf::{Advice, escape};
 use quorate_timeline::text::{Text, plural, wrap};
 
+/// The number of columns at which the list items of the report are wrapped.
 const WIDTH: usize = 80;
 /// The maximum number of items in each list of errors, changes, advice or notes. The rest is only
 /// counted.
@@ -17,10 +18,13 @@ const SHOWN: usize = 20;
 /// The widths of the four columns in the table of failures, without the spaces between them.
 const COLUMNS: [usize; 4] = [35, 19, 16, 6];
 
-/// The ANSI code for green text. The following codes are yellow, bold red and bold.
+/// The ANSI code for green text, which marks good news in the report.
 const GOOD: &str = "32";
+/// The ANSI code for yellow text, which marks risks and uncertain results.
 const WARNING: &str = "33";
+/// The ANSI code for bold red text, which marks errors and weaknesses.
 const BAD: &str = "1;31";
+/// The ANSI code for bold text, which marks the titles of sections and columns.
 const TITLE: &str = "1";
 
 /// Returns the ANSI color for the effect that a failure has on the cluster.
@@ -39,7 +43,8 @@ struct Report {
 }
 
 impl Report {
-    /// Appends a line that consists of parts, each with its ANSI color.
+    /// Appends one line to the report. Each of its `parts` is an ANSI color code, or an empty
+    /// string for no color, and a piece of text.
     fn line(&mut self, parts: &[(&str, String)]) {
         let parts = parts.iter().map(|(color, part)| {
             let color = if self.has_colors { *color } else { "" };
@@ -130,6 +135,7 @@ impl Report {
     /// safely.
     fn edit(&mut self, edit: &EditVerdict) {
         self.title(&format!("Changes from {}", edit.from));
+        // A single change that corosync refuses keeps a reload from applying the others.
         let is_refused = edit
             .changes
             .iter()
@@ -184,6 +190,7 @@ impl Report {
             let errors = plural(errors.len(), "error");
             (BAD, format!("corosync {COROSYNC} refuses it: {errors}"))
         };
+        // A file can be valid and still describe nodes that cannot join the cluster.
         let absent = verdict.failures.iter().flat_map(|failures| &failures.nodes);
         match absent.filter(|node| verdict.valid && !node.joins).count() {
             0 => self.line(&[(color, format!("{file}: {text}"))]),
@@ -195,6 +202,8 @@ impl Report {
                 self.line(&[(BAD, format!("{file}: {text}"))]);
             }
         }
+        // List each error as `LINE:COLUMN: REASON`, followed by corosync's own message if it has
+        // one.
         for error in errors.iter().take(SHOWN) {
             let place = [error.line, error.column].map(|n| n.unwrap_or(0).to_string());
             self.item(BAD, &format!("{}:", place.join(":")), &error.reason);
@@ -215,7 +224,7 @@ impl Report {
         }
     }
 
-    /// Appends the number of omitted items, if a list of this length was too long to show in full.
+    /// Ends a list with the line "and N more", if the list has more `items` than the report shows.
     fn more(&mut self, items: usize) {
         if items > SHOWN {
             self.item(
@@ -226,7 +235,9 @@ impl Report {
         }
     }
 
-    /// Appends a section with advice or notes, unless `items` is empty.
+    /// Appends a titled section with advice or notes about keys of corosync.conf, unless `items` is
+    /// empty. Each item begins with `mark` in `color`, and is followed by the drawbacks of taking
+    /// the advice.
     fn advice(&mut self, title: &str, (color, mark): (&str, &str), items: &[Advice]) {
         if !items.is_empty() {
             self.title(title);
@@ -251,6 +262,7 @@ impl Report {
     /// Appends a row to the table of failures. The row takes as many lines as its longest wrapped
     /// cell.
     fn table_line(&mut self, color: &str, cells: [&str; 4]) {
+        // Wrap each cell, and then print one line of every cell at a time until all are used up.
         let mut columns =
             [0, 1, 2, 3].map(|column| wrap(cells[column], COLUMNS[column]).into_iter());
         let mut indent = "";

@@ -1,4 +1,4 @@
-//! `quorate ctl`: controls a served cluster.
+//! `quorate ctl`: controls a *served* cluster, which is a test cluster that `quorate serve` runs.
 //!
 //! Each subcommand becomes a request on the cluster's control socket. Most requests carry an
 //! [`Operation`], so they have the same effect as the corresponding step of a scenario.
@@ -48,6 +48,8 @@ Examples:
   quorate ctl do 'set_votes = { node = 2, votes = 3, on = 1 }'
   quorate ctl status --json | jq '.nodes[] | select(.quorate) | .id'";
 
+/// Runs `quorate ctl`: connects to the selected cluster, and carries out the subcommand there. Only
+/// `list` needs no cluster.
 pub(crate) fn ctl(arguments: &Ctl) -> Result<Exit, CommandError> {
     if let Command::List = arguments.command {
         // List only the clusters that answer, because a server that was killed leaves its directory
@@ -72,6 +74,8 @@ pub(crate) fn ctl(arguments: &Ctl) -> Result<Exit, CommandError> {
 /// Stops the cluster, and prints the failures and warnings of its verdict. The client does the
 /// printing, because a server in the background has no terminal.
 fn stop(client: Client) -> Result<Exit, CommandError> {
+    // Only a decisive failure, such as a crash or a failed expectation, fails this command. A
+    // script may provoke other failures on purpose, so they are only warnings.
     let summary = client.judged_stop(super::timeout_or(STOP_TIMEOUT))?;
     if summary.is_decisive {
         summary.failures.iter().for_each(output::failure);
@@ -104,7 +108,8 @@ fn command_line() -> String {
     words.trim_end().to_owned()
 }
 
-/// Sends the request for any subcommand but `list` and `stop`, and waits for the reply.
+/// Translates a subcommand of `quorate ctl` into a request, sends that to the cluster, and waits
+/// for the reply. `list` and `stop` are handled elsewhere.
 fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
     let mut nodes = NodeResolver(&mut client);
     let change = |operation| Request::from(&operation);
@@ -246,8 +251,8 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
 struct NodeResolver<'a>(&'a mut Client);
 
 impl NodeResolver<'_> {
-    /// Calls the parser `read` without node names, and if that fails, again with the cluster's
-    /// names.
+    /// Parses node arguments with `read`. The first attempt knows no node names, which is enough
+    /// for ids. If it fails, this function asks the cluster for the names, and calls `read` again.
     fn read<T>(
         &mut self,
         read: impl Fn(&NodeNames) -> Result<T, quorate_scenario::NodeNameError>,
@@ -258,7 +263,7 @@ impl NodeResolver<'_> {
         })
     }
 
-    /// Resolves an argument that names a single node.
+    /// Returns the id of the single node that an argument names, such as `2` or a host name.
     fn one(&mut self, word: &str) -> Result<NodeId, CommandError> {
         self.read(|names| names.node(word).map(NodeId))
     }
@@ -270,7 +275,8 @@ impl NodeResolver<'_> {
         self.read(|names| words.iter().map(|word| list(names, word)).collect())
     }
 
-    /// Resolves all node arguments of a subcommand into one list.
+    /// Returns the ids of all nodes that a subcommand's arguments name. For example, `1 3-5` gives
+    /// 1, 3, 4 and 5.
     fn all(&mut self, list: &ctl_commands::Nodes) -> Result<Vec<NodeId>, CommandError> {
         Ok(self.lists(&list.nodes)?.concat())
     }

@@ -86,6 +86,8 @@ fn run_dir(cluster: &ClusterSelection, node: Option<&String>) -> Result<PathBuf,
     })
 }
 
+/// Runs `quorate exec`: starts the user's program on a node of a running cluster, and returns the
+/// program's exit status.
 pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
     let run_dir = run_dir(&arguments.cluster, arguments.node.as_ref())?;
     let cluster = cluster_directory(&run_dir);
@@ -93,13 +95,15 @@ pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
     // Inside a `quorate run`, the run has already confined all its programs together, and itself
     // reports the programs that the preload library could not be loaded into.
     let not_preloaded = (!is_run(cluster)).then(|| {
-        // A private node has its own network namespace, where no abstract socket of the machine is
-        // reachable.
+        // A private node, which is one with its own namespaces, needs no confinement: no abstract
+        // socket of the machine is reachable from its network namespace.
         if !is_private(&run_dir) {
             arguments.confinement.apply();
         }
         NotPreloaded::from_now(cluster)
     });
+    // With the hidden option `--in-place`, the program replaces this process, and has `name` as its
+    // `argv[0]`.
     if let Some(name) = &arguments.in_place {
         let status = entry.run_in_place(name, &arguments.words);
         return status
@@ -126,6 +130,8 @@ pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
     })
 }
 
+/// Runs `quorate env`: prints the variables that connect programs to a node, as `export` lines for
+/// a shell or as JSON.
 pub(crate) fn env(arguments: &Env) -> Result<Exit, CommandError> {
     let node = arguments.node.as_ref().or(arguments.option.as_ref());
     let run_dir = run_dir(&arguments.cluster, node)?;

@@ -3,6 +3,9 @@
 //! A cluster of `quorate serve` or `quorate run` has a directory with a control socket, and with a
 //! subdirectory for each node. This file finds that directory and connects to the socket, which
 //! `quorate fence` and `quorate watch` need too.
+//!
+//! `ctl` changes and queries the cluster, with the subcommands that `ctl_commands` declares. `exec`
+//! connects programs to a node. `status_page` formats the cluster's state for the user.
 
 mod ctl;
 mod ctl_commands;
@@ -68,8 +71,8 @@ fn cluster_directory(run_dir: &Path) -> &Path {
     run_dir.parent().unwrap_or(run_dir)
 }
 
-/// Returns whether a cluster's directory belongs to a `quorate run`, rather than to a
-/// `quorate serve`.
+/// Returns whether the cluster in `directory` belongs to a `quorate run`, rather than to a
+/// `quorate serve`. Only the directory of a served cluster has a cluster name.
 fn is_run(directory: &Path) -> bool {
     ClusterName::of_directory(directory).is_none()
 }
@@ -79,7 +82,8 @@ pub(crate) fn timeout() -> Option<Duration> {
     timeout_or(TIMEOUT)
 }
 
-/// Returns the timeout that `QUORATE_TIMEOUT_MS` sets, or else `default`.
+/// Returns how long to wait for a reply: the time that `QUORATE_TIMEOUT_MS` sets, or else
+/// `default`.
 fn timeout_or(default: Duration) -> Option<Duration> {
     let options = Options::from_environment().ok();
     options

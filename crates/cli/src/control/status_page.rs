@@ -16,8 +16,10 @@ use crate::page::{ABSENT, BAD, GOOD, PLAIN, Page, Row, WARNING};
 /// counted.
 const MAX_FAILURES: usize = 3;
 
-/// Converts the status that a served cluster has reported to a page.
+/// Builds the page that shows a test cluster's `status` to the user: a summary, a row for each
+/// node, and the recent events.
 pub(crate) fn page(status: &Status) -> Page {
+    // Collect the programs of each node. A program with several connections is listed once.
     let mut programs: BTreeMap<u32, Vec<String>> = BTreeMap::new();
     for connection in &status.connections {
         let programs = programs.entry(connection.node).or_default();
@@ -70,8 +72,8 @@ fn program_name(connection: &Connection) -> String {
     }
 }
 
-/// Returns the lines above the nodes: the number of quorate nodes, the partitions, the remaining
-/// steps and the failures.
+/// Returns the lines that the status page shows above its table of nodes: the number of quorate
+/// nodes, the partitions, the scenario's remaining steps and the failures.
 fn summary(status: &Status) -> Vec<(Style, String)> {
     let up = status
         .nodes
@@ -108,7 +110,8 @@ fn summary(status: &Status) -> Vec<(Style, String)> {
     summary
 }
 
-/// Returns the row of one node. `width` is the width of the column with the node ids.
+/// Returns one node's row in the table of the status page. `width` is the width of the column with
+/// the node ids, and `programs` lists the programs that are connected to the node.
 fn row(node: &NodeStatus, width: usize, programs: &str) -> Row {
     let (id, running) = (node.id, node.running.as_str());
     if node.state() == DaemonState::Down {

@@ -52,6 +52,8 @@ impl Entry {
 }
 
 impl Content {
+    /// Returns the bytes from which the manifest computes its size and checksum. For a symbolic
+    /// link, these are the name of its target.
     fn bytes(&self) -> &[u8] {
         match self {
             Self::Text(text) => text.as_bytes(),
@@ -60,7 +62,8 @@ impl Content {
         }
     }
 
-    /// Returns whether `file` already has this content.
+    /// Returns whether the path `file` already has this content, so that the export need not write
+    /// it.
     fn is_in(&self, file: &Path) -> bool {
         match self {
             Self::Text(_) | Self::Executable(_) => {
@@ -89,12 +92,14 @@ impl Content {
     }
 }
 
-/// Writes the entries and a new manifest below `root`. Fails without changing any file if an entry
-/// would overwrite a file of the user.
+/// Writes the files of an export, and a new manifest that lists them, into the directory `root`.
+/// Fails without changing any file if an entry would overwrite a file of the user.
 pub(super) fn update(root: &Path, entries: &[Entry]) -> anyhow::Result<()> {
     let manifest_file = root.join("lib").join(EXPORT_LIST);
     let earlier = Manifest::read(&manifest_file).ok_or_else(|| conflict(&manifest_file))?;
 
+    // First find the files that must be written, and fail if one of them is the user's. A path is
+    // ours if nothing exists there, or if an earlier export has written its present content.
     let mut manifest = Manifest::new();
     let mut outdated = Vec::new();
     for entry in entries {
@@ -112,6 +117,8 @@ pub(super) fn update(root: &Path, entries: &[Entry]) -> anyhow::Result<()> {
         }
     }
 
+    // Then write all new contents under temporary names, and rename them only when all are
+    // complete.
     let mut staged = Vec::new();
     for entry in outdated {
         staged.push(StagedFile::write(root.join(&entry.name), &entry.content)?);

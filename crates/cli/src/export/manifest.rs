@@ -12,10 +12,12 @@ use std::path::Path;
 
 use fnv::FnvHasher;
 
-/// The text with which a manifest begins in every release.
+/// The first words of a manifest in every release. They tell a manifest from a user's file of the
+/// same name.
 const SIGNATURE: &str = "# 'quorate export' wrote these files";
 
-/// The text of the file that lists what `quorate export` has written into a directory.
+/// The text of the file that lists what `quorate export` has written into a directory. A later
+/// export replaces only files that still match this list.
 pub(super) struct Manifest(String);
 
 impl Manifest {
@@ -50,6 +52,7 @@ impl Manifest {
             return false;
         };
         let by_content = line(name, &content);
+        // Release 0.1.1 wrote lines of the form `NAME SIZE SECONDS.NANOSECONDS`.
         let mut by_time = format!("{name} {} {}.", found.len(), found.mtime());
         // tar keeps only whole seconds, so a time without nanoseconds matches any fraction in the
         // manifest.
@@ -62,7 +65,7 @@ impl Manifest {
     }
 }
 
-/// Returns the manifest's line for a file with this name and content.
+/// Returns the line `NAME SIZE CHECKSUM`, by which the manifest recognizes an unchanged file.
 fn line(name: &str, content: &[u8]) -> String {
     let mut checksum = FnvHasher::default();
     checksum.write(content);

@@ -3,7 +3,8 @@
 //!
 //! The directory gets the layout of an installation prefix: `bin`, `include`, `lib` and
 //! `share/man`. This file lists what belongs there, and `directory` writes it without harming the
-//! user's files.
+//! user's files. `manifest` records which files an export has written, and `prefix` checks that the
+//! build tools can use the directory's path.
 
 mod directory;
 mod manifest;
@@ -35,6 +36,8 @@ pub(crate) struct Arguments {
     directory: PathBuf,
 }
 
+/// Runs `quorate export`: collects the libraries, headers, pkg-config files, manual pages and this
+/// command, and writes them into the chosen directory.
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     let prefix = Prefix::new(&arguments.directory).map_err(CommandError::usage)?;
     let mut entries = libraries()?;
@@ -106,7 +109,8 @@ fn manual() -> Vec<Entry> {
     entries
 }
 
-/// Replaces the `@NAME@` placeholders in the template of a pkg-config file.
+/// Returns the text of a pkg-config file for an export into the directory `prefix`, by replacing
+/// the `@NAME@` placeholders in the file's template.
 fn fill_in(template: &str, prefix: &str) -> String {
     let log_directory = if Path::new("/etc/debian_version").exists() {
         "/var/log/corosync"

@@ -22,6 +22,8 @@ const UNESCAPED: &str = "/._-+=@^~()";
 pub(super) struct Prefix(String);
 
 impl Prefix {
+    /// Makes the directory of an export absolute. Fails if its path is not UTF-8, or has a
+    /// character that the build tools would misread.
     pub(super) fn new(directory: &Path) -> anyhow::Result<Self> {
         let path = without_parents(directory);
         let path = path.with_context(|| directory.display().to_string())?;
@@ -40,7 +42,8 @@ impl Prefix {
         Path::new(&self.0)
     }
 
-    /// Returns the path as the value of `prefix` in a pkg-config file.
+    /// Returns the export's directory as the value of `prefix` in a pkg-config file, with its
+    /// spaces escaped and without a final slash.
     pub(super) fn for_pkgconfig(&self) -> String {
         self.0.trim_end_matches('/').replace(' ', "\\ ")
     }
@@ -63,8 +66,8 @@ impl Prefix {
         ))
     }
 
-    /// Returns the command that makes a shell use the export. The command needs no `MANPATH`,
-    /// because `man` finds the pages through `PATH`.
+    /// Returns the shell command that points `PKG_CONFIG_PATH` and `PATH` at the exported files.
+    /// The command needs no `MANPATH`, because `man` finds the pages through `PATH`.
     pub(super) fn shell_line(&self) -> String {
         let path = shlex::try_quote(&self.0).expect("the path has no control characters");
         format!("export PKG_CONFIG_PATH={path}/lib/pkgconfig PATH={path}/bin:\"$PATH\"")

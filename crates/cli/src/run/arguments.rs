@@ -163,7 +163,8 @@ impl From<Pace> for quorate_schedule::Pace {
 #[derive(Debug)]
 pub(super) struct Plan {
     pub(super) scenario: Scenario,
-    /// With `--replay`, the places in which the simulation cannot reproduce the recording.
+    /// With `--replay`, the places in which the simulation cannot reproduce the recording. Each
+    /// becomes a failed check of the run.
     pub(super) deviations: Vec<Deviation>,
     /// All programs to start, with the main program first.
     pub(super) programs: Vec<Spec>,
@@ -171,6 +172,7 @@ pub(super) struct Plan {
     /// The corosync executable for `--real`, or `None` if the nodes are simulated.
     pub(super) corosync: Option<quorate_real::Corosync>,
     pub(super) options: RunOptions,
+    /// The program to which `--debug` attaches a debugger, and when it does so.
     pub(super) debugging: Option<Debugging>,
     /// The directory in which the programs run, if that is not the working directory.
     pub(super) directory: Option<PathBuf>,
@@ -179,6 +181,8 @@ pub(super) struct Plan {
 impl Arguments {
     /// Reads the scenario or the recording, validates the arguments, and decides what to run.
     pub(super) fn plan(&self) -> anyhow::Result<Plan> {
+        // Get the scenario from the cluster options or from a recording. `inputs` are the files
+        // that were read, and `recorded` is the node on which the recording was made.
         let (mut scenario, mut inputs, deviations, recorded) = match &self.replay {
             None => {
                 let loaded = self.cluster.scenario()?;
@@ -198,6 +202,7 @@ impl Arguments {
         self.properties
             .add_to(&mut scenario, directory.as_deref())?;
         scenario.timeout = self.timeout.or(scenario.timeout);
+        // Decide which programs run on which nodes.
         let names = NodeNames::of_config(&scenario.config);
         let placement = self.programs.place(&mut scenario, recorded)?;
         let main_node = placement.node;
@@ -217,6 +222,7 @@ impl Arguments {
         if programs.is_empty() && !has_steps {
             bail!("expected a program or a scenario; see --help");
         }
+        // Refuse outputs that would overwrite an input, a program or each other.
         let words = programs.iter().flat_map(|spec| &spec.words);
         inputs.extend(named_by(&scenario, words.map(AsRef::as_ref)));
         let outputs = [
@@ -283,9 +289,9 @@ impl Arguments {
     }
 }
 
-/// Returns the programs of the command line that run in the foreground, with the main program
-/// first. If `--node` names several nodes, adds all programs to `scenario` as `[[program]]` entries
-/// instead, and returns none.
+/// Returns the programs of the command line that run in the foreground, as opposed to the
+/// scenario's `[[program]]` entries, with the main program first. If `--node` names several nodes,
+/// adds all programs to `scenario` as such entries instead, and returns none.
 fn distribute_programs(placement: Placement, scenario: &mut Scenario) -> Vec<Spec> {
     let words = placement.words;
     let others = placement.others.into_iter();

@@ -25,8 +25,8 @@ pub(super) struct Trace {
     pub(super) events: Vec<(Duration, String)>,
     /// When each program has connected to corosync, begun a wait, or continued.
     pub(super) activities: Vec<Activity>,
-    /// The warnings about programs that have used real time, or have escaped the seeded order of
-    /// threads.
+    /// The warnings about programs that have used real time, or whose threads have run outside the
+    /// order that the seed decides. Either can make two runs differ.
     pub(super) notices: Vec<WallClockNotice>,
     /// The file name and content of each real daemon's log. Empty if `--keep` saves the logs
     /// anyway.
@@ -61,6 +61,8 @@ fn cause(runs: &mut [Trace; 2], at: Duration) -> String {
     runs.iter_mut().for_each(|run| run.activities.sort());
     let [first, second] = &*runs;
     let longest = first.activities.len().max(second.activities.len());
+    // Find the earliest activity that only one run has. It can be the cause only if it is not later
+    // than the different event.
     let differs = (0..longest).find(|&n| first.activities.get(n) != second.activities.get(n));
     let differing = differs.and_then(|n| {
         let both = [first.activities.get(n), second.activities.get(n)];
@@ -95,8 +97,9 @@ fn describe_activity(activity: &Activity) -> String {
     }
 }
 
-/// Describes the first wake-up of a thread in which two runs differ. Only runs with a seeded
-/// schedule record wake-ups, so other runs give `None`.
+/// Describes the first wake-up of a thread (a turn) in which the two runs of `--check-determinism`
+/// differ, or returns `None` if there is none. Wake-ups are recorded only with a seeded schedule,
+/// in which the seed decides the order of threads.
 fn first_different_turn(runs: &[Trace; 2]) -> Option<String> {
     let is_turn = |activity: &&Activity| matches!(activity.kind, ActivityKind::Continues(_));
     let [first, second] = runs

@@ -19,7 +19,8 @@ use crate::output;
 /// The destinations of a cluster's events: standard error and an optional file.
 #[derive(Debug, Default)]
 pub(crate) struct EventLog {
-    /// Whether the events are kept off standard error.
+    /// Whether the events are kept off standard error, as with `--quiet`. The log file still gets
+    /// them.
     pub(crate) quiet: bool,
     file: Option<LogFile>,
 }
@@ -66,6 +67,7 @@ impl EventLog {
         let Some(log) = &mut self.file else {
             return Ok(());
         };
+        // `take` clears the flag, so only the very first line gets the version of the format.
         let line = |record: &Record| match std::mem::take(&mut log.is_empty) {
             true => record.to_first_json() + "\n",
             false => record.to_json() + "\n",

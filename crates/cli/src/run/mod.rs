@@ -7,6 +7,10 @@
 //! `quorate search` starts this subcommand for each of its runs, with the hidden option
 //! `--in-search`. The verdict then goes to standard output as JSON, instead of being printed for a
 //! user.
+//!
+//! `arguments` turns the command line into a `Plan`, and `debug` parses `--debug`. `event_log`
+//! writes the events during the run, and `verdict` writes its result. `determinism` compares two
+//! runs.
 
 mod arguments;
 mod debug;
@@ -38,6 +42,8 @@ pub(crate) use verdict::print_verdict;
 use crate::exit::{CommandError, Exit};
 use crate::{files, output};
 
+/// Runs `quorate run`: validates the arguments, changes to the directory of the programs, and
+/// carries out the run.
 pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     let plan = arguments.plan().map_err(CommandError::usage)?;
     debug::advise_if_debugged(plan.options.node);
@@ -67,6 +73,7 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
     {
         arguments.confinement.apply();
     }
+    // A search reads the verdict from standard output, so nothing else may be printed there.
     let search_channel = arguments
         .in_search
         .then(verdict::take_standard_output)
@@ -91,6 +98,7 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
             ..Verdict::new(&plan.scenario)
         });
     })?;
+    // With `--replay`, add a failed check for each place where the recording cannot be reproduced.
     let deviations = plan
         .deviations
         .iter()
@@ -103,6 +111,7 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
         None => print_verdict(&verdict),
     }
     let daemon_logs = std::mem::take(&mut trace.daemon_logs);
+    // For `--check-determinism`, run again without writing `--log` or `--keep`, and compare.
     if plan.options.has_second_run && !signals::is_terminating() {
         let log = EventLog::open(arguments.quiet, None)?;
         let (second_verdict, second) = run_once(arguments, plan, &signals, log, None)?;
@@ -143,8 +152,9 @@ fn compare_runs(traces: [Trace; 2]) -> Option<Check> {
     ))
 }
 
-/// Warns if a scenario that has passed is a find of another release, whose seed means another
-/// schedule in this release.
+/// Warns if a scenario that has passed is a find (a failure that a search has stored) of another
+/// release of Quorate. Its seed gives another order of events in this release, so the pass does not
+/// show that the bug is fixed.
 fn warn_of_old_find(scenario: &Scenario) {
     if let Some(release) = scenario.found_by.as_ref().filter(|it| *it != RELEASE) {
         let file = &scenario.file;
@@ -168,6 +178,7 @@ fn run_once(
     // sweeper for all its runs.
     let _sweeper = (!arguments.in_search).then(Sweeper::start).transpose()?;
     let is_compared = plan.options.has_second_run;
+    // Decide where the programs' output goes. A search and a test report both need a copy of it.
     let plain_output = if arguments.in_search {
         OutputMode::Logged
     } else if arguments.tap.is_some() || arguments.junit.is_some() {
@@ -183,6 +194,8 @@ fn run_once(
         records_activities: is_compared,
         ..arguments.cluster.setup(&plan.scenario, &plan.programs)?
     };
+    // The callback `log` receives the events of the run. Besides writing them, it keeps an excerpt
+    // with which a search explains a failure, and the events that two runs are compared by.
     let events = RefCell::new(Vec::new());
     let excerpt = RefCell::new(FailureExcerpt::default());
     let log = Box::new(|records: &[Record]| {
@@ -206,6 +219,8 @@ fn run_once(
     if arguments.in_search && plan.scenario.schedule.is_seeded() {
         findings::begin_observations(&mut event_loop.testbed);
     }
+    // Watch for programs into which the preload library cannot be loaded, and report them even if
+    // the run ends with an error.
     let not_preloaded = NotPreloaded::from_now(event_loop.testbed.directory());
     let result = quorate_programs::run(
         &mut event_loop,

@@ -35,7 +35,8 @@ pub(crate) fn print_verdict(verdict: &Verdict) {
     }
 }
 
-/// Sends the verdict to the `quorate search` that has started this run.
+/// Sends the verdict as JSON to the `quorate search` that has started this run. `channel` is the
+/// run's original standard output, which the search reads.
 pub(super) fn send_to_search(verdict: &Verdict, channel: File) -> io::Result<()> {
     let mut channel = BufWriter::new(channel);
     serde_json::to_writer(&mut channel, verdict)?;
@@ -59,8 +60,8 @@ pub(super) struct Reports<'a> {
 }
 
 impl<'a> Reports<'a> {
-    /// Reserves standard output if a report is to go there. Files are opened only when they are
-    /// written.
+    /// Prepares the TAP and JUnit reports of a run, and reserves standard output if one of them is
+    /// to go there. Files are opened only when they are written.
     pub(super) fn open(arguments: &'a Arguments) -> io::Result<Self> {
         let mut files = arguments.tap.iter().chain(&arguments.junit);
         let is_reserved = files.any(|file| is_stdio(file));
@@ -71,8 +72,8 @@ impl<'a> Reports<'a> {
         })
     }
 
-    /// Writes each requested report. A termination signal can interrupt this, because opening a
-    /// FIFO may block.
+    /// Writes the verdict to the files of `--tap` and `--junit`, as far as they are given. A
+    /// termination signal can interrupt this, because opening a FIFO may block.
     pub(super) fn write(&self, verdict: &Verdict) -> anyhow::Result<()> {
         let write = |file: &Option<PathBuf>, text: String| {
             let Some(file) = file else { return Ok(()) };

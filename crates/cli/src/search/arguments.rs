@@ -153,10 +153,11 @@ Examples:
   quorate search --node all --invariant ./one-leader.sh --eventually ./same-state.sh -- ./my_daemon
   quorate search --scenario service.toml --duration 8h --finds finds --confirm";
 
-/// The default of `--runs`, unless `--duration` limits the search.
+/// The number of runs that a search makes if neither `--runs` nor `--duration` is given.
 const RUNS: u64 = 1000;
 
-/// The default of `--timeout` for a simulated cluster.
+/// The real time without progress after which a simulated run counts as hanging, unless `--timeout`
+/// is given.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// The default of `--timeout` with `--real`, where no time can be skipped.
 const REAL_TIMEOUT: Duration = Duration::from_secs(600);
@@ -185,7 +186,8 @@ impl Arguments {
         Ok(())
     }
 
-    /// Returns the options for `quorate-search`. The time limit of `--duration` starts with this
+    /// Converts the command line to the settings of the crate `quorate-search`: the seed, the
+    /// number of runs and jobs, and the timeouts. The time limit of `--duration` starts with this
     /// call.
     pub(super) fn options(&self, scenario: &Scenario) -> Options {
         let mut replay_options = self.cluster.run_options();
@@ -210,15 +212,17 @@ impl Arguments {
         }
     }
 
-    /// Returns the kinds of random steps that can run with this scenario, and with real daemons if
-    /// `--real` is given.
+    /// Returns the kinds of failures, such as `kill` or `partition`, that a search can generate for
+    /// this scenario, and for real daemons if `--real` is given. These are the kinds of
+    /// `--operations all`.
     pub(super) fn possible_kinds(&self, scenario: &Scenario) -> Vec<StepKind> {
         let all = StepKind::ALL.into_iter();
         all.filter(|kind| self.obstacle(*kind, scenario).is_none())
             .collect()
     }
 
-    /// Returns the reason why a kind of step cannot run in this search, or `None` if it can.
+    /// Returns the reason why this search cannot generate steps of a kind, such as `cut`, or `None`
+    /// if it can. The reason is an error message for `--operations`.
     fn obstacle(&self, kind: StepKind, scenario: &Scenario) -> Option<&'static str> {
         if kind.is_simulated_only() && self.real.real {
             Some("only the simulation can do this; remove it, or --real")
@@ -227,8 +231,10 @@ impl Arguments {
         }
     }
 
-    /// Returns the kinds of random steps that `--operations` and `--faults` select. A name with a
-    /// leading `-` removes a kind, wherever that name stands in the list.
+    /// Returns the kinds of failures that the search generates as steps, as `--operations` and
+    /// `--faults` select them. A name with a leading `-` removes a kind, wherever that name stands
+    /// in the list. For example, `all,-pause` selects every possible kind but `pause`, and `-pause`
+    /// alone removes it from the default kinds.
     pub(super) fn kinds(&self, scenario: &Scenario) -> anyhow::Result<Vec<StepKind>> {
         let all = self.possible_kinds(scenario);
         let mut default = all.clone();
@@ -284,7 +290,8 @@ impl Arguments {
     }
 
     /// Returns the number of parallel runs: the value of `--jobs`, or else a default.
-    /// `is_in_lockstep` says whether the scenario has a seeded schedule.
+    /// `is_in_lockstep` says whether the scenario has a seeded schedule, in which the simulator and
+    /// the programs take turns, so that a run does not keep a processor busy.
     fn jobs(&self, is_in_lockstep: bool) -> usize {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         let default = match self.check {

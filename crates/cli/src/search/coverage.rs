@@ -27,6 +27,8 @@ pub(super) fn text(explored: &Explored, width: usize) -> String {
         ("errors", items(&coverage.errors)),
         ("events", items(&coverage.events)),
     ];
+    // If the search has observed behaviours (short sequences of calls and events on a node), also
+    // show how many runs it has derived from earlier runs, and how long it kept finding new ones.
     if let Novelty {
         behaviours,
         runs,
@@ -49,7 +51,8 @@ pub(super) fn text(explored: &Explored, width: usize) -> String {
         .collect()
 }
 
-/// Formats each counter as `NAME COUNT`, with the most frequent first.
+/// Formats the counters of one row of the coverage table as `NAME COUNT`, such as `kill 812`, with
+/// the most frequent first.
 fn items(counts: &Counts) -> Vec<String> {
     let mut counts = Vec::from_iter(&counts.0);
     counts.sort_by_key(|(_, times)| std::cmp::Reverse(**times));
@@ -64,6 +67,8 @@ fn items(counts: &Counts) -> Vec<String> {
 fn row(title: &str, items: &[String], width: usize) -> String {
     let (space, mut lines) = (width - INDENT - 1, Vec::<String>::new());
     for item in items {
+        // Append the item to the last line if it fits. Otherwise end that line with a comma, and
+        // begin a new one.
         match lines.last_mut() {
             Some(line) if line.len() + item.len() + 2 <= space => *line += &format!(", {item}"),
             last => {

@@ -1,17 +1,21 @@
 //! Describes the status of a find in words, such as "new", "still fails" or "no longer fails". The
 //! messages of a search and its HTML overview use the same words.
+//!
+//! A *find* is a failing scenario that a search has stored. A later search runs it again to see
+//! whether the bug is fixed: first as stored, and if that passes, as *variants* with other seeds
+//! and timings.
 
 use quorate_search::{Find, FindStatus, Passes};
 use quorate_timeline::text::plural;
 
 use crate::find_overrides;
 
-/// What is shown in place of the result of replays, for a find that was stored before it could be
-/// shrunk.
+/// The text that is shown in place of how reliably a find (a stored failing scenario) fails, if the
+/// find was stored before it could be shrunk to the steps that the failure needs.
 pub(super) const NOT_SHRUNK: &str = "not shrunk yet, which the next search will do";
 
-/// Returns the status of a find, followed by the ways in which its run differed from the stored
-/// version.
+/// Returns the status of a find (a stored failing scenario) in words, such as "still fails",
+/// followed by the ways in which its run differed from the stored version.
 pub(super) fn text(find: &Find) -> String {
     let found_by = format!("found by {}", find.description.release);
     let verdict = match &find.status {
@@ -30,8 +34,9 @@ pub(super) fn text(find: &Find) -> String {
     })
 }
 
-/// Returns whether this search has tried a find of an earlier search. The find's status was then
-/// printed at once.
+/// Returns whether `find` is a failing scenario that an earlier search has stored, and that this
+/// search has tried to run again. Its status was then printed at once, and need not be repeated at
+/// the end.
 pub(super) fn was_tried(find: &Find) -> bool {
     !matches!(
         find.status,
@@ -39,7 +44,8 @@ pub(super) fn was_tried(find: &Find) -> bool {
     )
 }
 
-/// Describes how many runs of a find have passed, in this search and in earlier searches.
+/// Describes how many variants of a stored failing scenario, with other seeds and timings, have
+/// passed in this search and in earlier searches.
 fn counts(passes: Passes) -> String {
     match passes.earlier {
         0 => passed(passes.now),
@@ -50,8 +56,8 @@ fn counts(passes: Passes) -> String {
     }
 }
 
-/// Says that a stored history has passed with its own seed, and in this number of runs with other
-/// seeds and timings.
+/// Returns the message that a scenario which once failed has now passed with its own seed, and in
+/// `variants` further runs with other seeds and timings.
 pub(super) fn passed(variants: usize) -> String {
     format!(
         "it passed with its own seed, and in {} with other seeds and timings",
@@ -59,8 +65,8 @@ pub(super) fn passed(variants: usize) -> String {
     )
 }
 
-/// Returns the line that a search prints for a find: its directory, its status, and how reliably it
-/// fails.
+/// Returns the line that a search prints for a find (a stored failing scenario): its directory, its
+/// status, and how reliably it fails.
 pub(super) fn line(find: &Find) -> String {
     let mut parts = vec![text(find)];
     if find.runs > 0 {

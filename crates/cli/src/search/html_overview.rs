@@ -1,4 +1,5 @@
-//! Writes the HTML page that lists all finds in the directory of `--finds`.
+//! Writes the *overview*, an HTML page that lists all finds (stored failing scenarios) in the
+//! directory of `--finds`.
 //!
 //! The page is rewritten whenever the finds change, so it is useful even if the search is killed.
 
@@ -30,7 +31,8 @@ pub(super) enum Stage<'a> {
     },
 }
 
-/// Writes the overview and returns its path. Without `--finds`, writes nothing and returns `None`.
+/// Writes the HTML page that lists the failures which are stored in the directory of `--finds`, and
+/// returns the page's path. Without that option, writes nothing and returns `None`.
 pub(super) fn write(
     arguments: &Arguments,
     options: &Options,
@@ -43,7 +45,8 @@ pub(super) fn write(
         .transpose()
 }
 
-/// Returns the HTML of the overview. Failing finds come first, and among them the most frequent.
+/// Returns the whole HTML page, with a section for each of the `finds` (stored failing scenarios).
+/// Those that still fail come first, and among them the most frequent.
 fn document(options: &Options, mut finds: Vec<&Find>, stage: &Stage<'_>) -> String {
     finds.sort_by_key(|find| (!find.fails_search(), std::cmp::Reverse(find.runs)));
     let failing = finds.iter().filter(|find| find.fails_search()).count();
@@ -82,10 +85,13 @@ fn describe(stage: &Stage<'_>) -> (String, String) {
     (block(&notes.join("\n")), coverage.unwrap_or_default())
 }
 
-/// Returns the HTML that describes one find.
+/// Returns the section of the HTML page for one find (a stored failing scenario): its failure,
+/// status and steps, the command that replays it, and links to its files.
 fn section(options: &Options, find: &Find) -> String {
     let stored = &find.description;
     let class = if find.fails_search() { "fails" } else { "" };
+    // Show the failure that this search has seen, or else the stored one. If the find now fails in
+    // another way, keep the stored failure as the heading, and name the new one with its cause.
     let (failure, cause) = match find.found() {
         Some(found) if matches!(find.status, FindStatus::FailsOtherwise(_)) => (
             stored.failure.clone(),
@@ -119,7 +125,8 @@ fn section(options: &Options, find: &Find) -> String {
     )
 }
 
-/// Returns the HTML links to those files of a find that a user can read.
+/// Returns HTML links to the files in the directory of a find (a stored failing scenario) that are
+/// meant for a human reader.
 fn links(find: &Find) -> String {
     // Percent-encode the name, because a user may have renamed the directory to anything.
     let name = find

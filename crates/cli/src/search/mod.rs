@@ -1,12 +1,14 @@
 //! `quorate search`: reads the arguments, and prints what the crate `quorate-search` finds.
 //!
 //! A search runs the user's programs through *histories*, which are random sequences of failures. A
-//! history that fails is shrunk and stored as a *find*. With `--finds`, the search is part of a
-//! *campaign*: it keeps its finds in a directory, and first tries the finds of earlier searches
-//! again.
+//! history that fails is *shrunk* to the steps that the failure needs, and stored as a *find*. With
+//! `--finds`, the search is part of a *campaign*: it keeps its finds in a directory, and first
+//! tries the finds of earlier searches again.
 //!
-//! `plan` turns the arguments into work. `printer` and `progress` report while the search runs, and
-//! `results` writes the files at the end.
+//! `arguments` declares the options, and `plan` decides from them what to run. `printer` and
+//! `progress` report while the search runs, and `results` writes the files at the end. They use
+//! `coverage` for the table of what the runs have done, `find_status` for the state of a find in
+//! words, and `html_overview` for the page that lists all finds.
 
 mod arguments;
 mod coverage;
@@ -30,6 +32,8 @@ use crate::exit::{CommandError, Exit};
 use crate::files;
 use crate::output::{describe, report, warn};
 
+/// Runs `quorate search`: generates random histories or retries a given one, writes the results,
+/// and returns the exit status.
 pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     let plan = arguments.plan().map_err(CommandError::usage)?;
     arguments
@@ -49,6 +53,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     }
     let arguments = &arguments;
     let options = &arguments.options(plan.work.scenario());
+    // With `--finds`, load the finds of earlier searches, and warn of entries that cannot be used.
     let campaign = arguments
         .finds
         .as_deref()
@@ -61,6 +66,8 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
             path.display()
         ));
     }
+    // Prepare the runs, each of which is a `quorate run` subprocess. The sweeper removes their
+    // clusters' directories if this process is killed.
     let _sweeper = Sweeper::start().map_err(CommandError::internal)?;
     if !arguments.real.real {
         arguments.confinement.apply();
@@ -106,6 +113,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
         .for_each(report);
     let error_text = error.as_ref().map(|error| describe(&error.cause));
     let written = results::write_results(arguments, options, &search, error_text.as_deref());
+    // An error of the search itself takes precedence over an error in writing its results.
     error.map_or(written.map_err(CommandError::internal), Err)?;
     Ok(match interrupt.take_status() {
         _ if search.has_failure() => Exit::Expectation,

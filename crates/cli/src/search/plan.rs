@@ -1,8 +1,15 @@
 //! Reads the files of `quorate search`, and decides what the search runs.
 //!
-//! A find must replay without the command line that has produced it. So this module merges the
-//! programs, properties and options of the command line into the TOML table of the scenario. Every
-//! random history is that *base scenario* with further steps.
+//! A search stores each failure as a scenario, a *find*, which must replay without the command line
+//! that has produced it. So this module merges the programs, properties and options of the command
+//! line into the TOML table of the scenario. Every random *history* that the search runs is that
+//! *base scenario* with further steps. For example:
+//!
+//! ```text
+//! --nodes 5                   becomes   [cluster] with nodes = 5
+//! -- ./daemon                 becomes   [main] with the command ./daemon
+//! --node all -- ./daemon      becomes   a [[program]] on all nodes
+//! ```
 //!
 //! A stored find already has programs and properties. For such finds, the module also collects what
 //! the user has given explicitly ([`Given`]), because only that replaces the stored version.
@@ -25,14 +32,15 @@ use crate::program_arguments::Placement;
 /// arguments validated.
 pub(super) struct Plan {
     pub(super) work: Work,
-    /// The programs, properties and settings of the command line, which replace those of stored
-    /// finds.
+    /// The programs, properties and settings of the command line, which replace the stored ones
+    /// when a failing scenario of an earlier search runs again.
     pub(super) given: Given,
     /// The directory in which the programs run, if that is not the working directory.
     pub(super) directory: Option<PathBuf>,
 }
 
-/// The two modes of `quorate search`.
+/// What `quorate search` is to do: look for new failures in random histories (sequences of steps),
+/// or with `--retry` check whether one known failure is fixed.
 pub(super) enum Work {
     /// Run the random histories that this generator produces.
     Explore(Generator),
@@ -70,6 +78,8 @@ impl Arguments {
         let directory = self.cluster.directory(&loaded.scenario);
         let mut inputs = loaded.inputs.clone();
         let (work, combined) = match file {
+            // `--retry` of a stored find: describe the command line as a scenario of its own, which
+            // is then merged into the find.
             Some(file) if self.retry && loaded.scenario.found_by.is_some() => {
                 let mut options = self.cluster.read_from(None)?;
                 inputs.append(&mut options.inputs);
@@ -97,8 +107,9 @@ impl Arguments {
         })
     }
 
-    /// Prepares `--retry` for a stored find, by merging the command line into the find. `options`
-    /// is the scenario that the command line would describe without `--scenario`.
+    /// Prepares `--retry` for a find (a failing scenario that a search has stored) in `file`, by
+    /// merging the command line into the find. `options` is the scenario that the command line
+    /// would describe without `--scenario`.
     fn retry_find(
         &self,
         file: &Path,
@@ -128,6 +139,8 @@ impl Arguments {
             ..
         } = loaded;
         let mut table = base_scenario::table(&scenario, &text, files, self.cluster.compat())?;
+        // `table` becomes the complete scenario. `keys` has only what the user has chosen, and so
+        // may override a stored find.
         let mut keys = self.explicit_keys(table.clone(), is_scenario);
         let mut placement = self.programs.place(&mut scenario, None)?;
         base_scenario::update_replaceable(&mut table, &scenario);
@@ -138,6 +151,7 @@ impl Arguments {
             keys.insert("default_node".to_owned(), node.0.into());
         }
         let has_typed_program = typed.is_some() || !placement.others.is_empty();
+        // Write the programs and the properties into the table.
         let (main, programs) = as_scenario_programs(placement, &scenario);
         base_scenario::set_main(&mut table, main.as_ref());
         base_scenario::set_default_node(&mut table, &scenario, node, main.is_some());
@@ -160,8 +174,10 @@ impl Arguments {
         })
     }
 
-    /// Returns the scenario keys that the user has chosen explicitly: `keys` without the default
-    /// number of nodes, and with the options that stand for keys.
+    /// Returns the scenario keys that the user has chosen explicitly, which alone may override
+    /// those of a stored failing scenario. These are `keys` without the default number of nodes,
+    /// and with the keys that `--libraries` and `--within` stand for. `is_scenario` says whether
+    /// `keys` come from a file.
     fn explicit_keys(&self, mut keys: Table, is_scenario: bool) -> Table {
         if !is_scenario && !self.cluster.has_cluster_option() {
             if let Some(Value::Table(cluster)) = keys.get_mut("cluster") {
@@ -178,8 +194,9 @@ impl Arguments {
         keys
     }
 
-    /// Prepares the work for a scenario that is not a stored find: random histories, or with
-    /// `--retry` the scenario as it is. `name` is the scenario's name in error messages.
+    /// Decides what to run for a scenario that no search has stored: the scenario with random
+    /// further steps, or with `--retry` the scenario as it is. `name` is the scenario's name in
+    /// error messages.
     fn work(&self, name: &str, combined: &Combined) -> anyhow::Result<Work> {
         let text = toml::to_string(&combined.table)?;
         let read = |name: &str| {
@@ -197,8 +214,8 @@ impl Arguments {
         self.generator(base, combined.node).map(Work::Explore)
     }
 
-    /// Returns the generator of random histories for a base scenario. `node` is where `--check`
-    /// runs.
+    /// Returns the generator that appends random failures to the scenario `base`, with the kinds of
+    /// `--operations` and at most `--steps` of them. `node` is where the command of `--check` runs.
     fn generator(&self, base: BaseScenario, node: NodeId) -> anyhow::Result<Generator> {
         let kinds = self.kinds(base.scenario())?;
         let check = self.check.clone().map(|command| HistoryCheck {
@@ -270,8 +287,9 @@ impl Arguments {
 }
 
 /// Converts the programs of the command line to a scenario's `[main]` and `[[program]]` entries,
-/// because a find must contain its programs. A scenario has no key for the further main programs
-/// that `--on` means in `quorate run`, so each of several programs becomes a `[[program]]`.
+/// because a failing scenario must replay without that command line. A scenario has no key for the
+/// further main programs that `--on` means in `quorate run`, so each of several programs becomes a
+/// `[[program]]`.
 fn as_scenario_programs(placement: Placement, scenario: &Scenario) -> (Option<Main>, Vec<Program>) {
     let Placement {
         words,
@@ -283,6 +301,9 @@ fn as_scenario_programs(placement: Placement, scenario: &Scenario) -> (Option<Ma
     let is_alone = others.is_empty() && scenario.programs.is_empty();
     let mut main = None;
     let mut programs = Vec::new();
+    // The main program becomes `[main]` if it runs on one node, and either is the only program or
+    // the scenario has a `[main]` already. Otherwise it becomes a `[[program]]` that a later
+    // command line can replace.
     match list {
         _ if words.is_empty() => {}
         None if is_alone || scenario.main.is_some() => {

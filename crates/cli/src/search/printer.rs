@@ -2,6 +2,10 @@
 //!
 //! `quorate-search` prints nothing itself, but sends an [`Event`] for each result. This module
 //! prints the events, and writes the files that must survive if the search is killed.
+//!
+//! A *history* is the random sequence of steps of one run, and a *find* is a failing history that
+//! has been stored. A failed run usually causes `Failed` at once, `Shrunk` when its unneeded steps
+//! are removed, `Replayed` when it is known how reliably it fails, and with `--finds` also `Saved`.
 
 use quorate_search::histories::{Generator, StepKind};
 use quorate_search::{Event, Explored, FailedRun, Observer, Options, Progress, find_text};
@@ -13,6 +17,7 @@ use super::progress::{Bar, above_bars, failure, report};
 use super::{coverage, find_status, html_overview, results};
 use crate::output;
 
+/// The hint that is printed if a failure has recurred in only some of its replays.
 const NOT_DETERMINISTIC: &str = "the failure is not deterministic: `quorate run --check-determinism` names the first wake-up that differs";
 
 /// The [`Observer`] that prints the events of a search on standard error.
@@ -153,7 +158,8 @@ impl Printer<'_> {
     }
 }
 
-/// Prints the delays and the numbered steps of a history.
+/// Prints what a scenario of a search does: the artificial delays that it uses, such as stalled
+/// threads, and its numbered steps.
 pub(super) fn show_steps(synopsis: &Synopsis) {
     synopsis.delays.iter().for_each(report);
     if !synopsis.steps.is_empty() {
@@ -163,7 +169,8 @@ pub(super) fn show_steps(synopsis: &Synopsis) {
     }
 }
 
-/// Prints the steps of a failed history, and the last lines that its programs have printed.
+/// Prints the steps of a scenario that has failed, and the last lines that its programs have
+/// printed.
 fn show_synopsis(synopsis: &Synopsis) {
     show_steps(synopsis);
     if !synopsis.last_words.is_empty() {
@@ -175,6 +182,7 @@ fn show_synopsis(synopsis: &Synopsis) {
     }
 }
 
+/// Prints what explains a failed run, such as a sanitizer's report or the output of a check.
 fn show_cause(found: &FailedRun) {
     above_bars(|| output::eprint(found.cause()));
 }
@@ -187,6 +195,8 @@ fn show_output(found: &FailedRun) {
     if !(verdict.output.is_empty() && check_output.is_empty()) {
         report("output of the last failed run:");
     }
+    // With a seeded schedule, prefer the excerpt, which has the lines that lead up to the failure,
+    // each labelled with its origin.
     if verdict.excerpt.is_empty() || !found.history.base_scenario().schedule.is_seeded() {
         output::eprint(&verdict.output);
     } else {

@@ -14,8 +14,8 @@ use quorate_timeline::text::plural;
 
 use crate::output;
 
-/// All progress bars on the screen. There can be two, because a find is shrunk while other
-/// histories run.
+/// All progress bars on the screen. There can be two, because a search shrinks a failure while it
+/// continues with other runs.
 static BARS: LazyLock<MultiProgress> = LazyLock::new(MultiProgress::new);
 
 /// The lock that a thread holds while it draws a bar or prints text, so that the two do not mix.
@@ -44,8 +44,8 @@ pub(super) fn failure(message: impl Display) {
 /// tenth of the elapsed time, so that a night's search does not fill a log.
 const INTERVAL: Duration = Duration::from_secs(5);
 
-/// The progress display of one activity of a search, such as exploring or shrinking. Dropping the
-/// value removes the bar from the screen.
+/// The progress display of one activity of a search, such as running random scenarios or shrinking
+/// one that has failed. Dropping the value removes the bar from the screen.
 pub(super) struct Bar {
     bar: ProgressBar,
     /// When the last progress line was printed in place of the bar.
@@ -94,6 +94,7 @@ impl Progress for Bar {
             (Activity::Replaying(all), _) => format!("replaying: {runs} of {all}"),
         };
         let _screen = SCREEN.lock();
+        // The bar is hidden if there is no terminal. Then print a line from time to time instead.
         if !self.bar.is_hidden() {
             self.bar.set_message(message);
         } else if reported.elapsed() >= INTERVAL.max(self.bar.elapsed() / 10) {

@@ -4,6 +4,10 @@
 //! A search may have run for hours, so its results must not get lost. A failure is saved before it
 //! is shrunk, a scenario that cannot be written is printed instead, and an error in one output does
 //! not keep the others from being written.
+//!
+//! A *find* is a failing scenario that a search has stored, and *shrinking* removes the steps that
+//! its failure does not need. The JUnit report consists of `Check`s, each of which is one test
+//! case.
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -29,7 +33,8 @@ use crate::output;
 pub(super) const NOTHING_TESTED: &str = "the search has tested nothing, because no step or fault has \
     reached a living program; keep your program running, or give the search a property";
 
-/// Writes a failure to `--output` before it is shrunk, in case the search is killed.
+/// Writes the scenario of a failed run to `--output` at once, before the search spends time on
+/// shrinking it, in case the search is killed meanwhile.
 pub(super) fn save_early(arguments: &Arguments, options: &Options, found: &FailedRun) {
     // A busy machine may have caused this timeout, and the replays may yet show that there is no
     // failure.
@@ -57,6 +62,8 @@ pub(super) fn write_results(
     search: &Search<'_>,
     error_text: Option<&str>,
 ) -> anyhow::Result<()> {
+    // Write the failing scenario first, and keep an error in `written` until the other outputs are
+    // done. `text` takes the file's name, because the scenario says how to replay it.
     let file = arguments.output.as_deref().filter(|file| !is_stdio(file));
     let text = |file| Some(find_text::of_failure(options, search.found.as_ref()?, file));
     let scenario = text(file);
@@ -104,6 +111,8 @@ pub(super) fn write_results(
     let too_short = short_timeout(search.long_runs());
     let warnings = Vec::from_iter(report.warnings().chain(too_short));
     warnings.iter().for_each(output::warn);
+    // Write the HTML overview and the JUnit report, and return the first error of all three
+    // outputs.
     let notes = error_text
         .map(str::to_owned)
         .into_iter()
@@ -125,7 +134,8 @@ pub(super) fn write_results(
 }
 
 /// Returns the test cases of a search's JUnit report: one for the runs as a whole, one for each
-/// find, and a skipped case for everything that the search has not examined.
+/// find (stored failing scenario), and a skipped case for everything that the search has not
+/// examined. `error_text` describes an error that has ended the search early.
 fn checks(
     arguments: &Arguments,
     options: &Options,
@@ -143,6 +153,8 @@ fn checks(
         .or(explored.map(|explored| explored.runs))
         .unwrap_or(0);
     let mut checks = Vec::new();
+    // The case for the runs as a whole is left out if only finds have failed, because these have
+    // their own cases.
     if failure.is_some() || (runs > 0 && !search.has_failure()) {
         checks.push(Check::new(
             format!("none of {runs} runs fails"),
@@ -156,6 +168,7 @@ fn checks(
             "none has run",
         ));
     }
+    // `--runs 0` with an empty directory of finds has examined nothing at all.
     if let (Some(finds), [], false) = (&arguments.finds, search.finds(), options.explores()) {
         let reason = format!("{} contains none", finds.display());
         checks.push(Check::skipped("stored finds", Duration::ZERO, reason));
@@ -183,7 +196,9 @@ fn short_timeout(runs: LongRuns) -> Option<String> {
     })
 }
 
-/// Returns the test case that represents a find in the JUnit report.
+/// Returns the test case that represents a find (a stored failing scenario) in the JUnit report.
+/// The case fails if the find has failed or could not run, and is skipped if the search has ended
+/// before examining it fully.
 fn check_of(find: &Find) -> Check {
     let name = find.directory.display().to_string();
     let failure = match &find.status {
@@ -203,8 +218,9 @@ fn check_of(find: &Find) -> Check {
     Check::new(name, Duration::ZERO, failure)
 }
 
-/// Returns a skipped check for each stored property of a passing find that the command line has
-/// replaced by a different command. The pass says nothing about the stored property.
+/// Returns a skipped test case for each property (a shell command that must succeed) of a stored
+/// scenario that the command line has replaced by a different command, if the scenario now passes.
+/// That pass says nothing about the stored property.
 fn rewritten_properties(find: &Find) -> impl Iterator<Item = Check> {
     find.remarks
         .iter()
@@ -218,7 +234,8 @@ fn rewritten_properties(find: &Find) -> impl Iterator<Item = Check> {
         })
 }
 
-/// Returns a skipped check for everything that some runs of the search could not examine.
+/// Returns a skipped test case for each check that some runs of the search had to skip, with the
+/// number of these runs.
 fn unexamined(explored: &Explored) -> Vec<Check> {
     let runs = plural(explored.runs, "run");
     let skipped = explored.skipped.iter();
@@ -227,9 +244,9 @@ fn unexamined(explored: &Explored) -> Vec<Check> {
         .collect()
 }
 
-/// Warns of a history that has exceeded the timeout in parallel with other runs, but has passed
-/// alone. Saves its scenario next to the file of `--output`, or else in the directory for temporary
-/// files.
+/// Warns of a generated scenario that has exceeded the timeout in parallel with other runs, but has
+/// passed alone. `origin` names its run in the warning. Saves the scenario next to the file of
+/// `--output`, or else in the directory for temporary files.
 pub(super) fn keep_slow(arguments: &Arguments, options: &Options, origin: &str, history: &History) {
     let seed = history.seed();
     let why = format!("{origin} exceeded --timeout, and passed when it ran again alone");

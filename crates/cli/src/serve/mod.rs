@@ -103,13 +103,16 @@ enum Pace {
     Manual,
 }
 
-/// Parses the factor of `--speed`.
+/// Parses the factor of `--speed`, which is the number of virtual seconds that pass in a real
+/// second.
 fn speed(text: &str) -> Result<f64, &'static str> {
     let speed = text.parse().ok();
     let speed = speed.filter(|speed| (0.001..=1000.0).contains(speed));
     speed.ok_or("expected a number from 0.001 to 1000")
 }
 
+/// Runs `quorate serve`. With `--detach`, only starts another process that serves the cluster.
+/// Otherwise validates the scenario, and serves its cluster until that is stopped.
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     let result = if arguments.detach {
         background::start(arguments.owner)
@@ -151,7 +154,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     result.map_err(CommandError::internal)
 }
 
-/// Starts the cluster, serves it until it is stopped, and prints its verdict.
+/// Starts the scenario's cluster, serves it until it is stopped, and prints its verdict. `specs`
+/// are the programs that the scenario starts, and `corosync` is the daemon's executable for
+/// `--real`.
 fn serve(
     arguments: &Arguments,
     scenario: &Scenario,
@@ -161,6 +166,8 @@ fn serve(
     if arguments.detached {
         nix::unistd::setsid()?;
     }
+    // Prepare this process before the cluster starts: its output, its signals, and the watch on its
+    // owner.
     let prints_for_programs = !arguments.detached && !specs.is_empty();
     let _relay = prints_for_programs.then(Relay::start).transpose()?;
     let quiet = arguments.quiet || arguments.detached;
@@ -170,6 +177,7 @@ fn serve(
     let owner = owner.map(|owner| watch_owner(owner, arguments.detached));
     let owner = owner.transpose()?;
     let name = &arguments.name;
+    // The sweeper removes the cluster's directory if this process is killed.
     let _sweeper = Sweeper::start()?;
     let setup = Setup {
         name: Some(name),
@@ -185,6 +193,8 @@ fn serve(
         .start(write)
         .map_err(|error| name_error(name, error))?;
     let directory = events.testbed.directory();
+    // Programs that are confined separately reach each other's abstract sockets through the
+    // connector.
     start_connector(directory)?;
     if let Ok(library) = preload::lasting_library() {
         // `quorate_use_node` needs this link, and reports an error itself if the link is missing.
@@ -217,7 +227,8 @@ fn serve(
     Ok(Exit::of_run(&verdict))
 }
 
-/// Explains a failed start: if the cluster's directory exists, another server has taken the name.
+/// Converts the error with which a cluster has failed to start. If a directory for the cluster's
+/// `name` exists, the message says that another server has taken that name.
 fn name_error(name: &ClusterName, error: DriverError) -> anyhow::Error {
     if name.directory().exists() {
         anyhow!("--name {name}: a cluster of this name is already served")
@@ -253,7 +264,9 @@ fn introduction(name: &ClusterName, scenario: &Scenario) -> String {
     text
 }
 
-/// Returns a descriptor that becomes readable when the process of `--owner` exits.
+/// Returns a descriptor that becomes readable when the process of `--owner` exits, so that the
+/// cluster can stop with it. Fails if that process is not this process's parent, except in the
+/// `detached` background server.
 fn watch_owner(owner: i32, detached: bool) -> anyhow::Result<OwnedFd> {
     let exit = exit_descriptor(owner).with_context(|| format!("--owner {owner}"))?;
     // If the owner has already exited, its process id may have been reused. So check, after opening

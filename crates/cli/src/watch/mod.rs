@@ -3,6 +3,9 @@
 //! A query can block for seconds if the daemon is stopped, and the keys must work meanwhile. So a
 //! second thread polls the cluster and sends finished pages to the main thread, which draws them
 //! and reads the keyboard.
+//!
+//! This file has the polling thread and its sources, a test cluster or the local corosync.
+//! `terminal` has the drawing and the keys.
 
 mod terminal;
 
@@ -64,8 +67,9 @@ enum Source {
 }
 
 impl Source {
-    /// Chooses the served cluster if it answers, and otherwise the local corosync. If `corosync` is
-    /// true, chooses corosync in any case. A cluster that `--name` names must answer.
+    /// Chooses what `quorate watch` shows: the selected test cluster if it answers, and otherwise
+    /// the local corosync. If `corosync` is true, chooses corosync in any case. A cluster that
+    /// `--name` names must answer.
     fn new(cluster: &ClusterSelection, corosync: bool) -> anyhow::Result<Self> {
         if !corosync {
             match cluster.connect() {
@@ -82,6 +86,8 @@ impl Source {
     fn update(&mut self, page: &mut Page) -> anyhow::Result<()> {
         let updated = match self {
             Source::Served(cluster, client) => {
+                // Reuse the connection or open a new one, and drop it after an error, so that the
+                // next update reconnects.
                 let connect = || cluster.connect().map(Box::new);
                 let connected = client.take().map_or_else(connect, Ok);
                 let status = connected.and_then(|open| client.insert(open).status(ALL_EVENTS));
@@ -144,6 +150,8 @@ fn add_event(page: &mut Page, text: &str) {
     page.events.drain(..surplus);
 }
 
+/// Runs `quorate watch`: updates the screen until the user quits, or prints a single page if
+/// `--once` is given or the output is not a terminal.
 pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
     let mut source = Source::new(&arguments.cluster, arguments.corosync)?;
     let mut page = Page {

@@ -14,6 +14,8 @@ pub(crate) fn as_root(passwd: &str, group: &str, accounts: &[String]) -> [String
     for account in accounts {
         let (user, given) = account.split_once(':').unwrap_or((account, ""));
         // The fields of passwd(5) are name, password, user id, group id, comment, home and shell.
+        // Those of group(5) are name, password, group id and members. `known` is the user's entry
+        // on the host, and `own` is the entry of that user's primary group.
         let known = entry(passwd, 0, user).unwrap_or_default();
         let own = known.get(3).and_then(|id| entry(group, 2, id));
         let name = match given {

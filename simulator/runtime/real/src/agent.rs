@@ -10,8 +10,8 @@ use std::os::unix::net::UnixStream;
 use quorate_scenario::message::NodeStatus;
 use serde::{Deserialize, Serialize};
 
-/// The state of a real node. The node's agent prints this state as a line of JSON whenever it
-/// changes.
+/// The state of one real corosync daemon. The node's agent, a `quorate agent` process beside the
+/// daemon, prints this state as a line of JSON whenever it changes.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Observation {
     /// The node's ring, members and votes, as its votequorum reports them.
@@ -20,7 +20,8 @@ pub struct Observation {
     pub is_synchronized: bool,
 }
 
-/// The socket from which the cluster reads the observations that a node's agent prints.
+/// The socket from which the cluster reads the states of a node's corosync, which the
+/// `quorate agent` on that node prints as lines of JSON.
 #[derive(Debug)]
 pub(crate) struct Observations {
     socket: UnixStream,
@@ -38,7 +39,8 @@ impl Observations {
         Ok((Self { socket, unread }, writer))
     }
 
-    /// Returns the observations that have arrived since the last call, without blocking.
+    /// Returns the states of corosync that the node's agent has reported since the last call,
+    /// without blocking.
     pub(crate) fn take(&mut self) -> Vec<Observation> {
         // The read ends with `WouldBlock` when nothing more has arrived, and keeps the bytes so
         // far.

@@ -15,8 +15,9 @@ use parking_lot::Mutex;
 
 use crate::sys;
 
-/// A handle to a child process. All clones of a handle share the exit status, so any of them may
-/// reap the process.
+/// A handle to a child process, usually one in a node's namespaces, for which the standard library
+/// has no handle. All clones of a handle share the exit status, so any of them may reap the
+/// process.
 #[derive(Clone, Debug)]
 pub struct Child {
     id: Pid,
@@ -90,6 +91,7 @@ pub fn id_on_node(process: u32) -> Option<u32> {
     // The file need not be valid UTF-8: the kernel cuts a process's name after 15 bytes, even
     // within a character.
     let status = String::from_utf8_lossy(&status);
+    // The line has an id for each nested PID namespace, with the innermost last: `NSpid: 4711 7`.
     let ids = status
         .lines()
         .find_map(|line| line.strip_prefix("NSpid:"))?;

@@ -20,10 +20,12 @@ pub(crate) const CONFIG: &str = "/etc/corosync/corosync.conf";
 pub(crate) const KEY: &str = "/etc/corosync/authkey";
 pub(crate) const HOSTS: &str = "/etc/hosts";
 
-/// The marker file by which a step controls the heuristics of a node's quorum device. The
-/// heuristics fail while this file exists.
+/// The marker file by which a scenario controls the heuristics (health checks) of a node's quorum
+/// device. The heuristics fail while this file exists on the node.
 pub(crate) const HEURISTICS_FAIL: &str = "/etc/corosync/heuristics-fail";
 
+/// The prefix of the keys of corosync.conf that define the heuristics (health checks) of the quorum
+/// device.
 const HEURISTICS: &str = "quorum.device.heuristics.exec_";
 const TLS: &str = "quorum.device.net.tls";
 
@@ -67,18 +69,21 @@ pub(crate) fn config(keys: &Keys) -> String {
     if keys.str("quorum.device.model") == Some("net") && has_valid_tls {
         own.push((TLS.to_owned(), "off".to_owned()));
     }
+    // Replace all of the user's heuristics by one command, which tests for the marker file.
     if keys.iter().any(|(key, _)| key.starts_with(HEURISTICS)) {
         own.push((
             format!("{HEURISTICS}step"),
             format!("/usr/bin/env test ! -e {HEURISTICS_FAIL}"),
         ));
     }
+    // Copy the user's other keys, except those of `LEFT_OUT` and those that `own` overrides.
     let is_kept = |key: &str| {
         let is_wanted = key == "logging.debug" || key.starts_with("uidgid.config.");
         (is_wanted || !LEFT_OUT.iter().any(|start| key.starts_with(start)))
             && own.iter().all(|(own, _)| own != key)
     };
     let kept = keys.iter().filter(|(key, _)| is_kept(key));
+    // Remove the `%interface` from link-local addresses.
     let kept = kept.map(|(key, value)| {
         let text = value.to_string();
         match literal_address(&text) {
@@ -92,6 +97,8 @@ pub(crate) fn config(keys: &Keys) -> String {
 /// Returns the text of a node's `/etc/hosts`. Each host name of corosync.conf gets the address that
 /// the name had when the user's file was read.
 pub(crate) fn hosts(config: &ClusterConfig) -> String {
+    // Collect the name of each link with that link's address, and each node's own name with its
+    // first address.
     let mut names = Vec::new();
     for node in config.nodes() {
         for (link, address) in node.links() {
@@ -106,6 +113,8 @@ pub(crate) fn hosts(config: &ClusterConfig) -> String {
     }
     names.extend(server(config).map(|server| (server.address, server.name)));
     let mut text = "127.0.0.1 localhost\n".to_owned();
+    // Write each name once, and skip those that are numeric addresses. `insert` returns false for a
+    // name that was seen before.
     let mut seen = std::collections::BTreeSet::new();
     for (address, name) in names
         .into_iter()
@@ -138,6 +147,8 @@ pub(crate) fn addresses(config: &ClusterConfig) -> impl Iterator<Item = IpAddr> 
 /// is 24, unless that would make the address of a machine, such as 10.0.0.255, a broadcast address.
 pub(crate) fn prefix(config: &ClusterConfig) -> u8 {
     let all = addresses(config).chain(server(config).map(|server| server.address));
+    // A broadcast address has only ones after the prefix. So the part after the prefix must be
+    // longer than the run of ones at the end of any address.
     let last_ones = all.map(|address| match address {
         IpAddr::V4(address) => address.to_bits().trailing_ones(),
         IpAddr::V6(_) => 0,

@@ -1,5 +1,5 @@
-//! Stores the files of a node that differ from the host's: its private directories and its
-//! accounts.
+//! Stores the files of a node that differ from the host's: its *private* directories, of which the
+//! node has its own version, and its accounts.
 //!
 //! Programs on different nodes write to the same paths, such as `/var/lib/x`, and each node must
 //! see only its own version. A [`Disk`] keeps these versions in an ordinary directory of the host,
@@ -21,20 +21,24 @@ const RUN: &str = "/run";
 /// The directory for POSIX shared memory, which is new and empty at each boot of a node.
 const SHARED_MEMORY: &str = "/dev/shm";
 
-/// The private directories and files of a node. They are stored in one directory of the host, where
-/// the node's `/var/lib/x` is `DIRECTORY/var/lib/x`.
+/// The directories and files of which a node has its own, private version in place of the host's.
+/// They are stored in one directory of the host, where the node's `/var/lib/x` is
+/// `DIRECTORY/var/lib/x`.
 #[derive(Debug)]
 pub struct Disk {
     directory: PathBuf,
-    /// The node's private directories, as sorted absolute paths without symbolic links.
+    /// The private directories, of which the node has its own version, as sorted absolute paths
+    /// without symbolic links.
     paths: Vec<PathBuf>,
-    /// The bind mounts of single files, which follow the mounts of the private directories.
+    /// The bind mounts that replace single files on the node, such as `/etc/hosts`. They follow the
+    /// mounts of the node's own directories.
     files: Vec<Mount>,
 }
 
 impl Disk {
-    /// Creates a disk in `directory`, on which each of the absolute `paths` is a private directory.
-    /// These directories start empty.
+    /// Creates a node's disk, whose files are stored in the host's `directory`. Each of the
+    /// absolute `paths` becomes a private directory: the node sees its own version, which starts
+    /// empty, in place of the host's.
     ///
     /// # Errors
     ///
@@ -60,9 +64,9 @@ impl Disk {
         Ok(disk)
     }
 
-    /// Gives the node its own version of a file, or changes that version. Below a private
-    /// directory, the file is an ordinary file that programs may replace. Elsewhere it is a bind
-    /// mount.
+    /// Gives the node its own version of a file, with the permissions `mode`, or changes that
+    /// version. Below a private directory (one of which the node has its own version), the file is
+    /// an ordinary file that programs may replace. Elsewhere it is a bind mount.
     ///
     /// # Errors
     ///
@@ -110,8 +114,8 @@ impl Disk {
         files.try_for_each(|(path, text)| self.add_file(path, text.as_bytes(), 0o644))
     }
 
-    /// Creates the private directories that are missing, and returns the mounts for a boot of the
-    /// node. The mounts always include a new `/dev/shm`.
+    /// Returns the mounts that put the node's own directories and files in place when it boots, and
+    /// creates those directories that are missing. The mounts always include a new `/dev/shm`.
     ///
     /// # Errors
     ///
@@ -127,8 +131,8 @@ impl Disk {
         Ok(mounts)
     }
 
-    /// Removes the private directories in `/run` and `/dev/shm`, as a power cut would. The node's
-    /// processes must have ended.
+    /// Removes the node's own directories in `/run` and `/dev/shm`, whose contents a real machine
+    /// would lose in a power cut. The node's processes must have ended.
     ///
     /// # Errors
     ///
@@ -141,8 +145,9 @@ impl Disk {
         stored.try_for_each(|path| remove_tree(&path).map_err(Error::at(&path)))
     }
 
-    /// Writes the stored version of the node's file `path`, without adding a mount. The node sees
-    /// the file only if it is below a private directory, or if [`Self::add_file`] has added it.
+    /// Writes the node's version of the file `path` into the disk's directory on the host, without
+    /// adding a mount. The node sees the file only if it is below one of the node's own
+    /// directories, or if [`Self::add_file`] has added it.
     pub(crate) fn write(&self, path: &Path, content: &[u8], mode: u32) -> Result<(), Error> {
         let source = self.stored(path);
         // A program may have left a symbolic link. Outside the node's namespaces, following that
@@ -175,7 +180,8 @@ impl Disk {
 }
 
 /// Resolves the host's symbolic links in the directory of a file, but not the file itself. The file
-/// may be a link on the host, but a private directory hides that link on the node.
+/// may be a link on the host, but a node that has its own version of the directory does not see
+/// that link.
 fn resolve_directory(path: &Path) -> PathBuf {
     resolve(path.parent().unwrap_or(path)).join(path.file_name().unwrap_or_default())
 }

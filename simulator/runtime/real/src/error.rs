@@ -25,8 +25,9 @@ impl Error {
         move |error| Self::new(path.display(), error)
     }
 
-    /// Returns the error for a step that the kernel has refused while setting up namespaces, with a
-    /// remedy if the host's settings suggest one. `action` completes the words "cannot ...".
+    /// Returns the error for a system call that the kernel has refused while setting up a node's
+    /// namespaces, with a remedy if the host's settings suggest one. `action` completes the words
+    /// "cannot ...".
     pub(crate) fn refused(stage: Stage, action: impl fmt::Display, errno: Errno) -> Self {
         let read = |path: &str| fs::read_to_string(path).ok();
         let remedy = remedy(stage, errno, read).map(|remedy| format!("; {remedy}"));
@@ -41,8 +42,8 @@ impl From<Error> for io::Error {
     }
 }
 
-/// The step in the setup of namespaces that the kernel has refused. The step narrows down which
-/// setting is to blame.
+/// The part of the setup of a node's namespaces that the kernel has refused. It narrows down which
+/// setting of the host is to blame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
     /// The creation of the namespaces.
@@ -51,16 +52,19 @@ pub(crate) enum Stage {
     Privileges,
     /// Mounting a new `/proc`, which container runtimes prevent by masking parts of their own.
     Proc,
-    /// Any other step. No setting of the host explains such a failure.
+    /// Any other part of the setup, such as a bind mount. No setting of the host explains such a
+    /// failure.
     Other,
 }
 
 /// The kinds of namespaces that a node needs, as the sysctls `user.max_KIND_namespaces` name them.
 const LIMITS: [&str; 6] = ["user", "mnt", "net", "pid", "ipc", "uts"];
 
-/// Returns advice on the setting that has probably caused `errno` at this stage. `read` reads a
-/// file of `/proc`, and is a parameter so that tests can imitate other hosts.
+/// Returns advice on the host's setting, such as a sysctl, that has probably made this stage of
+/// creating namespaces fail with `errno`. `read` reads a file of `/proc`, and is a parameter so
+/// that tests can imitate other hosts.
 fn remedy(stage: Stage, errno: Errno, read: impl Fn(&str) -> Option<String>) -> Option<String> {
+    // `is` tests whether a sysctl has a value, and `set` words the advice to give it one.
     let is = |name: &str, value: &str| {
         let text = read(&format!("/proc/sys/{}", name.replace('.', "/")));
         text.is_some_and(|text| text.trim() == value)

@@ -16,14 +16,14 @@ use crate::disk::Disk;
 use crate::mounts::Mount;
 use crate::namespaces::{Namespaces, Setup};
 
-/// The disk of a node, and the node's namespaces while it has power. If the kernel refuses
-/// namespaces, the errors of the methods say what it has refused.
+/// The computer of one node, through all its boots: its disk, and its namespaces while it has
+/// power. If the kernel refuses namespaces, the errors of the methods say what it has refused.
 #[derive(Debug)]
 pub struct Machine {
     hostname: String,
     pub(crate) disk: Disk,
-    /// The paths of the host that stay visible on the node, even if they are below a private
-    /// directory.
+    /// The paths of the host that stay visible on the node, even if they are below a directory that
+    /// the node has replaced by its own version.
     kept: Vec<PathBuf>,
     /// The file from which other processes learn how to enter the node's namespaces. The file is
     /// empty after the node has lost power.
@@ -35,8 +35,9 @@ pub struct Machine {
 
 impl Machine {
     /// Creates a machine that has not booted yet. The host's paths in `kept` stay visible on the
-    /// node, even below private directories. Each boot writes its [address](Namespaces::address) to
-    /// the file `address`.
+    /// node, even below directories that the `disk` replaces. Each boot writes its
+    /// [address](Namespaces::address), by which other processes can enter the node, to the file
+    /// `address`.
     #[must_use]
     pub fn new(hostname: String, disk: Disk, kept: Vec<PathBuf>, address: PathBuf) -> Self {
         Self {

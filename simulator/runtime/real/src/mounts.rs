@@ -32,8 +32,9 @@ use libc::{MS_BIND, MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_PRIVATE, MS_REC, c_ulong}
 use crate::error::Error;
 use crate::sys::Call;
 
-/// The path by which a node's first process reaches the node's future root directory during the
-/// setup.
+/// The path by which a node's init process reaches the node's future root directory during the
+/// setup. That directory is mounted on top of `/`, where `/` still means the host's tree, and `/..`
+/// leads into the new mount.
 pub(crate) const NEW_ROOT: &str = "/..";
 
 /// The files through which a program could reset the host, as some programs do when they lose
@@ -69,6 +70,8 @@ impl Mount {
 /// Returns the system calls that build a node's file system with these mounts, and make it the
 /// root.
 pub(crate) fn plan(mounts: &[Mount]) -> Result<Vec<Call>, Error> {
+    // First plan the requested mounts, in `own`. `mounted` lists those that are planned so far, and
+    // `rebuilt` collects the host's directories that lack a mount point.
     let mut mounted: Vec<(PathBuf, &Mount)> = Vec::new();
     let mut rebuilt = BTreeSet::new();
     let mut own = Calls::default();
@@ -76,6 +79,7 @@ pub(crate) fn plan(mounts: &[Mount]) -> Result<Vec<Call>, Error> {
     // Sorting puts each directory before the paths below it.
     mounts.sort_by_key(|(path, mount)| (path.clone(), matches!(mount, Mount::Keep(_))));
     for (path, mount) in mounts {
+        // Find the innermost earlier mount that contains this path.
         let mut above = mounted.iter().rev();
         let above = above.find(|(other, _)| path.starts_with(other));
         // `base` is the directory below which the mount point must be created. A `Keep` is needed
@@ -83,6 +87,7 @@ pub(crate) fn plan(mounts: &[Mount]) -> Result<Vec<Call>, Error> {
         let base = match (above, mount) {
             (None | Some((_, Mount::Keep(_))), Mount::Keep(_)) => continue,
             (Some((other, _)), Mount::Keep(_)) if *other == path => continue,
+            // Below a `Keep`, a new mount point would be created in the host's own directory.
             (Some((other, Mount::Keep(_))), _) if !path.exists() => {
                 let why = format!("it must exist, because {} is shared", other.display());
                 return Err(Error::new(path.display(), why));
@@ -154,14 +159,14 @@ pub(crate) fn c_string(path: &Path) -> Result<CString, Error> {
         .map_err(|_| Error::new(format_args!("{path:?}"), "it contains a NUL"))
 }
 
-/// Returns the path by which the node's first process reaches a path of the node, before it changes
-/// its root.
+/// Returns the path by which the node's init process reaches a path of the node, before it changes
+/// its root. For example, `/etc/hosts` becomes `/../etc/hosts`.
 fn in_new_root(path: &Path) -> Result<CString, Error> {
     c_string(&Path::new(NEW_ROOT).join(path.strip_prefix("/").unwrap_or(path)))
 }
 
-/// A list of planned system calls. The methods only append to the list, and mount nothing
-/// themselves.
+/// The system calls that a node's init process will make to build the node's file system. The
+/// methods only append to the list, and mount nothing themselves.
 #[derive(Default)]
 struct Calls(Vec<Call>);
 
@@ -196,8 +201,8 @@ impl Calls {
         self.mount("tmpfs".as_ref(), path, c"tmpfs", 0, options)
     }
 
-    /// Plans the creation of `path`, as a directory or an empty file, and of its ancestors below
-    /// `base`.
+    /// Plans the creation of the mount point `path`, as a directory or an empty file, and of its
+    /// ancestors below the existing directory `base`.
     fn mount_point(&mut self, base: &Path, path: &Path, is_directory: bool) -> Result<(), Error> {
         let missing: Vec<_> = path.ancestors().take_while(|part| *part != base).collect();
         for part in missing.into_iter().rev() {

@@ -55,11 +55,12 @@ pub struct Setup {
 pub struct Namespaces {
     /// The process with the id 1 in the PID namespace.
     first: Child,
-    /// The socket to the first process. Closing the socket makes that process kill all the others.
+    /// The socket to the node's init, the process `first`. Closing the socket makes that process
+    /// kill all the others.
     control: UnixStream,
     pub(crate) opened: OpenNamespaces,
     /// The processes that were started in the namespaces and may still run. They must be reaped,
-    /// because the first process cannot end before that.
+    /// because the node's init process cannot end before that.
     children: Mutex<Vec<Child>>,
 }
 
@@ -70,11 +71,14 @@ impl Namespaces {
     ///
     /// If the kernel refuses the namespaces or one of the mounts.
     pub fn new(setup: &Setup) -> Result<Self, Error> {
+        // Plan all system calls of the setup here, because the first process must not allocate
+        // memory.
         let mut calls = mounts::plan(&setup.mounts)?;
         calls.push(Call::LoopbackUp);
         if let Some(name) = &setup.hostname {
             calls.push(Call::Hostname(mounts::c_string(name.as_ref())?));
         }
+        // Start the first process in new namespaces. It makes no call until it receives a byte.
         let kinds = Kind::ALL.iter();
         let kinds = kinds.filter(|(kind, ..)| !setup.privileged || *kind != Kind::User);
         let flags = kinds.map(|(.., flag)| *flag).collect();
@@ -114,8 +118,8 @@ impl Namespaces {
     }
 
     /// Returns the text with which another process can [open](OpenNamespaces::open) these
-    /// namespaces. The text has the id of their first process and the identity of their PID
-    /// namespace.
+    /// namespaces, such as `4711 pid:[4026532301]`. The text has the id of their init process and
+    /// the identity of their PID namespace.
     #[must_use]
     pub fn address(&self) -> String {
         let id = self.id().to_string();
@@ -152,8 +156,8 @@ impl Namespaces {
         asked.and_then(|()| control.read_exact(&mut [0])).is_err()
     }
 
-    /// Ends the namespaces, as dropping them does. Returns whether a process had asked reboot(2)
-    /// for a restart.
+    /// Kills all processes in the namespaces, as dropping the value does. Returns whether one of
+    /// them had already called reboot(2) to restart the node.
     #[must_use]
     pub fn end(self) -> bool {
         let mut first = self.first.clone();
@@ -170,6 +174,7 @@ impl Drop for Namespaces {
         // The first process closes its end of the socket after it has killed the other processes.
         let _ = self.control.set_read_timeout(Some(END_TIMEOUT));
         let _ = self.control.read_to_end(&mut Vec::new());
+        // Reap all processes, with pauses that grow as the wait gets longer.
         let children = self.children.get_mut();
         let start = Instant::now();
         children.push(self.first.clone());
@@ -185,6 +190,8 @@ impl Drop for Namespaces {
 /// files.
 fn map_ids(process: Pid) -> io::Result<()> {
     let write = |file: &str, text: &str| fs::write(format!("/proc/{process}/{file}"), text);
+    // A line of an id map has the first id inside, the first id outside, and a count. `keep_all`
+    // maps each range that this process has to itself.
     let keep_all = |file: &str| {
         let own = fs::read_to_string(format!("/proc/self/{file}"))?;
         let ranges = own.lines().filter_map(|line| {
@@ -194,6 +201,9 @@ fn map_ids(process: Pid) -> io::Result<()> {
         });
         write(file, &ranges.collect::<String>())
     };
+    // For root, the conditions below write these complete maps. If that fails, or for another user,
+    // only the caller's own id is mapped. The kernel permits that for a group only once
+    // setgroups(2) is denied.
     let is_root = geteuid().is_root();
     if !is_root || keep_all("gid_map").is_err() {
         write("setgroups", "deny")?;
@@ -205,7 +215,8 @@ fn map_ids(process: Pid) -> io::Result<()> {
     Ok(())
 }
 
-/// Returns the error for the first process's call number `at`, which has failed with `errno`.
+/// Returns the error for a failed setup of a node: the node's init process has made the system call
+/// `calls[at]`, which has failed with `errno`.
 fn failure(calls: &[Call], at: usize, errno: Errno) -> Error {
     let shown = |path: &CString| {
         let path = path.to_string_lossy();

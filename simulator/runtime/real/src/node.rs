@@ -44,13 +44,15 @@ pub(crate) struct Node {
     pub(crate) state: DaemonState,
     /// The corosync.conf that is installed on this node, which may differ from that of other nodes.
     pub(crate) config: ClusterConfig,
-    /// The last state that the node's agent has reported, or `None` if corosync has not answered
-    /// since its start.
+    /// The last state of corosync that the node's `quorate agent` has reported, or `None` if
+    /// corosync has not answered since its start.
     pub(crate) observed: Option<Observation>,
     corosync: Option<Child>,
+    /// The `quorate agent` that observes this node's corosync, and the socket with its reports.
     agent: Option<(Child, Observations)>,
     qdevice: Option<Child>,
-    /// Whether a step has stopped corosync-qdevice by SIGSTOP.
+    /// Whether the scenario has suspended corosync-qdevice by SIGSTOP, so that its vote is not to
+    /// be expected.
     is_qdevice_frozen: bool,
     /// Whether corosync-qdevice starts along with corosync, like an enabled service of systemd.
     is_qdevice_enabled: bool,
@@ -127,8 +129,8 @@ impl Node {
         Ok(())
     }
 
-    /// Returns the command for a daemon whose output is appended to `NAME.log` in the node's
-    /// directory.
+    /// Returns the command, not yet started, that runs the executable `file` as a daemon. Its
+    /// output is appended to the log `NAME.log` in the node's directory.
     pub(crate) fn daemon(&self, file: &Path, name: &str) -> io::Result<Command> {
         let log = self.open_log(name)?;
         let mut command = isolated_command(file.as_os_str());
@@ -191,8 +193,9 @@ impl Node {
         Ok(new)
     }
 
-    /// Starts corosync-qdevice if corosync.conf has a quorum device, and the daemon is enabled and
-    /// due. So the daemon starts once for each start of corosync.
+    /// Starts corosync-qdevice if corosync.conf has a quorum device, the daemon is enabled, and it
+    /// has not been started since corosync began to answer. So the daemon starts once for each
+    /// start of corosync.
     pub(crate) fn start_qdevice(&mut self) -> io::Result<()> {
         let has_device = self.config.keys().str("quorum.device.model").is_some();
         if !(has_device && self.is_qdevice_enabled && self.is_qdevice_due) {
@@ -294,9 +297,10 @@ impl Node {
         self.qnetd.take().into_iter().for_each(kill_and_reap);
     }
 
-    /// Runs a new agent that sends one operation to corosync as a request, and returns the number
-    /// of the resulting `cs_error_t`. If the agent prints anything else, that text becomes the
-    /// error.
+    /// Sends an operation, such as `set_votes` in the syntax of scenarios, to this node's corosync,
+    /// and returns the number of the resulting `cs_error_t`. `agent` is the command line of
+    /// `quorate agent`, which is run on the node to make the call. If the agent prints anything but
+    /// a number, that text becomes the error.
     pub(crate) fn request(&mut self, agent: &[OsString], operation: &str) -> io::Result<u32> {
         let mut output = File::from(memfd_create("agent", MFdFlags::MFD_CLOEXEC)?);
         let mut command = agent_command(agent);

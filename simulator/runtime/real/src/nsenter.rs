@@ -55,7 +55,8 @@ impl Kind {
 pub struct OpenNamespaces(Vec<(Kind, Arc<File>)>);
 
 impl OpenNamespaces {
-    /// Opens those namespaces of a process whose flags are in `kinds`.
+    /// Opens those namespaces of a process whose `CLONE_NEW…` flags are in `kinds`, so that other
+    /// processes can enter them.
     pub(crate) fn of(process: u32, kinds: CloneFlags) -> Result<Self, Error> {
         let kinds = Kind::ALL.iter().filter(|(.., flag)| kinds.contains(*flag));
         let files = kinds.map(|(kind, name, _)| {
@@ -146,7 +147,8 @@ pub(crate) fn pid_namespace(process: &str) -> Option<String> {
     link.into_os_string().into_string().ok()
 }
 
-/// Reads one `i32` in native byte order, which a forked child has written to the socket.
+/// Reads one `i32`, such as a process id or an errno, that a forked child has written to the socket
+/// in native byte order.
 pub(crate) fn read_number(mut socket: &UnixStream) -> io::Result<i32> {
     let mut bytes = [0; 4];
     socket.read_exact(&mut bytes)?;

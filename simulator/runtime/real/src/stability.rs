@@ -16,18 +16,26 @@
 //!
 //! A cluster may also never stop changing, for example under packet loss. It then counts as idle
 //! after [`ROUNDS`] times the longest wait, so that the scenario continues.
+//!
+//! The code calls a cluster *quiet* if it has been unchanged for long enough, and *overdue* if it
+//! has used up its time without ever being quiet. It is *idle* if it is either. A *step* is an
+//! operation of the scenario, and a *change* is a new state that a node reports, or the exit of its
+//! corosync.
 
 use std::time::Duration;
 
 use quorate_conf::ClusterConfig;
 
-/// The time without a change after which the rings count as final, if they match the network.
+/// The time for which no node may report a new state before the rings (memberships) count as final,
+/// if they are those that the network allows.
 const QUIET_TIME: Duration = Duration::from_millis(400);
 
-/// The time that knet needs to notice that a link works, in addition to totem's timeouts.
+/// The time that knet, corosync's transport, needs to notice that a link works. It comes on top of
+/// the timeouts of the membership protocol.
 const LINK_UP: Duration = Duration::from_secs(3);
 
-/// The time that a cluster gets to stop changing after a step, as a multiple of [`longest_wait`].
+/// The time that a cluster gets to stop changing after a step of the scenario, as a multiple of
+/// [`longest_wait`]. After that time the scenario continues anyway.
 const ROUNDS: u32 = 5;
 
 /// How the rings (memberships) that the nodes report compare with the rings that the network
@@ -46,25 +54,29 @@ pub(crate) enum RingState {
     Matching,
 }
 
-/// Tracks when a real cluster last had a step or a change, to decide whether the cluster is idle.
-/// All times count from the start of the cluster.
+/// Decides whether a real cluster is idle, so that the scenario may continue. It tracks when the
+/// last step of the scenario ran, and when a node last reported a new state. All times count from
+/// the start of the cluster.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Stability {
-    /// The time of the last step.
+    /// The time at which the scenario's last step ran, from which the cluster's time to stop
+    /// changing counts.
     step_at: Duration,
-    /// Whether the last step may have effects that show only after one of corosync's timeouts.
+    /// Whether the scenario's last step may have effects that show only after one of corosync's
+    /// timeouts, as a killed node does.
     has_timeouts: bool,
-    /// The time of the last step, or of the last change of a node if that was later.
+    /// The time of the scenario's last step, or of the last new state of a node if that was later.
     changed_at: Duration,
-    /// Whether the cluster has been without changes for long enough at some time since the last
-    /// step.
+    /// Whether the nodes have been unchanged for long enough to count as idle, at some time since
+    /// the scenario's last step.
     was_quiet: bool,
 }
 
 impl Stability {
-    /// Records that a step runs now. `has_timeouts` says whether the step's effects may show only
-    /// after a timeout. Unless the cluster `was_idle`, the timeouts of the previous step may still
-    /// be running too.
+    /// Records that a step of the scenario runs now, which restarts the wait for the cluster to
+    /// become idle. `has_timeouts` says whether the step's effects may show only after one of
+    /// corosync's timeouts. Unless the cluster `was_idle`, the timeouts of the previous step may
+    /// still be running too.
     pub(crate) fn step(&mut self, now: Duration, has_timeouts: bool, was_idle: bool) {
         let has_timeouts = has_timeouts || (self.has_timeouts && !was_idle);
         *self = Self {
@@ -75,13 +87,15 @@ impl Stability {
         };
     }
 
-    /// Records that the state of a node has changed now.
+    /// Records that a node has a new state now, such as another ring or other votes, which restarts
+    /// the wait for the cluster to become idle.
     pub(crate) fn changed(&mut self, now: Duration) {
         self.changed_at = now;
     }
 
-    /// Records whether the cluster is quiet now. If the cluster changes again after it was quiet,
-    /// its time to stop changing starts anew.
+    /// Records whether the cluster is quiet now, which means that its nodes have been unchanged for
+    /// long enough. If the cluster changes again after it was quiet, its time to stop changing
+    /// starts anew.
     pub(crate) fn observe(&mut self, now: Duration, rings: RingState, config: &ClusterConfig) {
         if self.is_quiet(now, rings, config) {
             self.was_quiet = true;
@@ -91,13 +105,14 @@ impl Stability {
         }
     }
 
-    /// Returns the time of the last step or change of a node.
+    /// Returns when something last happened in the cluster: a step of the scenario, or a new state
+    /// of a node.
     pub(crate) fn changed_at(&self) -> Duration {
         self.changed_at
     }
 
-    /// Returns whether the next step may run: the cluster has stopped changing, or its time to do
-    /// so is over.
+    /// Returns whether the scenario's next step may run: the nodes have stopped changing, or their
+    /// time to do so is over.
     pub(crate) fn is_idle(&self, now: Duration, rings: RingState, config: &ClusterConfig) -> bool {
         self.is_quiet(now, rings, config) || self.is_overdue(now, config)
     }
@@ -112,8 +127,9 @@ impl Stability {
         self.is_overdue(now, config) && !self.is_quiet(now, rings, config)
     }
 
-    /// Returns whether the nodes have been unchanged for as long as the state of their rings
-    /// requires.
+    /// Returns whether the nodes have been unchanged for so long that no further change is
+    /// expected. That time is short if their `rings` (memberships) match the network, and otherwise
+    /// outlasts corosync's timeouts.
     fn is_quiet(&self, now: Duration, rings: RingState, config: &ClusterConfig) -> bool {
         let quiet = match rings {
             RingState::Changing => Duration::MAX,
@@ -129,7 +145,8 @@ impl Stability {
         now.saturating_sub(self.changed_at) >= quiet
     }
 
-    /// Returns whether the cluster has used up its time after a step without ever being quiet.
+    /// Returns whether the nodes have kept changing for so long after the scenario's last step,
+    /// without ever coming to rest, that the scenario should no longer wait for them.
     fn is_overdue(&self, now: Duration, config: &ClusterConfig) -> bool {
         let end = self.step_at + ROUNDS * longest_wait(config);
         now >= end && !self.was_quiet

@@ -21,8 +21,8 @@ use nix::sys::resource::{Resource, setrlimit};
 use nix::sys::signal::SigSet;
 use nix::unistd::{Pid, chdir};
 
-/// A system call with which the first process of new namespaces sets up the node. The parent
-/// prepares the arguments, because that process must not allocate memory.
+/// A system call with which the first process (the init) of new namespaces sets up the node. The
+/// parent prepares the arguments, because that process must not allocate memory.
 #[derive(Debug)]
 pub(crate) enum Call {
     Mount {
@@ -165,11 +165,14 @@ fn first_process(calls: &[Call], control: RawFd) -> ! {
         close_from(1);
         if libc::read(0, (&raw mut byte).cast(), 1) == 1 {
             libc::umask(0);
+            // The iterator is lazy, so `find_map` makes the calls in order and stops at the first
+            // failure.
             let mut results = (0..).zip(calls).map(|(at, call)| (at, call.make()));
             let failure = results.find_map(|(at, result)| Some([at, result.err()? as u32]));
             let answer: [u32; 2] = failure.unwrap_or_default();
             close_from(1);
             libc::write(0, answer.as_ptr().cast(), size_of_val(&answer));
+            // Echo each byte, until the owner closes the socket or dies.
             while libc::read(0, (&raw mut byte).cast(), 1) == 1 {
                 libc::write(0, (&raw const byte).cast(), 1);
             }
@@ -301,6 +304,7 @@ pub(crate) fn packet_socket(namespaces: &[Arc<File>], interface: c_int) -> io::R
                 (&raw const address).cast(),
                 length,
             ))?;
+            // Put the socket in the place of the reserved descriptor, where the parent finds it.
             Errno::result(libc::dup3(
                 new.as_raw_fd(),
                 socket.as_raw_fd(),
@@ -316,6 +320,7 @@ pub(crate) fn packet_socket(namespaces: &[Arc<File>], interface: c_int) -> io::R
         0 => unsafe { libc::_exit(open().map_or_else(|errno| errno as c_int, |()| 0)) },
         id => Pid::from_raw(id),
     };
+    // The exit status of the child is 0, or the errno of the call that has failed.
     match wait(child, true)?.unwrap_or_default() {
         0 => Ok(socket),
         status => Err(io::Error::other(format!(

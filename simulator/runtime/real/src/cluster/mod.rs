@@ -9,6 +9,10 @@
 //! Two quorate partitions can be a normal transition, because nodes notice a failure at different
 //! times. Such a period is an *overlap*, and causes only a warning. It becomes a *violation* if it
 //! still lasts when the cluster is idle.
+//!
+//! The cluster is *idle* when its nodes have stopped changing, as the module `stability` decides.
+//! `operations` carries out the steps of a scenario, and `network_faults` those that affect the
+//! network.
 
 mod network_faults;
 mod operations;
@@ -55,28 +59,32 @@ pub struct RealCluster {
     network: Network,
     /// The real time from the start of the cluster to the last poll.
     now: Duration,
+    /// The times of the last step and of the last change of a node, which decide whether the
+    /// cluster is idle.
     stability: Stability,
-    /// The ids of the rings that have been logged, so that each ring is logged once, although all
-    /// its members report it.
+    /// The ids of the rings (memberships) that have been logged, so that each ring is logged once,
+    /// although all its members report it.
     rings: BTreeSet<String>,
     /// For each node, the time at which its corosync first answered after its latest start.
     up_since: BTreeMap<NodeId, Duration>,
-    /// A message for each time that two partitions were still quorate when the cluster was idle.
+    /// A message for each split brain that has lasted: two partitions were still quorate when the
+    /// nodes had stopped changing.
     violations: Vec<String>,
-    /// Whether two partitions were quorate when the cluster was last idle.
+    /// Whether two partitions were quorate when the cluster was last idle. This keeps one split
+    /// brain from being reported at every poll.
     is_violating: bool,
-    /// A message for each period in which two partitions were quorate, and which ended before the
-    /// cluster was idle.
+    /// A message for each passing split brain: a period in which two partitions were quorate, and
+    /// which ended before the nodes had stopped changing.
     overlaps: Vec<String>,
     /// The time since which two partitions have been quorate, if they are now.
     overlap_since: Option<Duration>,
-    /// Whether the log has a warning, since the last step, that the cluster does not reach the
-    /// expected state.
+    /// Whether the log already has a warning that the nodes form no common ring or never stop
+    /// changing. Each step of the scenario resets this flag.
     has_warned: bool,
     /// The events that the event loop has not taken yet.
     log: Vec<Record>,
-    /// What steps have asked to be done to the user's programs, until the event loop takes these
-    /// requests.
+    /// The requests of the scenario's steps to start, signal or power off the user's programs. They
+    /// wait here for the event loop, because the cluster controls only the daemons.
     actions: Vec<(Target, ProgramAction)>,
 }
 
@@ -166,6 +174,8 @@ impl RealCluster {
             };
             observation.is_synchronized.then_some((status.ring, event))
         };
+        // The filter drops an event that is equal to that of the previous observation, in the same
+        // ring.
         if let Some((_, event)) = quorum(&observation)
             .filter(|new| before.as_ref().and_then(quorum).as_ref() != Some(new))
         {
@@ -194,9 +204,10 @@ impl RealCluster {
         }
     }
 
-    /// Measures for how long two partitions are quorate, given the result of
-    /// [`Self::quorate_sides`]. Logs a warning when such a period ends before the cluster is idle,
-    /// and so has not become a violation.
+    /// Measures for how long two partitions are quorate at once. `sides` is the result of
+    /// [`Self::quorate_sides`], and is empty unless they are now. Logs a warning if such a period
+    /// ends before the nodes have stopped changing; one that lasts longer is reported as a
+    /// violation instead.
     fn track_overlap(&mut self, sides: &[Vec<u32>]) {
         /// The reports of two nodes about the same change may arrive this far apart, so a shorter
         /// overlap proves nothing.
@@ -216,8 +227,9 @@ impl RealCluster {
         }
     }
 
-    /// Updates whether the cluster is idle. If it is, reports a violation for two quorate
-    /// partitions, and warns if the cluster has not reached the expected state.
+    /// Updates whether the cluster is idle, which means that its nodes have stopped changing. If it
+    /// is, reports a violation if two partitions are quorate, and warns if the nodes form no common
+    /// ring on an intact network or have never come to rest.
     fn check_health(&mut self) {
         self.stability
             .observe(self.now, self.ring_state(), &self.config);
@@ -236,8 +248,8 @@ impl RealCluster {
         self.warn_of_instability();
     }
 
-    /// Warns, at most once for each step, if the nodes form no common ring on an intact network, or
-    /// if they never stop changing.
+    /// Warns if the nodes form no common ring (membership) on an intact network, or if they never
+    /// stop changing. Warns at most once after each step of the scenario.
     fn warn_of_instability(&mut self) {
         if self.has_warned {
             return;
@@ -264,8 +276,9 @@ impl RealCluster {
             .filter(|(_, node)| node.state.is_reachable())
     }
 
-    /// Compares the ring that each running node reports with the nodes that the network lets it
-    /// reach.
+    /// Compares the ring (membership) that each running node reports with the nodes that the
+    /// network lets it reach. The result decides how long the nodes must stay unchanged before the
+    /// cluster counts as idle.
     fn ring_state(&self) -> RingState {
         let rules = self.network.rules();
         let mut ring_state = if rules.cuts.is_empty() && rules.loss.is_empty() {
@@ -279,6 +292,8 @@ impl RealCluster {
                 Some(seen) if seen.is_synchronized && node.state == DaemonState::Up => &seen.status,
                 _ => return RingState::Changing,
             };
+            // A node's ring matches if it has exactly the nodes that this node reaches, and all of
+            // them report the same ring.
             let reached = self
                 .running()
                 .filter(|(other, _)| self.reach_each_other(&rules, id, **other));
@@ -346,6 +361,8 @@ impl RealCluster {
                 self.record_observation(id, observation)?;
             }
             let node = self.node(id)?;
+            // A corosync that exits without ever having answered has failed to start. An exit is
+            // expected only after the step `leave`.
             let has_run = node.observed.is_some();
             let was_leaving = node.state == DaemonState::Leaving;
             if node.take_exit()?.is_some() {
@@ -376,6 +393,7 @@ impl RealCluster {
     }
 
     /// Enables and starts corosync-qdevice on all nodes, or stops it and keeps it from starting.
+    /// The start of a cluster uses this to hold the quorum devices back until the nodes have met.
     ///
     /// # Errors
     ///
@@ -422,7 +440,8 @@ impl RealCluster {
         node?.observed.as_ref().and(self.up_since.get(&id).copied())
     }
 
-    /// Returns the time of the last step, or of the last change of a node if that was later.
+    /// Returns when something last happened in the cluster: a step of the scenario, or a change in
+    /// a node's state. The time counts from the start of the cluster.
     #[must_use]
     pub fn changed_at(&self) -> Duration {
         self.stability.changed_at()
@@ -436,8 +455,8 @@ impl RealCluster {
         self.nodes.iter().flat_map(of_node).collect()
     }
 
-    /// Returns the `/proc/PID` directory of the process that holds a connection, as a path that
-    /// works from outside the node.
+    /// Returns the `/proc/PID` directory of the program that has this connection to corosync, as a
+    /// path that works from outside the program's node.
     #[must_use]
     pub fn process_directory(&self, connection: &Connection) -> Option<std::path::PathBuf> {
         let node = self.nodes.get(&NodeId(connection.node))?;

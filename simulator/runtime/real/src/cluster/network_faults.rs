@@ -45,13 +45,14 @@ impl RealCluster {
         });
     }
 
+    /// Makes the network drop a percentage of the packets from and to one node.
     pub(super) fn lose_packets(&mut self, loss: &PacketLoss) {
         self.network
             .change(|rules| rules.loss.insert(loss.node, loss.percent));
     }
 
-    /// Cuts one link of a node. Warns if a daemon has started so recently that knet will be slow to
-    /// notice.
+    /// Cuts one network link of a node. Warns if any corosync has started so recently that knet,
+    /// its transport, will be slow to notice the cut.
     pub(super) fn link_down(&mut self, node: NodeId, link: u8) {
         self.network
             .change(|rules| rules.links_down.insert((node, link.into())));

@@ -3,6 +3,9 @@
 //! An operation becomes a signal to a daemon, a change of the network's rules, a new file on a
 //! node, or a request that an agent sends to corosync. The functions do not wait for the cluster to
 //! react. They write the same events to the log as the simulation does.
+//!
+//! Here the *server* is corosync-qnetd, which runs on a cluster node or on a separate machine with
+//! the id `SERVER`. A *device* is a node's corosync-qdevice, and the *agent* is `quorate agent`.
 
 use std::io;
 
@@ -22,7 +25,8 @@ use crate::network::SERVER;
 use crate::node::Node;
 
 /// Returns whether the effect of an operation may show only after one of corosync's timeouts has
-/// expired.
+/// expired, as the loss of a killed node does. The cluster then waits longer before it counts as
+/// idle.
 pub(super) fn has_timeouts(operation: &Operation) -> bool {
     use Operation::*;
     !matches!(
@@ -39,7 +43,8 @@ pub(super) fn has_timeouts(operation: &Operation) -> bool {
 }
 
 impl RealCluster {
-    /// Carries out an operation. Returns corosync's answer if the operation changes votes.
+    /// Carries out an operation of a scenario, such as `kill` or `partition`, on the real daemons.
+    /// Returns corosync's answer if the operation changes votes, and otherwise `CS_OK`.
     pub(super) fn operate(&mut self, operation: &Operation) -> io::Result<CsError> {
         match operation {
             Operation::Up(nodes) => self.on_each(nodes, Self::up)?,
@@ -73,7 +78,8 @@ impl RealCluster {
         Ok(CsError::CS_OK)
     }
 
-    /// Carries out an operation that has no kind of event of its own, and logs the operation as a
+    /// Carries out an operation that cuts or loses packets, or that affects corosync-qnetd or a
+    /// quorum device. The log has no event of its own for these operations, so they are logged as a
     /// fault.
     fn inject_fault(&mut self, operation: &Operation) -> io::Result<()> {
         match operation {
@@ -103,8 +109,9 @@ impl RealCluster {
         Ok(())
     }
 
-    /// Kills corosync-qnetd. If `is_up` is true, then starts it again, together with those quorum
-    /// devices of running nodes that are still due to start.
+    /// Carries out the steps `qnetd_down` and `qnetd_up`. Kills corosync-qnetd in either case. If
+    /// `is_up` is true, then starts it again, together with each corosync-qdevice that a running
+    /// node has yet to start.
     fn switch_server(&mut self, is_up: bool) -> io::Result<()> {
         let host = self
             .server_host()
@@ -147,7 +154,8 @@ impl RealCluster {
     }
 
     /// Installs a new corosync.conf on all nodes, reloads it, and moves corosync-qnetd if its
-    /// address has changed.
+    /// address has changed. `request` is the operation that contains `reload`, and is passed on to
+    /// corosync.
     fn reload(&mut self, reload: &Reload, request: &Operation) -> io::Result<()> {
         let (node, config) = reload.loaded.as_ref().ok_or(io::ErrorKind::InvalidInput)?;
         // Fail before anything changes if the file lists a node that has no machine.
@@ -225,8 +233,8 @@ impl RealCluster {
         self.attach(id)
     }
 
-    /// Connects a node to the network with the addresses of its own corosync.conf, or adds new
-    /// addresses to a node that is connected.
+    /// Connects a node to the private network with the addresses of its own corosync.conf, or adds
+    /// new addresses to a node that is connected.
     fn attach(&mut self, id: NodeId) -> io::Result<()> {
         let server = config_files::server(&self.config).map(|server| (0, server.address));
         let prefix = config_files::prefix(&self.config);
@@ -236,6 +244,8 @@ impl RealCluster {
             .node(id)
             .into_iter()
             .flat_map(|node| node.links());
+        // The separate machine of corosync-qnetd is in no nodelist, and gets the server's address
+        // as its link 0.
         let addresses = own.chain(server.filter(|_| id == SERVER)).collect();
         let own_server = config_files::server(&node.config).map(|server| server.address);
         let peers = config_files::addresses(&node.config)
@@ -361,7 +371,9 @@ impl RealCluster {
         Ok(())
     }
 
-    /// Sends an operation to a node's corosync through an agent, and returns corosync's answer.
+    /// Makes the call to a node's corosync that an operation such as `set_votes` stands for, and
+    /// returns corosync's answer. The call goes through a `quorate agent`, because only a process
+    /// on the node can connect.
     fn request(&mut self, id: NodeId, operation: &Operation) -> io::Result<CsError> {
         let agent = self.agent.clone();
         let number = self.node(id)?.request(&agent, &operation.to_string())?;

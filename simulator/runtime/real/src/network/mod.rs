@@ -48,8 +48,8 @@ const WIRE: i32 = 99;
 /// segmenting them, and an IPv6 header adds 40 bytes.
 const MAX_FRAME: usize = HEADERS + (1 << 16) + 40;
 
-/// The maximum number of frames that are forwarded from one node before the other nodes get their
-/// turn.
+/// The maximum number of frames that are forwarded from one node in a row, so that a busy node
+/// cannot hold up the frames of the others.
 const BATCH: usize = 64;
 
 /// A private Ethernet between the namespaces of nodes. A thread forwards the frames, until this
@@ -104,6 +104,7 @@ impl Network {
             }
         }
         let known = known.map(|port| port.socket);
+        // For a node that is not connected yet, first create the veth pair of `wire` and `eth0`.
         let mut script = match known {
             Some(_) => String::new(),
             None => format!(
@@ -176,7 +177,8 @@ impl Drop for Network {
     }
 }
 
-/// Returns the commands of ip(8) that give `eth0` these addresses.
+/// Returns the commands of ip(8) that give a node's interface `eth0` these addresses. The link
+/// number beside each address is not used.
 fn assignments(addresses: &[(usize, IpAddr)], ipv4_prefix: u8) -> String {
     let commands = addresses.iter().map(|(_, address)| match address {
         _ if address.is_loopback() => String::new(),

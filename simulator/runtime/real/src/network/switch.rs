@@ -27,7 +27,7 @@ const ETHERNET_START: usize = 10;
 /// header.
 pub(super) const HEADERS: usize = ETHERNET_START + 14;
 
-/// The EtherType of IPv4, in network byte order like the two EtherTypes below.
+/// The EtherType, in network byte order, that marks a frame's payload as an IPv4 packet.
 const IPV4: [u8; 2] = [0x08, 0x00];
 const ARP: [u8; 2] = [0x08, 0x06];
 const IPV6: [u8; 2] = [0x86, 0xdd];
@@ -35,8 +35,8 @@ const IPV6: [u8; 2] = [0x86, 0xdd];
 /// The node id that stands for the machine of corosync-qnetd, the server of the quorum devices.
 pub(crate) const SERVER: NodeId = NodeId::QDEVICE;
 
-/// The faults of the private network, which decide which packets arrive. By default all packets
-/// arrive.
+/// The failures that a scenario has injected into the network between real nodes: partitions, cuts,
+/// links that are down, and packet loss. By default all packets arrive.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rules {
     /// The groups into which the network is partitioned. The nodes that are in no group form one
@@ -109,10 +109,12 @@ impl Port {
         found.map(|(link, _)| *link)
     }
 
-    /// Returns the number of this node's first link whose network contains the address `wanted`.
+    /// Returns the number of this node's first corosync link whose IP network contains the address
+    /// `wanted`.
     fn link_with_network_of(&self, wanted: IpAddr) -> Option<usize> {
         let found = self.addresses.iter().find(|(_, own)| match (own, wanted) {
             (IpAddr::V4(own), IpAddr::V4(wanted)) => {
+                // Two addresses are in the same network if their first `prefix` bits are equal.
                 (own.to_bits() ^ wanted.to_bits()).leading_zeros() >= self.prefix.into()
             }
             (IpAddr::V6(own), IpAddr::V6(wanted)) => own.segments()[..4] == wanted.segments()[..4],
@@ -135,11 +137,13 @@ impl Port {
     }
 }
 
-/// The ports of the private network, and the rules by which frames pass between them.
+/// The software Ethernet switch between real nodes. It has a port for each connected node, and the
+/// rules that decide which frames pass between the ports.
 #[derive(Debug)]
 pub(super) struct Switch {
     pub(super) ports: BTreeMap<NodeId, Port>,
     pub(super) rules: Rules,
+    /// The random generator that selects the packets which a packet loss drops.
     pub(super) rng: Rng,
 }
 
@@ -179,6 +183,7 @@ impl Switch {
             if !self.rules.permits(from, to, link) {
                 continue;
             }
+            // The sender's and the receiver's packet loss each get a chance to drop the frame.
             let mut losses = [from, to]
                 .into_iter()
                 .filter_map(|node| self.rules.loss.get(&node));
