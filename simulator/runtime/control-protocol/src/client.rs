@@ -28,8 +28,9 @@ use quorate_scenario::message::{Refusal, Reply, Request, Status};
 /// The maximum length of a reply that the client accepts, in bytes.
 const MAX_REPLY: usize = 64 << 20;
 
-/// How long a client without a timeout of its own keeps waiting for the reply to a wait request,
-/// after the limit in that request has expired.
+/// How long a client without a timeout of its own keeps waiting for the reply to `Request::Wait` or
+/// `Request::WaitConnected`, after the limit in that request has expired. It keeps such a call from
+/// blocking for ever if the server is suspended.
 const GRACE: Duration = Duration::from_secs(30);
 
 /// How long to wait before you call [`Client::try_connect`] again, after it has found the server's
@@ -185,9 +186,9 @@ impl Client {
         path.is_dir().then_some(path)
     }
 
-    /// Returns a warning for each limit of the simulation that the cluster's programs have run
-    /// into. The server updates the list when a client asks for the status, so call
-    /// [`Self::status`] first.
+    /// Returns a warning for each thing that the cluster's programs have done and the simulation
+    /// cannot model, such as their own TCP traffic across a partition. The server updates the list
+    /// when a client asks for the status, so call [`Self::status`] first.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         let text = std::fs::read_to_string(self.directory.join(crate::WARNINGS));
@@ -231,6 +232,8 @@ impl Client {
     ///
     /// Fails for the same reasons as [`Self::ask`].
     pub fn advance(&mut self) -> Result<Option<Reply>, ClientError> {
+        // Send the rest of the request, and then read the reply. `advanced` is true once the whole
+        // reply is there. An error closes the connection.
         let advanced = self.send().and_then(|sent| Ok(sent && self.receive()?));
         if !advanced.inspect_err(|_| self.close())? {
             return Ok(None);

@@ -13,6 +13,14 @@
 //! states its version only from version 2 on, because released servers refuse unknown fields in a
 //! request. A client first tries the current version, and repeats the request in version 0 if the
 //! refusal shows that the server is that old.
+//!
+//! This is a request to advance virtual time by a microsecond, and its reply:
+//!
+//! ```text
+//! version 0   {"ask":"advance","us":1}
+//! version 1   {"request":"advance","us":1}
+//! reply       {"reply":"done","time_us":1,"happened":true,"version":1}
+//! ```
 
 use std::io;
 
@@ -31,12 +39,13 @@ type Object = Map<String, Value>;
 /// The version of the control protocol in which a client sends its requests.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Version {
+    /// The original protocol, to which a client falls back if the server knows no other.
     Zero,
     Current,
 }
 
-/// A message that contains a cluster's status, extended by the two keys that version 0 of the
-/// protocol had in place of `idle` and `connections`.
+/// A message that contains a cluster's status, extended for old clients by `quiet` and `connected`.
+/// Version 0 of the protocol had those two keys in place of `idle` and `connections`.
 #[derive(Serialize)]
 struct WithOldKeys<'a, T> {
     #[serde(flatten)]
@@ -144,8 +153,9 @@ pub(crate) fn parse_summary(line: &[u8]) -> Summary {
     serde_json::from_slice(line).unwrap_or_else(|_| Summary::of_old_server())
 }
 
-/// A message from a control client to the server: a stable [`Request`], or an internal request that
-/// the stable enum cannot express.
+/// What a control client asks of the server: either a [`Request`], whose variants are public
+/// interface and cannot be extended, or the internal request `judge`, which asks for the programs'
+/// failures so far.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
     Request(Request),

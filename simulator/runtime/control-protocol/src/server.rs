@@ -29,10 +29,12 @@ use quorate_scenario::message::{ErrorKind, Reply};
 /// The maximum length of a request in bytes, which is enough for the corosync.conf of 2,000 nodes.
 const MAX_REQUEST: usize = 1 << 20;
 
-/// The maximum number of control connections. A further client displaces an existing one.
+/// The most clients that can be connected to the control socket at once. A further client makes the
+/// server close an old connection.
 const MAX_CONNECTIONS: usize = 64;
 
-/// The number of connections that are accepted in a row before the existing connections are served.
+/// The most new clients that the control socket accepts in a row, so that a flood of connections
+/// cannot keep the server from answering the existing ones.
 const ACCEPT_BATCH: usize = 16;
 
 /// How long the server waits before it retries a failed `accept`, for example when descriptors have
@@ -71,8 +73,8 @@ struct Connection {
     /// Whether a request is waiting for its reply. The connection's next request is not read
     /// meanwhile.
     busy: bool,
-    /// Whether the input has ended, or was too long. The connection is closed once all its requests
-    /// are answered and its output is written.
+    /// Whether the client has stopped sending, or has sent a request that is too long. The
+    /// connection is closed once all its requests are answered and its output is written.
     closing: bool,
 }
 
@@ -126,6 +128,7 @@ impl ControlSocket {
         let _ = epoll::wait(&self.poller, spare_capacity(&mut events), Some(&at_once));
         self.retry_at = self.accept().map(|pause| Instant::now() + pause);
         let mut requests = Vec::new();
+        // Serve every connection, and drop those that have failed or are finished.
         self.connections.retain(|&id, connection| {
             match connection.flush().and_then(|()| connection.next_request()) {
                 Ok(Some(Ok(request))) => requests.push((id, connection.process, request)),

@@ -56,9 +56,9 @@ pub struct Note {
     /// The program's exit status as a shell shows it (128 plus the number of a fatal signal), if
     /// the status has been collected.
     pub status: Option<i32>,
-    /// Whether the exit status was collected only as a side effect, for example of cleanup, so that
-    /// the test's code has never seen it.
+    /// Whether the child's exit status was collected only as a side effect, for example of cleanup,
+    /// so that the test's code has never seen it. A crash then deserves a warning.
     pub is_unseen: bool,
-    /// Whether the test has sent the process a signal.
+    /// Whether the test has sent its child a signal, which excuses an error status.
     pub is_signalled: bool,
 }

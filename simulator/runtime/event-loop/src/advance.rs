@@ -9,8 +9,8 @@ use crate::error::Result;
 use crate::testbed::Testbed;
 
 /// Builds the scheduler's agenda, which lists what is due and when. `requested` holds what the
-/// loop's caller and the control clients wait for. This function adds the cluster's next event, the
-/// scenario's next step, and whether the programs have settled.
+/// event loop's caller and the control clients wait for. This function adds the cluster's next
+/// event, the scenario's next step, and whether the programs have settled (finished reacting).
 pub(crate) fn agenda(testbed: &Testbed<'_>, requested: Agenda) -> Agenda {
     let pending = testbed.backend.pending_work();
     let due = testbed.player().due();
@@ -28,6 +28,8 @@ pub(crate) fn agenda(testbed: &Testbed<'_>, requested: Agenda) -> Agenda {
             .is_some(),
         ..requested
     };
+    // Decide whether the programs have settled. That depends on the messages in flight, and on how
+    // soon a program will wake up or be acted on.
     let has_traffic = pending.has_traffic || testbed.scheduler().has_traffic();
     let wake_ups = [testbed.scheduler().next_wake_up(&agenda), agenda.action];
     let wake_up = wake_ups.into_iter().flatten().min();
@@ -53,8 +55,9 @@ pub(crate) fn agenda(testbed: &Testbed<'_>, requested: Agenda) -> Agenda {
     agenda
 }
 
-/// Carries out the scheduler's decision: runs an event or a step, or advances virtual time.
-/// `programs` is the state in which the scheduler has found the programs.
+/// Carries out the scheduler's decision `next`: runs the cluster's next event or the scenario's
+/// next step, or advances virtual time. `programs` says whether the scheduler has found the
+/// programs blocked or possibly running.
 pub(crate) fn perform(
     testbed: &mut Testbed<'_>,
     next: Next,
@@ -70,6 +73,8 @@ pub(crate) fn perform(
         Next::Step => Change::Step,
         Next::WholeStep => Change::WholeStep,
     };
+    // A step that is due at a program's start is postponed to let the program's threads run, and so
+    // must not fail as late.
     if testbed.scheduler().is_in_lockstep() && testbed.state.is_step_due_at_program_start() {
         testbed.state.player.excuse(before);
     }
@@ -92,8 +97,9 @@ pub(crate) fn perform(
     Ok(())
 }
 
-/// Returns whether anything has happened since the last call to which a program or the loop's
-/// caller may react.
+/// Returns whether the event loop has to look at the programs again before it runs more events: a
+/// program may have been woken since the last call, is retrying a refused call in a busy loop, or
+/// has yet to be signalled or started.
 pub(crate) fn take_activity(testbed: &mut Testbed<'_>) -> bool {
     testbed.backend.take_activity()
         || testbed.scheduler().has_spinning()

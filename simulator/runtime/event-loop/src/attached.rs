@@ -26,7 +26,9 @@ use crate::node_processes::NodeProcesses;
 /// The process id of init, which adopts an orphan unless an ancestor of the orphan is a subreaper.
 const INIT: u32 = 1;
 
-/// The processes that tests have started on the nodes. Dropping this value kills them.
+/// The programs that tests have started on the nodes themselves and have announced on the control
+/// socket (*attached*), with the daemons that those programs have forked. Dropping this value kills
+/// them.
 #[derive(Debug, Default)]
 pub(crate) struct Attached {
     /// The programs' first processes and their daemons, by process id. Each has its node, and a
@@ -34,7 +36,8 @@ pub(crate) struct Attached {
     running: BTreeMap<u32, (NodeId, OwnedFd)>,
     /// The socket directory of each node on which a test has started a process.
     run_dirs: BTreeMap<NodeId, PathBuf>,
-    /// The control clients and their ancestors, which a power cut must never kill.
+    /// The process ids of the tests that have attached a program, and of their ancestors. A
+    /// simulated power cut must never kill these processes.
     clients: BTreeSet<u32>,
     /// The processes that the last search for daemons has seen, which the next search skips.
     examined: BTreeSet<u32>,
@@ -94,7 +97,8 @@ impl Attached {
         self.running.iter().map(|(&id, &(node, _))| (node, id))
     }
 
-    /// Stores the notes that a test has sent about its attached programs.
+    /// Stores what a test has told the cluster about the programs that it has started, such as
+    /// their names and exit statuses, for judging their exits later.
     pub(crate) fn annotate(&mut self, notes: Vec<Note>) {
         for note in notes {
             if let Some(spawned) = self.spawned.get_mut(&note.process) {
@@ -122,8 +126,9 @@ impl Attached {
         has_exited
     }
 
-    /// Begins to track the orphans that run on the nodes. The search repeats until it meets no new
-    /// process, because a daemon may fork a second time meanwhile.
+    /// Finds the daemons that the tests' programs have forked and left behind as orphans, and
+    /// begins to track them. The search repeats until it meets no new process, because a daemon may
+    /// fork a second time meanwhile.
     fn follow_daemons(&mut self) {
         // An orphan becomes a child of init, of a subreaper among the tests and their ancestors, or
         // of a private node's own init. Only in the last case does the parent identify the node.
@@ -152,7 +157,8 @@ impl Attached {
         }
     }
 
-    /// Begins to track an orphan if it runs on a node. Unless `private_node` is given, the orphan's
+    /// Begins to track an orphaned process as a daemon of a test, if it runs on one of the nodes.
+    /// `private_node` is the node whose own init has adopted the process. Without it, the orphan's
     /// environment says which node that is.
     fn follow(&mut self, process: u32, private_node: Option<NodeId>) {
         if self.clients.contains(&process) || self.running.contains_key(&process) {
@@ -169,6 +175,8 @@ impl Attached {
         }
     }
 
+    /// Returns the node whose sockets are in `run_dir`, if a test has started a program on that
+    /// node.
     fn node_of(&self, run_dir: Option<PathBuf>) -> Option<NodeId> {
         let own = run_dir?;
         self.run_dirs
@@ -177,7 +185,8 @@ impl Attached {
             .map(|(node, _)| *node)
     }
 
-    /// Sends SIGTERM to the programs, and from now on to each process that they leave behind.
+    /// Sends SIGTERM to the programs that tests have started, and from now on to each process that
+    /// they leave behind.
     pub(crate) fn stop(&mut self) {
         if self.run_dirs.is_empty() || self.is_stopping {
             return;
@@ -195,7 +204,9 @@ impl Attached {
         self.is_adopter(node, parent) || self.run_dirs.get(&node).is_some_and(has_exited)
     }
 
-    /// Returns whether a process adopts the orphans of the attached programs on a node.
+    /// Returns whether `process` becomes the parent of the daemons that tests' programs leave
+    /// behind on `node`. That is true of init, and of the tests and their ancestors unless the node
+    /// has its own PID namespace.
     pub(crate) fn is_adopter(&self, node: NodeId, process: u32) -> bool {
         self.run_dirs.get(&node).is_some_and(|run_dir| {
             let is_shared = NodeProcesses::of(run_dir).init.is_none();
@@ -203,15 +214,16 @@ impl Attached {
         })
     }
 
-    /// Sends SIGSTOP to all attached processes of these nodes, so that no process can react to the
-    /// death of another. Dropping the result kills the processes.
+    /// Prepares a power cut of these nodes: sends SIGSTOP to all processes that tests have started
+    /// on them, so that no process can react to the death of another. Dropping the result kills the
+    /// processes.
     pub(crate) fn freeze(&mut self, nodes: &[NodeId]) -> Frozen {
         self.remove_exited();
         Frozen(freeze_all(|| with_descendants(self.roots(nodes))))
     }
 
-    /// Returns the attached processes of these nodes, and the daemons that have forked away from
-    /// those processes.
+    /// Returns the processes that tests have started on these nodes, and the daemons that have
+    /// forked away from them. A power cut kills these processes and their descendants.
     fn roots(&self, nodes: &[NodeId]) -> Vec<u32> {
         if self.run_dirs.is_empty() {
             return Vec::new();
@@ -243,7 +255,8 @@ impl Drop for Attached {
     }
 }
 
-/// Processes that have received SIGSTOP. Dropping this value kills them.
+/// The processes of nodes that are losing power, which have received SIGSTOP so that they notice
+/// nothing more. Dropping this value kills them.
 #[derive(Debug)]
 pub(crate) struct Frozen(Vec<u32>);
 

@@ -76,8 +76,9 @@ pub fn start_connector(cluster: &Path) -> io::Result<()> {
     std::thread::Builder::new().spawn(accept).map(drop)
 }
 
-/// Receives a socket and an abstract name from a program, and connects the socket to that name.
-/// Fails with `EPERM` if the name is one of corosync's, or if the listener is outside the cluster.
+/// Receives a socket and an abstract name from the program at `client`, and connects the socket to
+/// that name on the program's behalf. Fails with `EPERM` if the name is one of corosync's, or if
+/// the listener does not belong to the cluster with the directory `cluster`.
 fn serve(client: &OwnedFd, cluster: &Path) -> Result<(), Errno> {
     let mut name = [0; MAX_ADDRESS_LEN];
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];

@@ -48,7 +48,9 @@ pub enum Stop {
     Requested,
 }
 
-/// The hooks through which the event loop lets its caller manage the processes on the nodes.
+/// The hooks through which the event loop lets its caller, such as `quorate run`, manage the
+/// processes on the nodes. Each iteration of the loop (a *pass*) begins with `collect`, may call
+/// `act`, and ends with `follow`.
 pub trait Programs {
     /// Collects the programs' output and exit statuses, and the caller's signals, at the start of
     /// each pass. `is_readable` says whether a watched descriptor may have input. Returns a reason
@@ -59,8 +61,9 @@ pub trait Programs {
     /// Returns the real time until the next pass is needed.
     fn follow(&mut self, testbed: &mut Testbed<'_>) -> Result<Option<Duration>>;
 
-    /// Returns the processes of running checks and properties. Virtual time waits for them as it
-    /// waits for programs.
+    /// Returns the process ids of the running shell commands that examine the programs: a step's
+    /// `check`, or a property such as an invariant. Virtual time waits for them as it waits for
+    /// programs.
     fn commands(&self) -> Vec<u32> {
         Vec::new()
     }
@@ -71,13 +74,15 @@ pub trait Programs {
         None
     }
 
-    /// Returns the virtual time that the caller needs the cluster to reach, even at the manual
-    /// pace.
+    /// Returns the virtual time that the caller needs the cluster to reach even at the manual pace,
+    /// where time otherwise advances only for control clients. An example is the end of the time
+    /// that programs get to exit.
     fn needed_time(&self) -> Option<Duration> {
         None
     }
 
-    /// Returns whether the caller has something to do as soon as the programs have settled.
+    /// Returns whether the caller has something to do, such as ending the run, as soon as the
+    /// programs have settled (finished reacting to the last change of the cluster).
     fn awaits_settling(&self, _testbed: &Testbed<'_>) -> bool {
         false
     }
@@ -89,8 +94,9 @@ pub trait Programs {
         false
     }
 
-    /// Starts, signals or examines one program, if that is due. Returns the real time for which the
-    /// programs are then left alone, or `None` if nothing was due.
+    /// Starts, signals or examines one program, if that is due. `is_settled` says that the programs
+    /// have finished reacting to the last change of the cluster. Returns the real time for which
+    /// the programs are then left alone, or `None` if nothing was due.
     ///
     /// Unless the pace is real, the loop calls this only while all programs are blocked, so the
     /// action happens at the same point in every run.
@@ -163,6 +169,8 @@ impl<'a> EventLoop<'a> {
             if let Some(stop) = stop {
                 return Ok(stop);
             }
+            // These calls do the work of one pass, in this order. Each returns how soon it needs
+            // the next pass.
             let timeouts = [
                 self.pass(programs)?,
                 self.control.serve(&mut self.testbed, is_readable)?,
@@ -210,7 +218,9 @@ impl<'a> EventLoop<'a> {
         )
     }
 
-    /// Serves the programs' requests, and advances the cluster unless a program is still running.
+    /// Does the main work of one iteration of the loop: serves the programs' requests, and advances
+    /// the cluster unless a program is still running. Returns the real time after which the next
+    /// iteration is needed.
     fn pass(&mut self, programs: &mut dyn Programs) -> Result<Timeout> {
         let scheduler = self.testbed.scheduler();
         let pace = scheduler.pace();
@@ -220,6 +230,7 @@ impl<'a> EventLoop<'a> {
         if matches!(pace, Pace::Real(_)) && self.catch_up(programs)? {
             return Ok(AT_ONCE);
         }
+        // Without lockstep, answer the programs' requests as they arrive.
         if !is_in_lockstep && self.testbed.serve()? {
             if pace == Pace::Idle {
                 // Wait briefly before examining threads, because the program's next request often
@@ -237,6 +248,8 @@ impl<'a> EventLoop<'a> {
         }
 
         let agenda = self.agenda(programs);
+        // Find out whether all programs are blocked. In lockstep their requests are answered only
+        // then. Time may skip only if the deadline of every thread is known too.
         let mut state = program_state::poll(
             &mut self.testbed,
             &agenda,
@@ -263,10 +276,12 @@ impl<'a> EventLoop<'a> {
         self.advance(programs, state)
     }
 
-    /// Runs events, steps and the caller's actions in the order of virtual time, until one of them
-    /// may have woken a program.
+    /// Runs the cluster's events, the scenario's steps and the caller's actions in the order of
+    /// virtual time, until one of them may have woken a program. `state` says whether the programs
+    /// were found blocked. Returns the real time after which the loop has to continue.
     fn advance(&mut self, programs: &mut dyn Programs, state: ProgramsState) -> Result<Timeout> {
         advance::take_activity(&mut self.testbed);
+        // A thread that takes no virtual time, such as that of a check, runs first.
         if let Some(timeout) = self.testbed.state.scheduler.wake_urgent() {
             return Ok(Some(timeout));
         }
@@ -274,6 +289,8 @@ impl<'a> EventLoop<'a> {
             if state == ProgramsState::Blocked {
                 program_state::observe_traffic(&mut self.testbed);
             }
+            // Try items 3 to 5 of the list at the top of this file. Each call acts if it can, and
+            // then the programs get to react.
             if lockstep::release(&mut self.testbed, Output::Event)? {
                 return Ok(AT_ONCE);
             }
@@ -308,8 +325,9 @@ impl<'a> EventLoop<'a> {
         Ok(AT_ONCE)
     }
 
-    /// Runs the events that have become due by the wall clock. Returns true if it has stopped after
-    /// a step, whose signals the caller must deliver first.
+    /// Brings virtual time up to the wall clock at the real pace, and runs the events that have
+    /// become due. Returns true if it has stopped after a step of the scenario, whose signals the
+    /// caller must deliver first.
     fn catch_up(&mut self, programs: &dyn Programs) -> Result<bool> {
         for _ in 0..BATCH {
             let agenda = self.agenda(programs);

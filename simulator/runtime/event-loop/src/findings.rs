@@ -93,7 +93,9 @@ pub fn take_activities(testbed: &mut Testbed<'_>) -> Vec<Activity> {
     activities.and_then(Option::take).unwrap_or_default()
 }
 
-/// Takes the processes that have connected to a simulated node since the last call.
+/// Takes the processes that have connected to a simulated node since the last call, so that the
+/// caller can assign them to its programs. If the scheduler keeps a record for
+/// `--check-determinism`, the connections are added to it.
 pub fn take_new_processes(testbed: &mut Testbed<'_>) -> Vec<NewProcess> {
     let daemons = testbed.backend.daemons();
     let new = daemons.map_or(Vec::new(), SimDaemons::take_new_processes);
@@ -145,7 +147,9 @@ pub(crate) fn publish_warnings(testbed: &mut Testbed<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Returns a skipped check for each limit of the simulation that the programs have met so far.
+/// Returns a skipped check, which the user sees as a warning, for each thing that the programs have
+/// needed so far and the simulation cannot provide, such as a partition of their own TCP
+/// connections.
 pub(crate) fn unsimulated(testbed: &mut Testbed<'_>) -> Vec<Check> {
     let now = testbed.now();
     let error = testbed.read_reports().err();
@@ -197,6 +201,7 @@ fn missed_sdk_call(Call { node, function }: Call, now: Duration) -> Check {
     )
 }
 
+/// Warns that a `[[fault]]` for libncssdk has matched no call, and so has tested nothing.
 fn unused_sdk_fault(fault: &Fault, now: Duration) -> Check {
     let function = fault.function.map_or("a function of the SDK", |it| it.name);
     Check::skipped(
@@ -206,6 +211,7 @@ fn unused_sdk_fault(fault: &Fault, now: Duration) -> Check {
     )
 }
 
+/// Warns that a program has read a network counter of cmap, for which a simulated node answers 0.
 fn unmeasured_key(key: &str, now: Duration) -> Check {
     let reason =
         "a simulated node has no packets or latencies, and answers 0; pass --real to measure them";

@@ -19,8 +19,8 @@ use crate::testbed::Testbed;
 /// The real time after which the user is told that a run waits without a time limit.
 const REPORT_AFTER: Duration = Duration::from_secs(5);
 
-/// The virtual time at one step after which a run counts as endless, even though its cluster or its
-/// programs are still active.
+/// The virtual time that a run may wait at one step of its scenario before the user is warned that
+/// it may never end, even though its cluster or its programs are still active.
 const LONGEST_STEP: Duration = Duration::from_secs(600);
 /// Replaces [`LONGEST_STEP`] while virtual time follows the wall clock. It is shorter, because the
 /// user has to sit through this time.
@@ -105,7 +105,8 @@ impl HangDetector {
         self.is_unbounded(testbed) && (has_stopped || testbed.now() >= self.began_at + longest)
     }
 
-    /// Returns whether the scenario is waiting for something without a time limit.
+    /// Returns whether the scenario waits for something that may never happen: a call of a program,
+    /// the end of a change in the cluster, or the program's exit after the last step.
     fn is_unbounded(&self, testbed: &Testbed<'_>) -> bool {
         // Without a scenario, a run is meant to last as long as its program.
         let has_scenario = testbed.scheduler().pace() == Pace::Idle || self.step > 0;

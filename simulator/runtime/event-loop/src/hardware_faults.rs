@@ -1,5 +1,5 @@
-//! Injects the faults of a node's hardware: disk errors, writes that a power cut loses, and steps
-//! of the date. Also describes their effects for the log.
+//! Injects the faults of a node's hardware: disk errors, writes that a power cut loses, and jumps
+//! of the node's date (`clock_step`). Also describes their effects for the log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -15,14 +15,16 @@ use rustix::io::Errno as SystemError;
 /// The directories that a private node keeps in memory, and so loses completely in a power cut.
 const VOLATILE: [&str; 2] = ["run", "dev/shm"];
 
-/// The faults that steps have given to the disks and dates of the nodes.
+/// The state of the scenario's faults of disks and clocks: which writes a power cut loses, which
+/// disks were made to fail, and how far each node's date has been shifted.
 #[derive(Debug)]
 pub(crate) struct HardwareFaults {
     /// The files whose unsynced writes a power cut loses, as `lose_writes` has last set them.
     losses: Losses,
-    /// The entries of `lose_writes` that have not matched any file in a power cut.
+    /// The paths in `lose_writes` that have not matched any file in a power cut. The run warns of
+    /// them at its end.
     unmatched: BTreeSet<String>,
-    /// By how many microseconds the date of each node is ahead.
+    /// By how many microseconds `clock_step` has put the date of each node ahead.
     pub(crate) skews: BTreeMap<NodeId, i64>,
     /// The error with which each node's disk was last made to fail.
     errors: BTreeMap<NodeId, Errno>,
@@ -71,8 +73,9 @@ impl HardwareFaults {
         }
     }
 
-    /// Applies operations to disks and dates, and returns the events to log. The programs that lose
-    /// power must already be halted.
+    /// Carries out the operations that affect a node's disk or date (`lose_writes`, `power_off`,
+    /// `disk_error` and `clock_step`), and returns the events to log. The programs that lose power
+    /// must already be halted. An error is kept for `validate`.
     pub(crate) fn apply(
         &mut self,
         now: Duration,
@@ -114,6 +117,8 @@ impl HardwareFaults {
             }
             Operation::PowerOff(nodes) if self.losses != Losses::All(false) => {
                 for &node in nodes {
+                    // The closure decides for each file whether it loses its unsynced writes, and
+                    // notes which entries of `lose_writes` have matched.
                     hardware.cut_power(node.0, |path| {
                         let name = Losses::name(node, path);
                         self.unmatched
@@ -149,7 +154,8 @@ impl HardwareFaults {
         Ok(None)
     }
 
-    /// Takes the failed calls and lost writes since the last call, as events for the log.
+    /// Takes what the simulated disks have done to programs since the last call, as events for the
+    /// log: the file operations that have failed, and the writes that were lost.
     pub(crate) fn take_events(&mut self, scheduler: &mut Scheduler) -> Vec<Record> {
         let events = disks(scheduler).map(|disks| std::mem::take(&mut disks.events));
         let records = events
@@ -187,7 +193,7 @@ impl HardwareFaults {
         }
     }
 
-    /// Fails if a disk fault or a step of the date could not be carried out as the scenario says.
+    /// Fails if a disk fault or a `clock_step` could not be carried out as the scenario says.
     pub(crate) fn validate(&mut self, scheduler: &mut Scheduler) -> io::Result<()> {
         let failure = disks(scheduler).and_then(|disks| disks.failure().map(io::Error::other));
         self.error.take().or(failure).map_or(Ok(()), Err)

@@ -8,8 +8,10 @@ use quorate_schedule::{Influence, Output};
 use crate::error::Result;
 use crate::testbed::Testbed;
 
-/// Serves the requests of blocked programs in a seeded run, and sends at most one reply. Returns a
-/// timeout of zero if a program may be running again, so that the loop has to wait for it to block.
+/// Handles the programs' requests in a run with a seeded schedule, and sends at most one reply, so
+/// that only one process wakes. Call this while all programs are blocked. Returns a timeout of zero
+/// if a program may be running again, so that the loop has to wait for it to block, and otherwise
+/// `None`.
 pub(crate) fn serve(testbed: &mut Testbed<'_>) -> Result<Option<Duration>> {
     let position = testbed.player().position();
     let has_served = testbed.serve()?;
@@ -21,6 +23,7 @@ pub(crate) fn serve(testbed: &mut Testbed<'_>) -> Result<Option<Duration>> {
     // signals.
     let has_stepped =
         position != testbed.player().position() || testbed.state.programs.has_actions();
+    // A thread that retries a refused call in a busy loop can notice a change without being woken.
     let may_notice = has_served && testbed.scheduler().has_spinning();
     if has_stepped || testbed.backend.take_activity() || may_notice {
         return Ok(Some(Duration::ZERO));
@@ -28,8 +31,8 @@ pub(crate) fn serve(testbed: &mut Testbed<'_>) -> Result<Option<Duration>> {
     Ok(release(testbed, Output::Reply)?.then_some(Duration::ZERO))
 }
 
-/// Sends the held replies or events that the scheduler chooses, which wake one process. Returns
-/// whether any were sent.
+/// Delivers to one process the replies or the events, as `kind` says, that the daemons have held
+/// back for it. The scheduler chooses the process. Returns whether anything was sent.
 pub(crate) fn release(testbed: &mut Testbed<'_>, kind: Output) -> Result<bool> {
     let now = testbed.now();
     let Some(release) = testbed.state.scheduler.release(kind, now) else {
@@ -40,8 +43,9 @@ pub(crate) fn release(testbed: &mut Testbed<'_>, kind: Output) -> Result<bool> {
     Ok(true)
 }
 
-/// Serves the programs of a seeded run and sends them everything that is due, without waiting
-/// for them to block.
+/// Serves the programs of a run with a seeded schedule and sends them every reply and event that is
+/// due, without waiting for them to block. This is for times when a program waits in real time, so
+/// that the order cannot be controlled anyway.
 pub(crate) fn release_all(testbed: &mut Testbed<'_>) -> Result<()> {
     testbed.backend.receive_input()?;
     testbed.serve()?;

@@ -7,10 +7,11 @@ use std::path::Path;
 
 use quorate_preload_protocol::programs::NAMESPACES;
 
-/// Gives access to the `/proc` in which the process ids of one node are valid.
+/// Looks up the processes of one node by the ids that they report themselves. If the node has its
+/// own PID namespace, those ids are valid only in the node's own `/proc`.
 pub(crate) struct NodeProcesses {
-    /// The id of a private node's first process, which adopts the node's orphans. It is `None` if
-    /// the node has no namespaces.
+    /// The id of the first process in the node's own PID namespace, which adopts the node's
+    /// orphans. It is `None` if the node has no namespaces.
     pub(crate) init: Option<u32>,
 }
 
@@ -36,6 +37,7 @@ impl NodeProcesses {
             || self.status(id, "Threads").is_some_and(|count| count != "1")
     }
 
+    /// Returns the value of a field, such as `State`, in a process's `/proc/PID/status`.
     fn status(&self, id: u32, field: &str) -> Option<String> {
         let root = self
             .init

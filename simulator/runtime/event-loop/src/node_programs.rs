@@ -6,14 +6,15 @@ use std::collections::BTreeSet;
 use quorate_scenario::{NodeId, ProgramAction, Signal, Target, TargetError};
 use quorate_schedule::process::freeze;
 
-/// What the event loop has to know about one program on one node.
+/// One program on one node, as the event loop knows it. The loop needs this to find the program
+/// that a step of the scenario names, and to wait until its processes are blocked.
 #[derive(Clone, Debug)]
 pub struct NodeProgram {
     pub node: NodeId,
     /// The name by which steps refer to the program.
     pub name: String,
-    /// The process id of the program's launcher, while the program runs. All processes of the
-    /// program descend from the launcher.
+    /// The process id of the program's launcher (its parent, `quorate launch`), while the program
+    /// runs. All processes of the program descend from the launcher.
     pub process: Option<u32>,
 }
 

@@ -12,9 +12,9 @@ use crate::error::Result;
 use crate::hardware_faults;
 use crate::testbed::Testbed;
 
-/// Returns whether the programs are running or blocked. `commands` are the processes of checks and
-/// properties, which count like programs. A program with an unanswered request does not count as
-/// blocked.
+/// Returns whether the programs are running or blocked (asleep in the kernel), which decides
+/// whether virtual time may advance. `commands` are the processes of checks and properties, which
+/// count like programs. A program with an unanswered request does not count as blocked.
 pub(crate) fn poll(
     testbed: &mut Testbed<'_>,
     agenda: &Agenda,
@@ -98,8 +98,9 @@ fn count_syncs(testbed: &mut Testbed<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Counts the threads that the scheduler has just stalled, because a step may be waiting for a
-/// stall.
+/// Counts the *stalls* that have just begun, because a step of the scenario may be waiting for one.
+/// A stall is a pause that the scheduler inserts into a thread, so that other things can happen
+/// between two of its statements.
 pub(crate) fn count_stalls(testbed: &mut Testbed<'_>) -> Result<()> {
     let Testbed { backend, state, .. } = testbed;
     for node in state.scheduler.take_stalls() {
@@ -108,7 +109,8 @@ pub(crate) fn count_stalls(testbed: &mut Testbed<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Records whether messages are in flight, which decides when the programs count as settled. Call
+/// Records whether messages are in flight, and whether the scheduler is delaying a new child
+/// process. Both postpone the moment at which the programs count as having finished reacting. Call
 /// this only while all programs are blocked.
 pub(crate) fn observe_traffic(testbed: &mut Testbed<'_>) {
     let slow_start = testbed.scheduler().slow_start();

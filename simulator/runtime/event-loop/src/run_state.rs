@@ -21,15 +21,16 @@ pub struct RunState<'a> {
     pub player: ScenarioPlayer<'a>,
     pub(crate) scheduler: Scheduler,
     pub(crate) settling: Settling,
-    /// Whether the programs get the extra time to settle that fencing a node takes, even without a
-    /// split. [`Self::await_fencing`] sets this.
+    /// Whether the programs get extra time to react, enough to fence a node, even though the
+    /// cluster has not split. [`Self::await_fencing`] sets this.
     pub is_fencing_awaited: bool,
     pub programs: NodePrograms,
     pub(crate) hardware_faults: HardwareFaults,
     pub(crate) limits: Limits,
     pub log: Log<'a>,
-    /// The virtual time at which a program was last started. While a step is due at that time, the
-    /// start of further programs does not change the value.
+    /// The virtual time at which a program was last started. A step of the scenario that is due at
+    /// this very time lets the program's threads run first. While such a step is due, the start of
+    /// further programs does not change the value.
     pub(crate) program_started_at: Option<Duration>,
     /// Whether the user has been told that a program's queue of events has overflowed.
     pub(crate) is_overflow_reported: bool,
@@ -60,8 +61,9 @@ impl<'a> RunState<'a> {
         }
     }
 
-    /// Returns whether the next step is due at the moment at which a program has started. Such a
-    /// step waits until the runnable threads have had their turns, and does not count as late.
+    /// Returns whether the scenario's next step is due at the very moment at which a program has
+    /// started. Such a step waits until the runnable threads have run, and does not fail for being
+    /// late.
     pub(crate) fn is_step_due_at_program_start(&self) -> bool {
         self.program_started_at.map(Due::At) == Some(self.player.due())
     }
@@ -89,15 +91,16 @@ impl<'a> RunState<'a> {
         }
     }
 
-    /// Extends the programs' time to settle from now on, so that it suffices for fencing a node,
-    /// even if the cluster has not split.
+    /// From now on, gives the programs enough time to fence a node before they count as having
+    /// finished reacting, even if the cluster has not split.
     pub fn await_fencing(&mut self) {
         self.is_fencing_awaited = true;
         self.update_settling();
     }
 
-    /// Chooses the time that programs get to settle. While they may be fencing a node, they get at
-    /// least the scenario's `within`, because fencing is commonly delayed for longer than `settle`.
+    /// Chooses how much virtual time programs get to react to a change of the cluster. That is
+    /// normally the scenario's `settle`. While they may be fencing a node, they get at least the
+    /// scenario's `within`, because fencing is commonly delayed for longer than `settle`.
     fn update_settling(&mut self) {
         let has_programs = self.programs.processes().next().is_some();
         self.settling.time = self.scenario.settle;

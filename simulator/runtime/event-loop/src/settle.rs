@@ -21,10 +21,12 @@
 use std::ops::Range;
 use std::time::Duration;
 
-/// The lower bound of the virtual time for which the run waits for a stream of messages to pause.
-/// Within the bounds, that time equals the time that programs get to settle.
+/// The least virtual time for which a run waits for the programs' messages to pause, before it
+/// takes the programs to have finished reacting anyway. Between this and `LONGEST_TRAFFIC`, the
+/// wait equals the time that programs get to settle.
 const SHORTEST_TRAFFIC: Duration = Duration::from_millis(50);
-/// The upper bound of the virtual time for which the run waits for a stream of messages to pause.
+/// The upper bound of the virtual time for which a run waits for the programs' messages to pause.
+/// It is needed because many daemons never stop sending.
 const LONGEST_TRAFFIC: Duration = Duration::from_secs(1);
 
 /// Tracks the virtual time that programs get to react to the last change of the cluster.
@@ -33,7 +35,9 @@ pub(crate) struct Settling {
     /// The time that programs get to react: the scenario's `settle`, or more if they have to fence.
     pub(crate) time: Duration,
     changed_at: Duration,
-    /// The total time for which the scheduler has delayed child processes since the last change.
+    /// The total time for which the scheduler has delayed the start of child processes
+    /// (`slow_children`) since the cluster's last change. It is added to the programs' time to
+    /// react.
     held_for: Duration,
     /// The virtual time until which the scheduler has last delayed a child process.
     held_until: Duration,
@@ -71,9 +75,10 @@ impl Settling {
         self.changed_at + self.time + self.held_for
     }
 
-    /// Records that the scheduler is delaying a child process, so that the delay does not count
-    /// against the programs' time to settle.
+    /// Records that the scheduler is delaying the start of a child process during the virtual times
+    /// `held`, so that the delay does not count against the programs' time to react.
     pub(crate) fn excuse(&mut self, held: Range<Duration>) {
+        // Count each delay once, and only if it begins before the time to react is over.
         if held.end > self.held_until && held.start <= self.end() {
             self.held_for += held.end - held.start;
         }
@@ -96,9 +101,11 @@ impl Settling {
         Some(self.end().max(self.traffic_since? + awaited))
     }
 
-    /// Returns whether blocked programs have settled in a stable cluster. A program whose
-    /// `deadline` falls soon after the last change may still be reacting, as a daemon that sleeps
-    /// before it reconnects.
+    /// Returns whether the programs have finished reacting to the last change, provided that they
+    /// are blocked and the cluster is stable. `has_traffic` says that messages are in flight, which
+    /// are awaited for a limited time. `deadline` is when the first program will wake up. If that
+    /// is soon after the change, the program may still be reacting, as a daemon that sleeps before
+    /// it reconnects.
     pub(crate) fn is_over(
         &self,
         now: Duration,

@@ -29,7 +29,8 @@ use crate::log::LogSink;
 use crate::run_state::RunState;
 use crate::test_process::TestProcesses;
 
-/// The nodes of a test cluster, with the state of their scenario, scheduler and log.
+/// Everything that the programs under test run against: the simulated or real nodes of a cluster,
+/// with the state of their scenario, scheduler and log.
 pub struct Testbed<'a> {
     /// This field comes first, so that the processes of tests are killed before the daemons end.
     pub(crate) attached: Attached,
@@ -138,8 +139,9 @@ impl<'a> Testbed<'a> {
         self.backend.operate(&mut self.state, operation)
     }
 
-    /// Runs the next step at once, and skips the time that it would wait for. A step that needs a
-    /// call or a command is skipped and counts as a failure.
+    /// Runs the scenario's next step at once, without waiting for programs, and skips the time that
+    /// it would wait for. A step that needs a program's call (`on_call`) or a shell command
+    /// (`check`) is skipped and counts as a failure.
     pub fn force_step(&mut self) -> Result<()> {
         self.read_reports()?;
         self.state.player.splits.note(Reaction::Ignored);
@@ -193,8 +195,9 @@ impl<'a> Testbed<'a> {
         Ok(())
     }
 
-    /// Fails if a disk fault or a step of the date could not be simulated. With `is_end`, also
-    /// fails if a program has run whose syncs the simulation cannot see.
+    /// Fails if a disk fault or a `clock_step` could not be simulated. `is_end` says that the event
+    /// loop is about to return. It then also fails if a program has run whose syncs of files the
+    /// simulation cannot see.
     pub(crate) fn validate_hardware(&mut self, is_end: bool) -> Result<()> {
         let scheduler = &mut self.state.scheduler;
         if is_end {
@@ -214,8 +217,8 @@ impl<'a> Testbed<'a> {
         std::mem::take(&mut self.state.programs.actions)
     }
 
-    /// Tells the scheduler that the loop's caller has started or woken a process, or has waited for
-    /// a debugger.
+    /// Tells the scheduler that the event loop's caller has started or woken a process, or has
+    /// waited for a debugger. The scheduler needs this to know which threads may be running.
     pub fn note(&mut self, influence: Influence) {
         let is_start = matches!(influence, Influence::Starts(origin) if !origin.is_check);
         if is_start && !self.state.is_step_due_at_program_start() {
@@ -224,8 +227,9 @@ impl<'a> Testbed<'a> {
         self.state.scheduler.note(influence);
     }
 
-    /// Logs the last refused calls of a program that has exited, and records its exit status for
-    /// the warnings about limits.
+    /// Records that a program on `node` has exited with `status`. This logs the last calls that its
+    /// client libraries have refused, and decides whether a crashed worker or a port in use still
+    /// deserves a warning.
     pub fn program_ended(&mut self, node: NodeId, status: i32) {
         // An error can be ignored here, because the next pass of the event loop meets it again.
         let _ = self.read_reports();

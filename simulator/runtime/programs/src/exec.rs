@@ -42,9 +42,10 @@ impl NodeEntry {
         })
     }
 
-    /// Replaces this process by the program, with `name` as its `argv[0]`. The cluster keeps track
-    /// of the daemons that the program forks. Only a child process can enter a private node, so on
-    /// such a node this function returns, with the exit status of the program's first process.
+    /// Replaces this process by the program `words`, with `name` as its `argv[0]`. The cluster
+    /// keeps track of the daemons that the program forks. Only a child process can enter a node's
+    /// own namespaces. So on a node that has them, `name` is not used, and this function returns
+    /// with the exit status of the program's first process.
     pub fn run_in_place(&self, name: &OsStr, words: &[OsString]) -> io::Result<u8> {
         if let Some(namespaces) = &self.namespaces {
             let mut variables = self.variables.clone();
@@ -87,7 +88,9 @@ pub fn open_namespaces(run_dir: &Path) -> anyhow::Result<Option<OpenNamespaces>>
     }
 }
 
-/// Runs a `quorate launch` inside a node's namespaces until it ends, and forwards signals to it.
+/// Runs the program `words` under a `quorate launch` inside a node's namespaces, forwards signals
+/// to it, and returns its exit status. `leftovers` says what becomes of the processes that outlive
+/// the program's first process.
 fn run_inside(
     namespaces: &OpenNamespaces,
     leftovers: Leftovers,

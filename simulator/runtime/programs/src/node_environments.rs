@@ -38,7 +38,8 @@ pub(crate) const DEBUGGER_SOCKET: &str = "debug";
 pub(crate) struct NodeEnvironments {
     /// The directory that contains the shared directory and the directory of each node.
     files: PathBuf,
-    /// The files that tell each node's programs in which phase the run is.
+    /// The files that tell each node's programs whether the run is at its steps, at `progress` or
+    /// at `eventually`.
     pub(crate) phases: PhaseFiles,
     /// Whether each node's programs see the node's name as their host name, as in a seeded run.
     has_host_names: bool,
@@ -49,7 +50,8 @@ pub(crate) struct NodeEnvironments {
     pub(crate) confines: bool,
     pub(crate) has_real_daemons: bool,
     variables: BTreeMap<NodeId, Vec<Variable>>,
-    /// The namespaces and disks of the private nodes. With `--real`, the daemons share them.
+    /// The disk and the Linux namespaces of each node that has its own (a *private* node). With
+    /// `--real`, the daemons share them.
     private: BTreeMap<NodeId, Rc<RefCell<Machine>>>,
     pub(crate) syslogs: BTreeMap<NodeId, Syslog>,
     /// The node whose program `--debug` names.
@@ -66,7 +68,8 @@ pub(crate) struct Start<'a> {
     /// The descriptors for the process's standard output and standard error, unless it inherits
     /// them.
     pub(crate) output: Option<[OwnedFd; 2]>,
-    /// The socket through which a reusable launcher receives further commands.
+    /// The socket through which the process's launcher (`quorate launch`) receives further
+    /// commands, if the launcher is to be reused.
     pub(crate) repeat: Option<OwnedFd>,
     pub(crate) role: Role,
     /// How the launcher follows and stops the process. The node adds its own options.
@@ -126,6 +129,8 @@ impl NodeEnvironments {
         };
         // With real daemons, corosync-qnetd needs a machine of its own too.
         let server = corosync.map(|_| NodeId::QDEVICE);
+        // Give each node that has private paths its own disk, syslog socket and corosync.conf. With
+        // real daemons, every node has such paths.
         for node in scenario.nodes().into_iter().chain(server) {
             let mut private = Private::of_node(&scenario.programs, node);
             if let Some(corosync) = corosync {
@@ -194,7 +199,8 @@ impl NodeEnvironments {
             .find_map(|directory| Shortage::of_space(directory))
     }
 
-    /// Tells the scheduler that a process is about to start, and returns the process's variables.
+    /// Tells the scheduler that a process is about to start, and returns the environment variables
+    /// to start it with, which include the seed of its random numbers.
     fn announce(
         &mut self,
         testbed: &mut Testbed<'_>,
@@ -225,7 +231,8 @@ impl NodeEnvironments {
         Ok(variables)
     }
 
-    /// Prepares the start of a process by a `quorate launch` that is already running.
+    /// Returns the command and the environment to send to a `quorate launch` that is already
+    /// running and is reused, and tells the scheduler that a process is about to start.
     pub(crate) fn prepare_job(
         &mut self,
         testbed: &mut Testbed<'_>,
@@ -279,13 +286,14 @@ impl NodeEnvironments {
         self.private.contains_key(&node)
     }
 
-    /// Ends the namespaces of a private node, which also kills the checks and the programs of
-    /// `quorate exec` inside them.
+    /// Cuts the power of a node that has its own namespaces by ending them, which also kills the
+    /// checks and the programs of `quorate exec` inside. Does nothing for other nodes.
     pub(crate) fn power_off(&mut self, testbed: &Testbed<'_>, node: NodeId) -> io::Result<()> {
         self.with_machine(node, |machine| testbed.backend.follow_power_off(machine))
     }
 
-    /// Replaces the corosync.conf of a private node, and its hosts file.
+    /// Replaces the corosync.conf and the hosts file that a node with its own namespaces sees. Does
+    /// nothing for other nodes.
     pub(crate) fn install(&mut self, node: NodeId, config: &ClusterConfig) -> io::Result<()> {
         self.with_machine(node, |machine| machine.install(config))
     }
@@ -296,8 +304,8 @@ impl NodeEnvironments {
         self.with_machine(node, Machine::take_reset)
     }
 
-    /// Applies `action` to the machine of a private node, and names the node in an error. Returns
-    /// the default value if the node is not private.
+    /// Applies `action` to the disk and namespaces of a node, and names the node in an error.
+    /// Returns the default value if the node has no namespaces of its own.
     fn with_machine<T: Default>(
         &self,
         node: NodeId,

@@ -19,7 +19,8 @@ use quorate_spawn::confinement;
 
 use crate::output::Console;
 
-/// The cluster's list of programs into which the preload library could not be loaded.
+/// The cluster's list of programs into which the preload library could not be loaded, such as
+/// statically linked ones. They may not find their node, so the user is warned of them.
 #[derive(Debug)]
 pub struct NotPreloaded {
     file: PathBuf,
@@ -52,6 +53,7 @@ impl NotPreloaded {
         else {
             return Ok(());
         };
+        // An entry is one byte for the reason, the program's path, and a NUL.
         let entry = [&[obstacle as u8], program.as_os_str().as_bytes(), b"\0"].concat();
         File::options()
             .append(true)

@@ -35,7 +35,7 @@ pub trait Console: std::fmt::Debug {
     fn print(&self, lines: &[Record]);
 }
 
-/// Names standard output or standard error of a program.
+/// Says whether a program has written to its standard output or to its standard error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stream {
     Output,
@@ -76,7 +76,8 @@ struct Pipe {
     stream: Stream,
 }
 
-/// The output that is kept of one program, through all its restarts.
+/// What is kept of one program's output, through all its restarts: its end, for the report of a
+/// failure, and the bytes that have yet to be logged as lines.
 #[derive(Debug)]
 struct Printed {
     node: NodeId,
@@ -96,8 +97,9 @@ impl ProgramOutput {
         }
     }
 
-    /// Creates the standard output and the standard error for one start of a program. New output
-    /// wakes the event loop.
+    /// Creates the pipes for the standard output and the standard error of one start of a program,
+    /// and returns their writing ends. `program` is its index in the supervisor. Returns `None` if
+    /// programs write directly to quorate's own streams. New output wakes the event loop.
     pub(crate) fn add(
         &mut self,
         program: usize,
@@ -165,7 +167,9 @@ impl ProgramOutput {
         }
     }
 
-    /// Forwards what programs have printed, and returns the labelled lines for the log.
+    /// Prints the programs' new output, and returns its complete lines for the event log, each
+    /// labelled with its node, its program and the virtual time `at`. Only the modes `Logged` and
+    /// `Labelled` yield lines.
     pub(crate) fn take_lines(&mut self, at: Duration) -> Vec<Record> {
         self.read();
         let mut lines = Vec::new();
@@ -212,7 +216,8 @@ impl ProgramOutput {
             .unwrap_or_default()
     }
 
-    /// Returns the end of each program's output, under the program's node and name.
+    /// Returns the end of each program's output for the verdict, as one text with a heading such as
+    /// `node 1: daemon:` for each program.
     pub(crate) fn last(&self) -> String {
         let printed = self
             .programs

@@ -13,6 +13,8 @@ use std::time::UNIX_EPOCH;
 use quorate_event_loop::Testbed;
 use quorate_scenario::NodeId;
 
+/// The writer of each node's `QUORATE_PHASE_FILE`, which tells the node's processes whether the run
+/// is at its `steps`, at `progress` or at `eventually`, and since when.
 #[derive(Debug, Default)]
 pub(crate) struct PhaseFiles {
     /// The name of the run's phase, and its beginning in microseconds since 1970. A served cluster
@@ -23,7 +25,8 @@ pub(crate) struct PhaseFiles {
 }
 
 impl PhaseFiles {
-    /// Begins a new phase of the run, and writes it to the file of each node.
+    /// Records that the run has reached the phase `name`, which is `steps`, `progress` or
+    /// `eventually`, and writes that to the file of each node.
     pub(crate) fn begin(&mut self, testbed: &Testbed<'_>, name: &'static str) -> io::Result<()> {
         let since = testbed
             .date()
@@ -44,8 +47,8 @@ impl PhaseFiles {
         Ok(self.phase.map(|_| path(testbed, node)))
     }
 
-    /// Rewrites the phase files after a new phase or a step of a node's date. Each file is replaced
-    /// atomically.
+    /// Rewrites the phase files that are out of date, because a new phase has begun or `clock_step`
+    /// has shifted a node's date. Each file is replaced atomically.
     pub(crate) fn update(&mut self, testbed: &Testbed<'_>) -> io::Result<()> {
         let Some((name, since)) = self.phase else {
             return Ok(());

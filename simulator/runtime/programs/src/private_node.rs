@@ -17,8 +17,9 @@ pub(crate) const SYSLOG: &str = "syslog";
 /// `/usr/sbin`.
 const FENCE_AGENT: &str = "/usr/sbin/fence_quorate";
 
-/// Describes the disk and the mounts of a private node. `directory` stores the node's files, and
-/// `run_dir` contains its sockets.
+/// Describes the disk and the mounts of a node that runs in its own namespaces. `private` lists the
+/// paths and users that the node has for itself. `directory` stores the node's files, and `run_dir`
+/// contains its sockets.
 pub(crate) fn machine(
     private: &Private,
     hostname: String,
@@ -27,6 +28,7 @@ pub(crate) fn machine(
 ) -> io::Result<Machine> {
     let command = std::env::current_exe()?;
     let quoted = shlex::bytes::try_quote(command.as_os_str().as_bytes()).unwrap_or_default();
+    // The fence agent is a script that calls `quorate fence`.
     let agent = [b"#!/bin/sh\nexec ", &*quoted, b" fence \"$@\"\n"].concat();
     let mut disk = Disk::new(directory, &private.paths)?;
     disk.add_accounts(&private.users)?;
@@ -35,6 +37,7 @@ pub(crate) fn machine(
     // The node needs the preload library as a file, because the copy in memory is out of reach from
     // another PID namespace.
     let library = preload::lasting_library().map_err(io::Error::other)?;
+    // `kept` lists the paths of this machine that have to stay visible on the node.
     let mut kept = vec![command, library];
     // Keep the cache visible on the node, because it contains the client libraries that the command
     // has unpacked.

@@ -1,4 +1,8 @@
 //! Adapts the environment of programs on a node with real daemons.
+//!
+//! On a simulated node, `QUORATE_RUN_DIR` redirects a program's connections to the simulator. On a
+//! real node that variable must be empty, so that the program reaches corosync in the usual way.
+//! Quorate's own commands then find the node's directory in `QUORATE_REAL_DIR`.
 
 use std::path::{Path, PathBuf};
 

@@ -43,8 +43,8 @@ struct Service<'a, 'b> {
     cleanup: Option<Cleanup>,
 }
 
-/// The deadlines, in virtual and in real time, by which the `[[program]]`s have to exit after
-/// SIGTERM.
+/// The deadlines, in virtual and in real time, by which the `[[program]]`s of a stopping cluster
+/// have to exit after SIGTERM.
 struct Cleanup {
     virtual_end: Duration,
     real_end: Instant,
@@ -73,8 +73,8 @@ impl Service<'_, '_> {
         }
     }
 
-    /// Sends the programs SIGTERM one after another, and runs the cluster until they have ended or
-    /// have had their time.
+    /// Sends the `[[program]]`s SIGTERM one after another, and runs the cluster until they have
+    /// exited or their time to stop is over.
     fn terminate(&mut self, event_loop: &mut EventLoop<'_>) -> Result<()> {
         let testbed = &event_loop.testbed;
         let Some(longest) = self.programs.iter().map(Program::time_to_stop).max() else {
@@ -114,6 +114,7 @@ impl Programs for Service<'_, '_> {
             }
             self.programs.collect(testbed)?;
         }
+        // Stop the loop when the cleanup is over, or once for each new signal before the cleanup.
         let has_ended = match &self.cleanup {
             Some(cleanup) => {
                 cleanup.is_over || Instant::now() > cleanup.real_end || !self.programs.has_running()
@@ -149,6 +150,8 @@ impl Programs for Service<'_, '_> {
     fn act(&mut self, testbed: &mut Testbed<'_>, _: bool) -> Result<Option<Duration>> {
         self.programs.show_syslog(testbed);
         let mut has_acted = self.programs.wake_next(testbed)?;
+        // During the cleanup, send one SIGTERM at a time. It is over when every process has had its
+        // signal and the virtual deadline has come.
         if let (Some(cleanup), false) = (&mut self.cleanup, has_acted) {
             has_acted = self.programs.terminate_next(testbed);
             cleanup.is_over = !has_acted && testbed.now() >= cleanup.virtual_end;
@@ -217,6 +220,7 @@ pub fn serve(
     // The loop has ended with the last program, whose last syslog messages may explain its crash.
     Syslog::receive_all(&mut service.programs.environments.syslogs);
     service.programs.show_syslog(&mut event_loop.testbed);
+    // A crash fails the verdict even if it has happened during the cleanup.
     for (index, program) in service.programs.iter().enumerate() {
         if program.has_crashed() {
             verdict

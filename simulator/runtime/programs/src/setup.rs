@@ -26,7 +26,8 @@ pub struct Setup<'a> {
     pub scenario: &'a Scenario,
     /// The programs to run, with the main program first.
     pub programs: &'a [Spec],
-    /// The name of a served cluster. The cluster of `quorate run` has no name.
+    /// The name by which tests and `quorate ctl` find the cluster. The cluster of `quorate run` has
+    /// no name.
     pub name: Option<&'a ClusterName>,
     /// How virtual time passes, unless the daemons are real.
     pub pace: Pace,
@@ -39,7 +40,7 @@ pub struct Setup<'a> {
     /// The directory for the nodes' files, if they are to outlast the cluster.
     pub keep: Option<&'a Path>,
     /// Where the output of programs goes in a run without a seeded schedule. A seeded run always
-    /// labels each line.
+    /// labels each line with its node and virtual time.
     pub plain_output: Mode,
     /// Whether the scheduler records what programs do, to explain why two runs differ.
     pub records_activities: bool,
@@ -72,6 +73,8 @@ impl<'a> Setup<'a> {
             self.plain_output
         };
         let output = Rc::new(RefCell::new(ProgramOutput::new(mode, console)));
+        // Forward the programs' pending output before each event is logged, so that both appear in
+        // the order in which they happened.
         let printed = Rc::clone(&output);
         let log = Box::new(move |records: &[Record]| {
             printed.borrow_mut().forward();

@@ -56,7 +56,8 @@ fn descriptor(signals: &SigSet) -> nix::Result<SignalFd> {
 /// its output.
 static TERMINATING: AtomicBool = AtomicBool::new(false);
 
-/// Returns a signal that was read from a descriptor, and records whether it asks for termination.
+/// Returns the signal in a record that was read from a signalfd. If the signal asks the command to
+/// terminate, the command from now on no longer waits for the readers of its output.
 pub(crate) fn note(info: &siginfo) -> Option<Signal> {
     let signal = Signal::try_from(info.ssi_signo as i32).ok()?;
     if signal != Signal::SIGCHLD && termination().contains(signal) {

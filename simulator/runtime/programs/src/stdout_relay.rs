@@ -152,7 +152,8 @@ fn duplicate(stream: BorrowedFd<'_>) -> io::Result<File> {
     stream.try_clone_to_owned().map(File::from)
 }
 
-/// The relay's own pipe, and the bytes from it that have not been passed on.
+/// The programs' output that has not yet reached the original standard output: the reading end of
+/// the relay's pipe, and the bytes that have been read from it but not written.
 #[derive(Debug)]
 struct Backlog {
     source: File,
@@ -194,6 +195,8 @@ fn pass_on(source: File, destination: &File, stop: &OwnedFd) -> Option<Backlog> 
         bytes: Vec::new(),
     };
     loop {
+        // Read only while nothing is left to write, so that a slow reader slows the programs down
+        // as it would without the relay.
         let (input, output) = if backlog.bytes.is_empty() {
             (PollFlags::POLLIN, PollFlags::empty())
         } else {

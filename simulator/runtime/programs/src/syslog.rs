@@ -12,7 +12,9 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use quorate_scenario::NodeId;
 use quorate_scenario::log::{LogEvent, Record};
 
-/// The most messages that are kept while a program logs without ever blocking.
+/// The most lines of syslog that are kept for a node until they are printed. Printing waits until
+/// the programs are blocked, so a program that logs without a pause could otherwise fill the
+/// memory.
 const MAX_UNREAD: usize = 100_000;
 
 /// Receives what the programs of a node send to syslog.
@@ -71,8 +73,9 @@ impl Syslog {
         })
     }
 
-    /// Returns the text that best explains a program's exit. Its last line of output may be a mere
-    /// greeting, so a syslog message from the moment of the exit is included.
+    /// Returns the text that best explains why a program has exited at the virtual time `ended_at`.
+    /// `last_line`, its last line of output, may be a mere greeting. So the node's latest syslog
+    /// message is put in front if it is from the moment of the exit, or if there is no output.
     pub(crate) fn last_words(&self, last_line: &str, ended_at: Duration) -> String {
         if last_line.is_empty() || (self.taken_at >= ended_at && !last_line.contains(&self.last)) {
             format!("{} {last_line}", self.last)

@@ -1,4 +1,8 @@
 //! Hides from the event loop whether the nodes of a test cluster are simulated or run real daemons.
+//!
+//! The trait `Backend` is all that the loop knows of the nodes. `Simulated` implements it with a
+//! model of corosync inside this process, and `Real` with corosync's own daemons in Linux
+//! namespaces.
 
 mod real;
 mod simulated;
@@ -20,7 +24,8 @@ pub use simulated::Simulated;
 use crate::error::Result;
 use crate::run_state::RunState;
 
-/// A way in which the event loop moves the nodes forward.
+/// What the event loop asks the nodes to do next: let virtual time pass, or run a step of the
+/// scenario.
 #[derive(Clone, Copy, Debug)]
 pub enum Change {
     /// Run the cluster's next event.
@@ -34,8 +39,9 @@ pub enum Change {
     WholeStep,
 }
 
-/// Says when the nodes will next act without a further step or call, and whether they are in the
-/// middle of a change. The scheduler needs this to decide how far virtual time may skip.
+/// Says when the nodes will next act without a step of the scenario or a call of a program, and
+/// whether something is still under way, such as a new membership. The scheduler needs this to
+/// decide how far virtual time may skip.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct PendingWork {
     /// The virtual time of the cluster's next event.
@@ -77,7 +83,9 @@ pub trait Backend {
     /// Lets virtual time pass on the nodes, or runs the scenario's next step.
     fn change(&mut self, run: &mut RunState<'_>, change: Change) -> Result<()>;
 
-    /// Runs an operation that is no step of the scenario, such as a control client's partition.
+    /// Runs an operation that is no step of the scenario, such as a control client's partition. The
+    /// inner result is a `Refusal` if the operation is impossible, and otherwise corosync's return
+    /// code.
     fn operate(
         &mut self,
         run: &mut RunState<'_>,
@@ -91,8 +99,8 @@ pub trait Backend {
     /// from connecting to the machine's own corosync.
     fn shares_network(&self) -> bool;
 
-    /// Ends the namespaces of a private node after a power cut, unless the backend has already
-    /// ended them.
+    /// Ends the Linux namespaces of a node that has lost power, and with them its processes, unless
+    /// the backend has already ended them. `machine` holds the node's disk and namespaces.
     fn follow_power_off(&self, machine: &mut Machine) -> io::Result<()>;
 
     /// Returns the logs of real daemons, under names such as `node1-corosync.log`.
@@ -113,14 +121,15 @@ pub trait Backend {
         None
     }
 
-    /// Returns the processes that are connected to a node, and the processes whose requests are
-    /// being refused.
+    /// Returns the processes that are connected to a node's corosync, and those whose requests
+    /// corosync is refusing. The scheduler uses both lists to decide whether all programs are
+    /// blocked.
     fn processes(&self) -> Processes {
         Processes::default()
     }
 
-    /// Collects new input, and returns whether a program or a watched descriptor has to be served
-    /// before time advances.
+    /// Collects what programs have sent to the simulated daemons, without answering yet. Returns
+    /// whether a program or a watched descriptor has to be served before virtual time advances.
     fn receive_input(&mut self) -> Result<bool> {
         Ok(false)
     }
@@ -147,8 +156,9 @@ pub trait Backend {
         None
     }
 
-    /// Sends the replies or events that a seeded run has held back, and that the scheduler has now
-    /// chosen.
+    /// Sends a program the replies or events that the scheduler has chosen to deliver next. With a
+    /// seeded schedule the daemons hold back all their output, so that only one process wakes at a
+    /// time.
     fn release(&mut self, _run: &mut RunState<'_>, _release: &Release) -> Result<()> {
         Ok(())
     }

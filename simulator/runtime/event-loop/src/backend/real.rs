@@ -23,7 +23,8 @@ use crate::run_state::RunState;
 /// The interval at which the state of the real daemons is polled.
 const INTERVAL: Duration = Duration::from_millis(20);
 
-/// A cluster of real daemons.
+/// The backend of `--real`: nodes that run the real corosync, whose state the event loop polls in
+/// real time.
 #[derive(Debug)]
 pub struct Real {
     /// This field comes first, so that the daemons end before the server removes their directory.
@@ -63,6 +64,8 @@ impl Real {
     /// meanwhile.
     fn poll(&mut self, run: &mut RunState<'_>) -> Result<()> {
         self.cluster.poll(self.created.elapsed())?;
+        // Note which client libraries each connected process uses, for the warning about programs
+        // that have not loaded Quorate's.
         if CorosyncLibraryUsers::of(self.server.runtime_dir()).are_recorded() {
             for connection in self.connections() {
                 if let Some(process) = self.cluster.process_directory(&connection) {
@@ -73,7 +76,8 @@ impl Real {
         self.update_state(run)
     }
 
-    /// Updates the run's state after the real daemons have been polled or changed.
+    /// Passes what the real daemons have done on to the log and to the scenario's expectations. If
+    /// the cluster has changed, the programs' time to react starts anew.
     fn update_state(&mut self, run: &mut RunState<'_>) -> Result<()> {
         let now = self.cluster.now();
         let changed_at = self.cluster.changed_at().max(run.settling.changed_at());

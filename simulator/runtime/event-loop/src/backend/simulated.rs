@@ -22,7 +22,8 @@ use super::{Backend, Change, PendingWork};
 use crate::error::{DriverError, Result};
 use crate::run_state::RunState;
 
-/// A simulated cluster with its daemons.
+/// The default backend: a model of the cluster inside this process, with the simulated corosync
+/// daemons to which programs connect.
 #[derive(Debug)]
 pub struct Simulated(pub SimDaemons);
 
@@ -37,8 +38,9 @@ impl Simulated {
         }))
     }
 
-    /// Changes the simulated cluster, and updates the run's state before the daemons send the
-    /// results to programs.
+    /// Calls `change` on the simulated cluster. Before the daemons send the results to programs, it
+    /// updates the log, the clocks and the disks in `run`. Afterwards it checks the scenario's
+    /// expectations about events and connections.
     fn apply<'a, R>(
         &mut self,
         run: &mut RunState<'a>,
@@ -57,6 +59,8 @@ impl Simulated {
         })?;
         let now = self.0.cluster().now();
         if run.scheduler.is_in_lockstep() {
+            // Hand the new replies and events to the scheduler, which decides when each is
+            // delivered.
             for output in self.0.take_outputs() {
                 run.scheduler.hold(output.held, output.at, output.sender);
             }
@@ -70,7 +74,9 @@ impl Simulated {
         Ok(result)
     }
 
-    /// Changes the simulated cluster, and restarts the time that programs get to settle.
+    /// Does what `apply` does, for a change from outside the cluster, such as a step of the
+    /// scenario. The programs' time to react starts anew, and the scheduler is told that any thread
+    /// may have been woken.
     fn disturb<'a, R>(
         &mut self,
         run: &mut RunState<'a>,
@@ -225,6 +231,8 @@ impl Backend for Simulated {
             Ok::<_, DriverError>(())
         };
         let has_served = self.0.serve_with(Some(Duration::ZERO), on_call)?;
+        // If a node that was slow to start now accepts connections, the programs get their time to
+        // react again.
         let has_become_ready = self.0.take_readiness();
         if has_become_ready {
             run.settling.changed(self.0.cluster().now());

@@ -27,6 +27,8 @@ pub(crate) struct ControlServer {
     socket: ControlSocket,
     /// The name of a served cluster. The cluster of `quorate run` has no name.
     name: Option<ClusterName>,
+    /// The requests whose reply has to wait for virtual time or for programs, by the client's
+    /// connection.
     waits: BTreeMap<ConnectionId, ClientWait>,
     stage: StopStage,
     /// The id of the process that has first asked the cluster to stop, or 0 if no client has asked.
@@ -62,12 +64,13 @@ impl ControlServer {
     }
 
     /// Returns whether a control client waits for a reply, and so decides how far virtual time
-    /// advances.
+    /// advances. A request to follow the wall clock does not count, because it never gets a reply.
     pub(crate) fn has_waits_that_end(&self) -> bool {
         self.waits.values().any(ClientWait::has_end)
     }
 
-    /// Returns the process ids of the waiting control clients and of their ancestors.
+    /// Returns the process ids of the control clients that wait for a reply, and of their
+    /// ancestors. Virtual time does not wait for these processes to block.
     pub(crate) fn waiting_processes(&self) -> Vec<u32> {
         self.waits
             .values()
@@ -82,10 +85,13 @@ impl ControlServer {
         waits::add_time_requests(self.waits.values(), testbed, requested);
     }
 
-    /// Replies to the control clients that wait for programs to block or settle, and returns
-    /// whether there were any. Call it only while all programs are blocked.
+    /// Replies to the control clients whose wait ends now that all programs are blocked (asleep in
+    /// the kernel), and returns whether there were any. `is_settled` says that the programs have
+    /// also finished reacting to the last change of the cluster. Call this only while all programs
+    /// are blocked.
     pub(crate) fn reply(&mut self, testbed: &Testbed<'_>, is_settled: bool) -> bool {
         let before = self.waits.len();
+        // Send each reply that is ready, and keep only the waits that have none.
         self.waits.retain(|&client, wait| {
             let reply = wait.reply_if_blocked(testbed, is_settled);
             reply
@@ -95,8 +101,9 @@ impl ControlServer {
         self.waits.len() < before
     }
 
-    /// Replies to the control clients whose wait is over, and handles new requests. Returns the
-    /// real time after which this function must be called again.
+    /// Replies to the control clients whose wait is over, and handles new requests. `is_readable`
+    /// says whether the control socket may have input. Returns the real time after which this
+    /// function must be called again.
     pub(crate) fn serve(
         &mut self,
         testbed: &mut Testbed<'_>,

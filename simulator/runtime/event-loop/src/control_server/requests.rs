@@ -1,4 +1,8 @@
 //! Carries out the requests of control clients.
+//!
+//! Some requests, such as killing a node or reading the status, are answered at once. Others wait
+//! for virtual time or for programs. Those are stored as a `ClientWait`, and answered when its
+//! condition holds.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,8 +24,8 @@ use crate::{advance, findings, hardware_faults};
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 impl ControlServer {
-    /// Carries out a control client's request. Returns `None` if the request waits, and gets its
-    /// reply later.
+    /// Carries out a request that has come on the connection `client` from the process with the id
+    /// `process`. Returns the reply, or `None` if the request has to wait and gets its reply later.
     pub(super) fn handle(
         &mut self,
         testbed: &mut Testbed<'_>,
@@ -31,6 +35,8 @@ impl ControlServer {
     ) -> Result<Option<Reply>> {
         let refuse = |kind, text: &str| Ok(Some(Reply::refused(kind, text)));
         let now = testbed.now();
+        // A request that needs no wait returns from within the match. The others yield the
+        // condition for which they wait.
         let until = match request {
             Request::Change { step, files } => return change(testbed, &step, &files).map(Some),
             Request::Reboot { node } => {
@@ -154,8 +160,9 @@ impl ControlServer {
     }
 }
 
-/// Advances virtual time to the next event, step or timeout of a program, even if programs are
-/// still running.
+/// Carries out `Request::Step`: advances virtual time to the next event of the cluster, step of the
+/// scenario or timeout of a program, even if programs are still running. The reply says whether
+/// there was any.
 fn run_next(testbed: &mut Testbed<'_>) -> Result<Reply> {
     let agenda = Agenda {
         is_event_awaited: true,
@@ -172,8 +179,9 @@ fn run_next(testbed: &mut Testbed<'_>) -> Result<Reply> {
     Ok(done(testbed, first.is_some()))
 }
 
-/// Parses an operation in the syntax of a scenario's step, and runs the operation. `files` has the
-/// contents of the files that the operation names.
+/// Carries out `Request::Change`: parses `step`, an operation in a scenario's syntax such as `kill
+/// = 3`, and runs it. `files` has the contents of the files that the operation names. The reply is
+/// a refusal if the operation is invalid or impossible now.
 fn change(
     testbed: &mut Testbed<'_>,
     step: &str,
@@ -217,7 +225,8 @@ fn change(
     })
 }
 
-/// Tells an operation that is impossible in the cluster's present state from an invalid operation.
+/// Chooses the kind of refusal for a control client's operation that was not accepted: `State` if
+/// the operation is only impossible in the cluster's present state, and otherwise `Invalid`.
 fn kind_of(error: &ScenarioError) -> ErrorKind {
     match error {
         ScenarioError::Scenario {

@@ -14,11 +14,13 @@ use super::{ControlServer, done};
 use crate::judge;
 use crate::testbed::Testbed;
 
-/// The key under which a stopping cluster keeps its own wait for the programs among the waits of
-/// the control clients. No connection has this id, so the stop continues if its client disconnects.
+/// A made-up connection id, under which a stopping cluster stores its own wait for the programs
+/// among the waits of the control clients. No connection has this id, so the stop continues even if
+/// the client that has asked for it disconnects.
 pub(super) const STOP: ConnectionId = 0;
 
-/// Says how far a served cluster has come in stopping.
+/// Says how far a cluster has come on its way from a request to stop, through ending the tests'
+/// programs, to the verdict.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum StopStage {
     /// Nobody has asked the cluster to stop.
@@ -72,8 +74,8 @@ impl ControlServer {
         }
     }
 
-    /// Records the warnings about the programs' use of corosync, and then sends SIGTERM to the
-    /// programs that tests have started.
+    /// Records a warning for each program that has not reconnected to corosync or does not read its
+    /// events, and then sends SIGTERM to the programs that tests have started.
     fn terminate(&mut self, testbed: &mut Testbed<'_>) {
         let misuses = judge::misuses(testbed);
         testbed.observed.tolerated.extend(misuses);

@@ -20,23 +20,26 @@ use quorate_schedule::{Agenda, Findings as _, POLL, Pace, TimeRequest};
 use super::done;
 use crate::testbed::Testbed;
 
-/// The real time for which a control client waits for programs that neither block nor compute. Such
-/// programs may keep calling corosync, or wait for a debugger or for the reader of their output.
+/// The longest real time for which the reply to a control client is delayed by programs that
+/// neither go to sleep nor compute. Such programs may keep calling corosync, or wait for a debugger
+/// or for the reader of their output.
 const BLOCKING_LIMIT: Duration = Duration::from_secs(5);
 
 /// The time that the programs of a test get from SIGTERM to SIGKILL, both in virtual and in real
 /// time. `quorate run` gives its programs the same time by default.
 pub(super) const TIME_TO_STOP: Duration = Duration::from_secs(10);
 
-/// The most real time that one pass of the event loop is counted against [`BLOCKING_LIMIT`]. A
-/// longer pass is due to a busy machine.
+/// The most real time that one iteration of the event loop uses up of [`BLOCKING_LIMIT`], the time
+/// for which a control client waits for programs to go to sleep. A longer iteration is due to a
+/// busy machine, and must not end the wait early.
 const LONGEST_PASS: Duration = POLL.saturating_mul(2);
 
 /// The interval at which virtual time catches up while a client has asked it to follow the wall
 /// clock.
 const TICK: Duration = Duration::from_millis(5);
 
-/// A control request that gets its reply only when a condition holds.
+/// A control client's request that gets its reply only when a condition holds, for example when
+/// virtual time has reached a value or a program has exited.
 #[derive(Debug)]
 pub(super) struct ClientWait {
     until: Until,
@@ -61,7 +64,8 @@ pub(super) enum Until {
         count: usize,
         limit: Duration,
     },
-    /// Wait until the cluster is stable and the programs have settled.
+    /// Wait until the cluster has finished changing, and the programs have finished reacting to
+    /// that.
     Settled { limit: Duration },
     /// Wait until this virtual time or the exit of this attached process, and then until the
     /// programs are blocked.
@@ -86,8 +90,8 @@ pub(super) enum Polled {
     Over(Reply),
 }
 
-/// Combines the waits of all control clients into one goal for virtual time, which must not skip
-/// past the end of any wait.
+/// Combines the waits of all control clients into one goal for virtual time, and writes it to the
+/// scheduler's agenda `requested`. Virtual time must not skip past the end of any wait.
 pub(super) fn add_time_requests<'a>(
     waits: impl Iterator<Item = &'a ClientWait>,
     testbed: &Testbed<'_>,
@@ -107,6 +111,7 @@ pub(super) fn add_time_requests<'a>(
             Until::Exit { time, process } if now < time && !has_exited(testbed, process) => {
                 limits.push(time);
             }
+            // These waits only need the programs to block, so virtual time has to stay where it is.
             Until::Exit { .. } | Until::Blocked { .. } | Until::Stopped(_) => {
                 requested.action = Some(now)
             }
@@ -123,10 +128,14 @@ pub(super) fn add_time_requests<'a>(
     requested.time_request = limit.or(settled).or(tick).or(connected).unwrap_or_default();
 }
 
+/// Returns whether a process that a test has started is no longer running. It is false if no
+/// process is given.
 fn has_exited(testbed: &Testbed<'_>, process: Option<u32>) -> bool {
     process.is_some_and(|process| testbed.attached.processes().all(|other| other != process))
 }
 
+/// Returns whether all programs that tests have started have exited, or virtual time has reached
+/// `deadline`.
 fn have_stopped(testbed: &Testbed<'_>, deadline: Duration) -> bool {
     testbed.now() >= deadline || testbed.attached.processes().next().is_none()
 }
@@ -151,7 +160,10 @@ impl ClientWait {
         &self.clients
     }
 
-    /// Returns the reply if this wait ends now that all programs are blocked.
+    /// Returns the reply to the waiting control client if its condition is met, or `None` if the
+    /// client has to wait on. Call this only while all programs are blocked (asleep in the kernel),
+    /// so that the client sees their whole reaction. `is_settled` says that they have also finished
+    /// reacting to the last change of the cluster, which `Until::Settled` requires.
     pub(super) fn reply_if_blocked(
         &self,
         testbed: &Testbed<'_>,
@@ -176,8 +188,9 @@ impl ClientWait {
         }
     }
 
-    /// Checks whether the wait has ended or has timed out, and moves on to the wait's next
-    /// condition if it has several.
+    /// Checks whether a control client's wait has ended or has timed out, whatever the programs are
+    /// doing. If the wait has several conditions in a row, such as a program's exit and then the
+    /// blocking of the others, this moves on to the next.
     pub(super) fn poll(&mut self, testbed: &mut Testbed<'_>) -> Polled {
         let (now, passed) = (testbed.now(), self.since.elapsed());
         let timeout = |text| Polled::Over(Reply::refused(ErrorKind::Timeout, text));
@@ -247,9 +260,10 @@ impl ClientWait {
         Polled::Pending(Some(POLL))
     }
 
-    /// Subtracts the real time since the last pass from the time for which this request waits for
-    /// programs to block, unless a thread is computing. The scheduler limits computing by CPU time,
-    /// so that a test behaves alike on a busy and on a quiet machine.
+    /// Subtracts the real time since the last poll from `time_left`, the time for which this
+    /// request still waits for programs to block. Nothing is subtracted while a thread is
+    /// computing. The scheduler limits computing by CPU time, so that a test behaves alike on a
+    /// busy and on a quiet machine.
     fn count_down(&mut self, testbed: &Testbed<'_>) {
         let passed = std::mem::replace(&mut self.since, Instant::now()).elapsed();
         if !testbed.scheduler().findings().has_working_thread() {

@@ -2,6 +2,13 @@
 //! and source line of each frame with binutils' `addr2line`.
 //!
 //! Without `addr2line`, or without symbols, a frame is shown as a file and an offset.
+//!
+//! The library writes one line for each frame, with an address in hexadecimal and the path of the
+//! executable or library:
+//!
+//! ```text
+//! 11a9 /home/user/daemon
+//! ```
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -69,6 +76,8 @@ impl Backtrace {
                 .map(|output| output.stdout)
                 .unwrap_or_default();
             let printed = String::from_utf8_lossy(&printed);
+            // `addr2line` prints two lines for each address: the function, and then `FILE:LINE`.
+            // Question marks stand for what it does not know.
             let mut names = printed.lines().map(|name| {
                 let name = name.split(" (discriminator").next()?;
                 (!name.contains('?')).then(|| name.to_owned())

@@ -13,8 +13,9 @@ use rustix::process::{Resource, getrlimit};
 /// tick.
 const TICK: Duration = Duration::from_millis(10);
 
-/// The number of bytes at the end of a core file that are searched for an environment variable. The
-/// environment is at the top of the stack, which comes late in the file.
+/// The number of bytes at the end of a core file that are searched for an environment variable,
+/// which shows whose core it is. The environment is at the top of the stack, which comes late in
+/// the file.
 const TAIL: u64 = 4 << 20;
 
 /// The result of looking for a crashed program's core file. It displays as advice for the user.

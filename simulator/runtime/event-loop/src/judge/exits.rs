@@ -60,11 +60,12 @@ struct Subject {
     status: Option<i32>,
     /// The line that stands for a sanitizer's report about the process, if there is a report.
     report: Option<String>,
-    /// Whether an error status deserves a warning. That is so for a client of corosync that has no
-    /// excuse, such as having lost its corosync.
+    /// Whether it deserves a warning if the process exits with an error status. That is so for a
+    /// client of corosync, unless it has an excuse such as having lost its corosync.
     must_succeed: bool,
 }
 
+/// Says whether the bad exit of a process fails the test, or only causes a warning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Severity {
     Failure,
@@ -73,8 +74,8 @@ enum Severity {
 }
 
 impl Subject {
-    /// Returns how the process has failed and how serious that is, or `None` if there is nothing to
-    /// report.
+    /// Applies the table at the top of this file: returns how the process has failed, and whether
+    /// that fails the test or is a warning. Returns `None` if there is nothing to report.
     fn judge(&self) -> Option<(ProgramEnd, Severity)> {
         use Collection::{Asked, Uncollected, Unseen};
         let warning = Severity::Warning(Allowed::WorkerCrash);
@@ -102,8 +103,9 @@ impl Subject {
     }
 }
 
-/// Adds the exits of unsupervised programs to a verdict: all warnings, and each failure that has
-/// not yet been reported to a test.
+/// Adds to a verdict the crashes, sanitizer reports and error statuses of the programs that a test
+/// or a shell has started. It adds all warnings, but only those failures that have not yet been
+/// reported to a test.
 pub(super) fn add_new(verdict: &mut Verdict, testbed: &mut Testbed<'_>) {
     // An error can be ignored here, because the verdict has a separate check for unreadable
     // reports.
@@ -150,6 +152,7 @@ pub(super) fn add_new(verdict: &mut Verdict, testbed: &mut Testbed<'_>) {
             }
         }
     }
+    // The crash of a daemon is always a failure, because no parent has waited for it.
     for (death, text) in std::mem::take(&mut testbed.observed.daemon_crashes) {
         let signal = Signal::try_from(death.signal).ok().map(|it| it.to_string());
         let end = ProgramEnd::Status(128 + death.signal, signal);
@@ -158,6 +161,7 @@ pub(super) fn add_new(verdict: &mut Verdict, testbed: &mut Testbed<'_>) {
     }
 }
 
+/// Records in the verdict that the program `name` has crashed or has a sanitizer's report.
 fn fail(verdict: &mut Verdict, message: String, at: Duration, name: String, end: ProgramEnd) {
     verdict.checks.push(Check {
         is_of_exit: true,
@@ -182,11 +186,13 @@ fn evidence(testbed: &Testbed<'_>, node: NodeId, process: u32, end: &ProgramEnd)
     format!("the crash on node {node}: {core_file}\n{backtrace}")
 }
 
-/// Lists the processes to judge: the programs that tests have started, the other processes that
-/// have reported a failure, and the test's children that have connected and are zombies.
+/// Lists the processes whose exits are to be judged: the programs that tests have started, the
+/// other processes that have reported a failure, and the test's children that have connected to
+/// corosync and are now zombies.
 fn subjects(testbed: &mut Testbed<'_>) -> Vec<Subject> {
     let lost = clients_without_corosync(testbed);
     let testbed = &*testbed;
+    // Begin with the programs that tests have announced on the control socket.
     let mut programs = BTreeMap::from_iter(
         testbed
             .attached
@@ -194,6 +200,8 @@ fn subjects(testbed: &mut Testbed<'_>) -> Vec<Subject> {
             .iter()
             .map(|(&id, spawned)| (id, of_attached(testbed, id, spawned, &lost))),
     );
+    // Assign each failure that the preload library has reported either to one of those programs, or
+    // to an entry for the failing process alone.
     let mut others = BTreeMap::new();
     for end in &testbed.observed.ends {
         let program = programs.get(&end.program);
@@ -281,6 +289,7 @@ impl Subject {
 /// processes that have lost their connection to corosync.
 fn of_attached(testbed: &Testbed<'_>, id: u32, spawned: &Spawned, lost: &[u32]) -> Subject {
     let (note, observed) = (&spawned.note, &testbed.observed);
+    // A process stays the test's child, if only as a zombie, until the test collects its status.
     let is_uncollected = parent_of(id) == Some(spawned.parent);
     let collection = match (is_uncollected, note.is_unseen) {
         (true, _) => Collection::Uncollected,
@@ -337,6 +346,9 @@ fn collection_of(testbed: &Testbed<'_>, end: &ReportedEnd, is_attached: bool) ->
     let is_adopted = end.kinship == ProcessRole::Detached
         || adopters.contains(&end.parent)
         || (is_attached && testbed.attached.is_adopter(end.node, end.parent));
+    // The test cannot have waited for a process that still runs or is an orphan. If the parent was
+    // another process, such as a shell, the test has not seen the status. The test's own child
+    // stays in `/proc` until the test waits for it.
     if is_running || is_adopted {
         Collection::Uncollected
     } else if test != Some(end.parent) {

@@ -84,8 +84,9 @@ pub fn summary(verdict: &Verdict, testbed: &Testbed<'_>) -> Summary {
     }
 }
 
-/// Returns whether a failure is a crash, a sanitizer's report, or an expectation that the user has
-/// written. A script may provoke the other failures on purpose, such as two quorate partitions.
+/// Returns whether a failed check makes `quorate ctl stop` fail. That is so for a crash, a
+/// sanitizer's report, and an expectation that the user has written. A script may provoke the other
+/// failures on purpose, such as two quorate partitions.
 fn is_decisive(check: &Check, scenario: &Scenario) -> bool {
     match &check.cause {
         Some(Failure::Program { end, .. }) => match end {

@@ -23,11 +23,13 @@ use crate::limits::Death;
 use crate::testbed::Testbed;
 use rustix::process::Signal;
 
-/// What a served cluster knows about the processes that tests and shells have started on its nodes.
+/// What a cluster has learnt about the processes that tests and shells have started on its nodes:
+/// which have connected, and which have failed. The verdict is computed from this when the cluster
+/// stops.
 #[derive(Debug)]
 pub(crate) struct Observations {
-    /// Whether this is a served cluster. The cluster of `quorate run` needs no observations,
-    /// because it has started all its programs itself.
+    /// Whether the cluster runs under a name, for tests and shells to use. The cluster of `quorate
+    /// run` needs no observations, because it has started all its programs itself.
     pub(crate) is_served: bool,
     /// The process that has started the cluster, if the cluster ends with that process.
     pub(crate) owner: Option<u32>,
@@ -52,7 +54,8 @@ pub(crate) struct Observations {
     pub(crate) tolerated: Vec<Check>,
 }
 
-/// A process that has connected to corosync.
+/// What the cluster has read from `/proc` about a process when it connected to corosync. It is kept
+/// because the process may be gone when the verdict is computed.
 #[derive(Debug)]
 pub(super) struct ObservedClient {
     pub(super) name: String,
@@ -64,9 +67,10 @@ pub(super) struct ObservedClient {
     pub(super) waits_in_real_time: bool,
 }
 
-/// Identifies the processes that may take over each other's connections, as a daemon does from its
-/// parent, or a worker from another worker. They have the same node, program and executable. So
-/// each tool that a script runs is a family of its own.
+/// Identifies a group of processes that count as one client of corosync, because they may take over
+/// each other's connections, as a daemon does from its parent, or a worker from another worker.
+/// They have the same node, program and executable. So each tool that a script runs is a family of
+/// its own.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Family {
     run_dir: PathBuf,
@@ -118,7 +122,8 @@ impl Observations {
         }
     }
 
-    /// Returns whether a client is a test, as opposed to a program under test.
+    /// Returns whether a process that has connected to corosync is the test itself, as opposed to a
+    /// program under test.
     pub(crate) fn is_test(&self, process: u32) -> bool {
         self.clients
             .get(&process)
@@ -227,8 +232,8 @@ impl Testbed<'_> {
         });
     }
 
-    /// Returns whether a failing process may lack corosync, because its node's corosync is not
-    /// serving. `is_known` says that the daemon has recorded the connections of the process. If
+    /// Returns whether a process that fails on `node` has the excuse that the node's corosync is
+    /// not serving. `is_known` says that the daemon has recorded the connections of the process. If
     /// not, a recent restart of corosync counts too, because the process may only just be noticing
     /// it.
     fn lacks_corosync(&self, node: NodeId, is_known: bool) -> bool {

@@ -1,4 +1,9 @@
 //! Detects clients that do not reconnect to corosync, or do not read their events.
+//!
+//! A program can survive a test and still be broken: after a restart of corosync it may run on
+//! without a connection, and never learn that quorum is lost. Such a mistake is a *misuse*. The
+//! simulated daemons record when each process connects, subscribes and reads, and `first_misuse`
+//! applies the rules to those records.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -33,12 +38,15 @@ pub(crate) fn misuses(testbed: &mut Testbed<'_>) -> Vec<Check> {
     }
     let all = findings::client_processes(testbed).unwrap_or_default();
     let clients = &testbed.observed.clients;
+    // Judge the processes of one program together, because one may reconnect in place of another.
     let mut families = BTreeMap::<_, Vec<_>>::new();
     for process in &all {
         if let Some(family) = clients.get(&process.id).and_then(|it| it.family.as_ref()) {
             families.entry(family).or_default().push(process);
         }
     }
+    // The families with a living process are looked up only if needed, because that reads all of
+    // `/proc`.
     let mut active = None;
     let mut checks = Vec::new();
     for (family, processes) in families {
@@ -80,7 +88,8 @@ pub(crate) fn warn_of_evicted_if_settled(testbed: &mut Testbed<'_>) {
     }
 }
 
-/// The numbers of events of one service, summed over a program's [`ClientProcess`]es.
+/// How many events one service of corosync has sent to a program's [`ClientProcess`]es, how many of
+/// those the program has not read, and how many still wait on its open connections.
 #[derive(Default)]
 struct EventCounts {
     sent: usize,
@@ -99,10 +108,12 @@ pub fn first_misuse(
     let Some(connected) = processes.iter().map(|process| process.connected).max() else {
         return Some((Misuse::NeverConnected, None));
     };
+    // Some process must have connected after corosync was last lost.
     let lost = processes.iter().filter_map(|process| process.lost).max();
     if lost.is_some_and(|lost| lost >= connected) {
         return Some((Misuse::NotReconnected, lost));
     }
+    // Each subscription that was lost must have been renewed.
     for process in processes {
         let Some(lost) = process.subscription_lost else {
             continue;
@@ -118,6 +129,7 @@ pub fn first_misuse(
             return Some((Misuse::NotResubscribed(service.to_owned()), Some(lost)));
         }
     }
+    // The program must have read something from each service that has sent events.
     let mut totals = BTreeMap::<_, EventCounts>::new();
     for process in processes.iter().filter(|process| process.events > 0) {
         let counts = totals.entry(process.service).or_default();

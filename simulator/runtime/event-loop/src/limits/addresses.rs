@@ -13,12 +13,13 @@ use quorate_preload_protocol::reports::ADDRESSES;
 
 use super::report_file::create_shared;
 
-/// The file that lists the hosts to which programs must not connect.
+/// The writer of the file that lists the hosts of corosync.conf. The preload library refuses
+/// connections to these hosts, because they may be the nodes of a live cluster.
 #[derive(Debug)]
 pub(super) struct Addresses {
     file: File,
     hosts: BTreeSet<String>,
-    /// Lines that could not be written yet.
+    /// The lines, such as `host 10.0.0.1`, that have yet to be written to the file.
     unwritten: String,
 }
 

@@ -18,7 +18,8 @@ pub(crate) struct Death {
     pub(crate) signal: i32,
 }
 
-/// The crashes that the preload library has reported, and the signals that only look like crashes.
+/// The crashes that the preload library has reported, and the signals that only look like crashes,
+/// such as a SIGABRT that another process has sent on purpose.
 #[derive(Debug, Default)]
 pub(crate) struct Crashes {
     /// The crashes, each with its virtual time and the name of the process.
@@ -30,8 +31,9 @@ pub(crate) struct Crashes {
 }
 
 impl Crashes {
-    /// Records a crash. `parent` is 0 if the parent itself has reported the crash, which means that
-    /// the parent has waited for the process.
+    /// Records that the process called `name` has crashed at the virtual time `at`. `parent` is the
+    /// id of its parent, or 0 if the parent itself has reported the crash, which means that the
+    /// parent has waited for the process.
     pub(super) fn add(&mut self, death: Death, name: &str, parent: u32, at: Duration) {
         if parent == 0 {
             self.unawaited.remove(&death);
@@ -51,7 +53,8 @@ impl Crashes {
         self.sent.insert(death);
     }
 
-    /// Forgets the crashes that a program has passed on as its own exit status, as a shell does.
+    /// Forgets the crashes with this signal on a node, because a program has passed the crash on as
+    /// its own exit status, as a shell does. The crash would otherwise be reported twice.
     pub(super) fn forget(&mut self, node: NodeId, signal: i32) {
         self.deaths
             .retain(|death, _| death.node != node || death.signal != signal);
@@ -77,7 +80,8 @@ impl Crashes {
         }))
     }
 
-    /// Returns a warning about the first crash of a worker process, if there was one.
+    /// Returns a warning about the first process that has crashed while its program continued, if
+    /// there was one. Signals that were sent on purpose do not count.
     pub(super) fn check(&self) -> Option<Check> {
         let is_sent = |death: Death| {
             self.sent.contains(&death)

@@ -1,4 +1,5 @@
-//! Reads the machine's open sockets of TCP and UDP from `/proc`.
+//! Reads the machine's open sockets of TCP and UDP from `/proc`, and finds the nodes that own them.
+//! That shows which connections between programs are open when a simulated fault begins.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -37,6 +38,14 @@ pub(super) fn all() -> Vec<OpenSocket> {
     sockets
 }
 
+/// Parses a row of a table such as `/proc/net/tcp`. Returns `None` for the heading, and for a
+/// socket that neither listens nor is connected. This row is a listener at 127.0.0.1:7001 with the
+/// inode 4711:
+///
+/// ```text
+/// sl  local         remote        st queues            timer       retransmits uid  timeout inode
+/// 0:  0100007F:1B59 00000000:0000 0A 00000000:00000000 00:00000000 00000000    1000 0       4711
+/// ```
 fn parse_row(protocol: Protocol, row: &str) -> Option<OpenSocket> {
     let [_, own, peer, state, _, _, _, _, _, inode, ..] =
         Vec::from_iter(row.split_whitespace())[..]
@@ -85,12 +94,16 @@ pub(super) fn owners(cluster: &Path) -> BTreeMap<u32, NodeId> {
     owners
 }
 
+/// Returns the node on which a process runs, if it belongs to the cluster with this directory.
+/// `process` is the name of an entry in `/proc`.
 fn node_of(process: &str, cluster: &Path) -> Option<NodeId> {
     let run_dir = run_dir_of(process.parse().ok()?)?;
     let name = run_dir.strip_prefix(cluster).ok()?.to_str()?;
     name.strip_prefix(NODE_PREFIX)?.parse().ok().map(NodeId)
 }
 
+/// Returns the inode of a socket, given a link in `/proc/PID/fd` whose target is like
+/// `socket:[4711]`.
 fn socket_inode(descriptor: &Path) -> Option<u32> {
     let target = descriptor.read_link().ok()?;
     let inode = target

@@ -6,6 +6,14 @@
 //! The preload library [reports](quorate_preload_protocol::reports) what programs do. The reports
 //! are read before each change of the cluster, so each report is compared with the state that the
 //! simulated network had when the program acted.
+//!
+//! This module turns the reports into warnings, with the help of these:
+//!
+//! * `report_file` reads the new reports.
+//! * `network` finds the programs' traffic that crosses a fault or goes to an outside server. It
+//!   gets the open connections from `kernel_sockets`.
+//! * `addresses` tells the preload library which hosts programs must not reach.
+//! * `crashes` collects the crashes of processes whose exit status Quorate does not get.
 
 mod addresses;
 mod crashes;
@@ -38,7 +46,8 @@ use report_file::{ReportFile, create_shared};
 /// once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Limit {
-    /// The programs' own TCP or UDP traffic has crossed a simulated fault.
+    /// The programs' own TCP or UDP traffic has passed between nodes that a simulated fault, such
+    /// as a partition, should have separated.
     UncutTraffic,
     /// A program has tried to use an address from corosync.conf.
     NodeAddress,
@@ -84,7 +93,8 @@ impl Limit {
     }
 }
 
-/// Records which limits of the simulation the programs of a cluster have met.
+/// Records what the programs of a cluster have needed that the simulation cannot do, such as a
+/// network address for each node. Each such *limit* becomes a warning in the verdict.
 #[derive(Debug)]
 pub(crate) struct Limits {
     reports: ReportFile,
@@ -116,7 +126,8 @@ impl Limits {
         })
     }
 
-    /// Returns the lines of the preload library's new reports.
+    /// Returns the lines that the preload library has appended to its file of reports since the
+    /// last call. Also fails if the list of forbidden hosts cannot be written.
     pub(crate) fn read_reports(&mut self) -> io::Result<String> {
         self.addresses.flush()?;
         self.reports.read()
@@ -212,6 +223,7 @@ impl Limits {
                 self.meet(Limit::UncutTraffic, record.at, occasion);
             }
         }
+        // Nodes often share one corosync.conf, which need not be read again for each.
         files.dedup_by(|one, other| std::ptr::eq(*one, *other));
         files.into_iter().for_each(|file| self.addresses.add(file));
     }
@@ -227,7 +239,9 @@ impl Limits {
         }
     }
 
-    /// Records that a program has met a limit of the simulation. Only the first occasion is kept.
+    /// Records that a program has needed something that the simulation cannot do. `occasion` tells
+    /// the user what the program did, as in `node 1 found port 7001 in use`. Only the first
+    /// occasion of each limit is kept.
     fn meet(&mut self, limit: Limit, at: Duration, occasion: String) {
         self.met.entry(limit).or_insert((at, occasion));
     }
@@ -245,8 +259,9 @@ impl Limits {
     }
 }
 
-/// Returns the log event for a report of the preload library, if the report is about a refused
-/// call.
+/// Returns the event to log if a report of the preload library says that a call has failed inside
+/// the client library, where no daemon sees it: an attempt to connect while corosync is down, or a
+/// multicast during flow control.
 pub(crate) fn refusal(fact: Fact<'_>) -> Option<LogEvent> {
     match fact {
         Fact::NoDaemon(service) => {

@@ -22,6 +22,8 @@ use super::kernel_sockets;
 const MAX_LOOKUPS: usize = 32;
 
 /// Tracks which node's programs listen at which ports, and which nodes own the sending sockets.
+/// That shows when the programs' own TCP or UDP traffic crosses a simulated partition, of which the
+/// run warns.
 #[derive(Debug)]
 pub(super) struct ProgramNetwork {
     cluster: PathBuf,
@@ -35,7 +37,8 @@ pub(super) struct ProgramNetwork {
     looked_up: BTreeSet<SocketAddr>,
 }
 
-/// An open connection from one node to another.
+/// An open TCP or UDP connection from a program on one node to a program on another node, which
+/// receives at `port`.
 struct Connection {
     from: NodeId,
     to: NodeId,
@@ -66,8 +69,9 @@ impl ProgramNetwork {
         }
     }
 
-    /// Records that a program connects or sends to an address. Returns a description if that
-    /// traffic crosses a simulated fault.
+    /// Records that a program on the node `from` connects or sends to the address in `socket`.
+    /// Returns a text for a warning if the receiver is on a node that a simulated fault should have
+    /// made unreachable.
     pub(super) fn add_sender(
         &mut self,
         from: NodeId,
@@ -131,7 +135,8 @@ impl ProgramNetwork {
         ))
     }
 
-    /// Describes an open connection between two nodes that a fault has just separated.
+    /// Looks for an open connection between the programs of two nodes that a simulated fault has
+    /// just separated, and describes it for a warning.
     pub(super) fn connection_across_fault(&mut self, nodes: &dyn Nodes) -> Option<String> {
         let mut open = self.connections().into_iter();
         let Connection {
@@ -189,6 +194,8 @@ impl ProgramNetwork {
             return Vec::new();
         }
         let sockets = kernel_sockets::all();
+        // First complete the table of listeners, so that the second loop can tell on which node
+        // each connection ends.
         for socket in &sockets {
             // A UDP socket also receives at the port that the kernel has given it for sending.
             let receives = socket.peer.is_none() || socket.own.protocol == Protocol::Udp;
@@ -229,6 +236,8 @@ impl ProgramNetwork {
         if protocol == Protocol::Udp && is_group(host) {
             return listeners.iter().map(|(_, node)| *node).collect();
         }
+        // The latest listener at this very address receives the packet, or else the latest that
+        // listens at all addresses of the machine.
         let exact = listeners
             .iter()
             .rfind(|(own, _)| *own == host || (host.is_unspecified() && own.is_loopback()));
@@ -240,6 +249,8 @@ impl ProgramNetwork {
         Vec::from_iter(exact.or_else(wildcard).map(|(_, node)| *node))
     }
 
+    /// Returns whether a node has its own network namespace, and so shares no ports with the other
+    /// nodes.
     pub(super) fn is_private(&self, node: NodeId) -> bool {
         run_dir(&self.cluster, node).join(NAMESPACES).exists()
     }

@@ -33,7 +33,8 @@ const LONGEST_LOCK_WAIT: Duration = Duration::from_secs(600);
 /// limited, because a callback may be waiting for the test itself.
 const BUSY_LIMIT: Duration = Duration::from_secs(2);
 
-/// The processes of tests that use libncssdk.
+/// Tracks the tests that call libncssdk in their own process. Virtual time has to wait for the
+/// library's threads there, and has to advance while a test is inside one of the library's calls.
 #[derive(Debug, Default)]
 pub(crate) struct TestProcesses {
     /// The connected processes by id. The value is `None` for a program under test, as opposed to a
@@ -53,7 +54,9 @@ struct TestProcess {
     work: Work,
 }
 
-/// The calls and unfinished work that libncssdk has reported for one process.
+/// What libncssdk has reported to be under way in one process: the calls that have not returned,
+/// and the work of its background threads. This decides whether virtual time has to wait or to
+/// advance.
 #[derive(Debug, Default)]
 struct Work {
     /// The threads that are inside a call of libncssdk, each with the virtual time at which the
@@ -67,6 +70,7 @@ struct Work {
 }
 
 impl Work {
+    /// Adds what libncssdk has reported about the process's use of one node.
     fn add(&mut self, reported: &NcsProcess) {
         self.callers.extend(
             reported
@@ -101,6 +105,8 @@ impl TestProcess {
         threads
     }
 
+    /// Returns whether libncssdk's threads in the test's process, and the threads inside its calls,
+    /// have all started and are asleep.
     fn is_blocked(&mut self, process: u32) -> bool {
         let threads = self.threads(process);
         let exists = |expected: &&str| threads.values().any(|name| name.trim_end() == *expected);
@@ -140,6 +146,8 @@ impl TestProcesses {
                 is_test(client.pid, daemons.server().runtime_dir()).then(new)
             });
         }
+        // Forget the processes that have exited. The reports are keyed by node and process id, so
+        // merge those of each test over all nodes.
         let reported = daemons.ncs_processes();
         self.known.retain(|id, test| {
             if !is_alive(*id) {

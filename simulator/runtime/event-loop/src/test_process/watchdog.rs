@@ -30,8 +30,8 @@ const TEST_STDERR: &str = "QUORATE_TEST_STDERR";
 /// A thread that waits in a client library has one of these words in its `/proc/PID/wchan`.
 const LIBRARY_WAITS: [&str; 3] = ["futex", "poll", "unix_stream"];
 
-/// A wait in which a process was found, and which is reported as a hang if the next check finds it
-/// again.
+/// A process that the watchdog has found waiting in a client library, with the likely reason. It is
+/// reported as a hang if the next check finds the same wait again.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Clone)]
 struct PossibleHang {
     process: u32,
@@ -76,6 +76,7 @@ impl Watchdog {
         if hangs.is_empty() && is_time_stopped {
             hangs = hangs_in_client_library(daemons);
         }
+        // Report each wait that two checks in a row have found, but only once.
         let lasting = &hangs & &self.hangs;
         for hang in lasting.difference(&self.reported) {
             report(hang);
@@ -89,8 +90,9 @@ impl Watchdog {
     }
 }
 
-/// Returns the processes whose test thread is inside a call of libncssdk, each with the likely
-/// reason.
+/// Returns the processes that may hang in a call of libncssdk, each with the likely reason. Only
+/// the thread `test_thread` is considered, or else the first thread of each process.
+/// `is_time_stopped` says that virtual time cannot advance until a test asks for that.
 fn hangs_in_ncssdk(
     daemons: &mut SimDaemons,
     test_thread: Option<u32>,

@@ -33,7 +33,7 @@ pub struct Debugging {
     pub node: NodeId,
     /// Selects the process to debug, by the name of its program or of its executable.
     pub name: Option<String>,
-    /// The virtual time before which the debugger attaches.
+    /// The moment to debug: the debugger attaches just before virtual time reaches this value.
     pub at: Duration,
     /// The debugger and its arguments.
     pub command: Vec<String>,
@@ -56,14 +56,16 @@ impl Debugging {
         Ok(())
     }
 
-    /// Returns the oldest process that matches `--debug` and for which `is_new` holds. A name in
-    /// `--debug` is tried as the name of a program, and then as the name of an executable.
+    /// Returns the oldest process that matches `--debug` and passes the filter `is_new`, which gets
+    /// a program and the id of one of its processes. A name in `--debug` is tried as the name of a
+    /// program, and then as the name of an executable.
     fn choose(
         &self,
         programs: &Supervisor<'_>,
         is_new: impl Fn(&Program, u32) -> bool,
     ) -> Option<u32> {
         let own = || programs.iter().filter(|it| it.spec.node == self.node);
+        // Without a name, take the node's first program, preferring one without `client = true`.
         let selected = match &self.name {
             Some(name) => own().find(|it| it.spec.name == *name),
             None => own().min_by_key(|it| it.spec.is_client),
@@ -78,6 +80,7 @@ impl Debugging {
                 None => fs::read_link(format!("/proc/{id}/exe"))
                     .is_ok_and(|file| self.name.iter().any(|name| file.ends_with(name))),
             };
+            // List the program's processes without the launcher, which comes first.
             let all = with_descendants([program.process()?])
                 .split_off(1)
                 .into_iter();
@@ -122,7 +125,7 @@ enum AttachState {
     },
     /// The debugger is tracing the process with this id.
     Attached(u32),
-    /// The run is over, and the debugger has not ended.
+    /// The run is over, and its result is held back until the user ends the debugger.
     Over,
     /// The debugger has exited or has been ended, and the run continues without it.
     Exited,
@@ -212,6 +215,7 @@ impl<'a> Debugger<'a> {
             }
             self.end();
         }
+        // If the chosen process has died, look for its successor, as after a restart.
         if matches!(self.state, AttachState::Attached(process) | AttachState::Offered { process, .. } if !is_alive(process))
         {
             self.state = AttachState::Seeking;
@@ -262,7 +266,7 @@ impl<'a> Debugger<'a> {
     }
 
     /// Tells the user that a process is waiting for the debugger, and starts the debugger if it is
-    /// not running yet.
+    /// not running yet. A newly started process waits for as long as its `connection` is kept open.
     fn offer(
         &mut self,
         process: u32,

@@ -63,8 +63,8 @@ impl Session {
         Ok(self.child.try_wait()?.is_some())
     }
 
-    /// Makes gdb run this command before the user's next `continue`. Returns false if the debugger
-    /// is not gdb.
+    /// Makes gdb run `command`, such as `attach 4711` for a restarted program, before the user's
+    /// next `continue`. Returns false if the debugger is not gdb.
     pub(super) fn prepare(&self, command: &str) -> io::Result<bool> {
         let Some(next) = &self.next else {
             return Ok(false);

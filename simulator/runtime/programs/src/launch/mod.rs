@@ -10,6 +10,10 @@
 //! terminated from the top down. Each process receives SIGTERM once its parent has ended, so that a
 //! daemon can end its own helpers. After [a timeout](Options::stop_timeout), all of them are
 //! killed. [`Leftovers`] says whether a program ends with its first process.
+//!
+//! `spawn` starts the program, without a shell if `simple_command` finds that none is needed.
+//! `reports` tells the supervisor how the launcher's children have ended. `job` encodes the further
+//! commands of a launcher that is reused.
 
 mod job;
 pub(crate) mod reports;
@@ -57,8 +61,8 @@ pub(crate) const END: Signal = Signal::SIGURG;
 /// The path of the running `quorate` executable, which works even if its file has been replaced.
 pub const SELF: &str = "/proc/self/exe";
 
-/// The parent's process id as a launcher on a private node sees it, because the parent is outside
-/// its PID namespace.
+/// What getppid(2) returns to a launcher on a node with its own PID namespace, because the parent
+/// is outside that namespace.
 const PARENT_OF_PRIVATE_NODE: u32 = 0;
 
 /// The name of the hidden subcommand that starts every program.
@@ -177,8 +181,9 @@ pub fn command(options: Options, variables: &[Variable], words: &[OsString]) -> 
 /// The exit status of a program that could not be run to its end, as in env(1).
 const NOT_RUNNABLE: u8 = 126;
 
-/// Runs the program, and returns its exit status as a shell shows it. The caller has confined this
-/// process if the options ask for that.
+/// Implements `quorate launch`: runs the program in `arguments`, ends the processes that it leaves
+/// behind, and returns its exit status as a shell shows it. With `--confine`, the caller must
+/// already have cut this process off from the machine's own corosync.
 pub fn launch(arguments: &Launch, console: &dyn Console) -> io::Result<u8> {
     // If the kernel refuses the death signal, the program still ends with its run unless that is
     // killed.
@@ -236,8 +241,8 @@ pub fn code(status: ExitStatus) -> i32 {
     status.code().or(signal).unwrap_or(1)
 }
 
-/// Returns the signals that a launcher reads: SIGCHLD, [`KILL`], and the signals that it forwards
-/// to the program.
+/// Returns the signals that a launcher (`quorate launch`) reads from a descriptor: SIGCHLD,
+/// [`KILL`], and the signals that it forwards to its program.
 pub(crate) fn supervised() -> SigSet {
     let mut signals = signals::termination_and_children();
     signals.extend([Signal::SIGQUIT, Signal::SIGUSR1, Signal::SIGUSR2, KILL]);
@@ -329,6 +334,8 @@ fn run(
                 }
             }
         }
+        // The program ends with its first process, unless that has succeeded and its daemons are
+        // followed. It also ends with the launcher's parent.
         ending |= code.is_some_and(|code| code != 0 || !follow) || orphaned();
         if ending {
             // If the run itself has died, the program gets only the default time to stop.
@@ -344,6 +351,8 @@ fn run(
         match signals::note(&info) {
             Some(Signal::SIGCHLD) | None => {}
             Some(END) => ending |= Some(info.ssi_pid) == parent,
+            // The alarm has gone off again, or the parent has repeated its request, after SIGKILL
+            // was sent. Give up.
             Some(KILL) if remaining.killed => {
                 console.report("some processes of the program cannot be killed");
                 return Ok(code);
@@ -365,7 +374,8 @@ fn run(
     }
 }
 
-/// The processes that a program has left behind.
+/// Tracks how far a launcher has come in ending the processes that its program has left behind:
+/// first with SIGTERM, and after a timeout with SIGKILL.
 #[derive(Default)]
 struct Remaining {
     /// The children that have received SIGTERM, once termination has begun.

@@ -12,7 +12,9 @@ use std::path::Path;
 use nix::fcntl::OFlag;
 use nix::sys::stat::Mode;
 
-/// A fact about a child of a launcher. Process ids are those of the launcher's PID namespace.
+/// What a launcher (`quorate launch`) tells the supervisor about one of its children, so that the
+/// supervisor can decide whether the program has ended or failed. Process ids are those of the
+/// launcher's PID namespace.
 #[derive(Clone, Copy, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) enum Report {
     /// The program's first process, which the launcher has started, has ended with this status.

@@ -21,8 +21,8 @@ const OWN_VARIABLES: &str = "QUORATE_";
 const BUILT_IN: &str = "alias bg cd command echo false fc fg getopts hash jobs kill printf pwd read test time true type \
                         ulimit umask unalias wait";
 
-/// Splits a shell command into a program and its arguments. Returns `None` if the command may need
-/// a shell.
+/// Splits a shell command into a program and its arguments, so that it can run without a shell.
+/// `variable` looks up an environment variable. Returns `None` if the command may need a shell.
 pub(super) fn words<'a>(
     command: &str,
     variable: impl Fn(&str) -> Option<&'a OsStr>,
@@ -36,17 +36,20 @@ pub(super) fn words<'a>(
         rest = after;
     }
     let program = words.first()?.to_str()?;
+    // A shell could take such a word for an assignment, an option or a job.
     let is_special = program.contains('=') || program.starts_with(['-', '%']);
     (!is_special && BUILT_IN.split(' ').all(|name| name != program)).then_some(words)
 }
 
-/// Parses the first word of a shell command, and returns it with the remaining text.
+/// Parses the first word of a shell command, and returns it with the remaining text. For example,
+/// `a'b c' d` gives the word `ab c`. Returns `None` if the word needs a shell, as `*.log` does.
 fn word<'t, 'a>(
     mut text: &'t str,
     variable: &impl Fn(&str) -> Option<&'a OsStr>,
 ) -> Option<(OsString, &'t str)> {
     let mut word = OsString::new();
     loop {
+        // A word alternates between characters that mean nothing to a shell and quoted parts.
         let plain = text.find(|c: char| !c.is_ascii_alphanumeric() && !"_-./,:+=@%".contains(c));
         let (plain, rest) = text.split_at(plain.unwrap_or(text.len()));
         word.push(plain);

@@ -1,4 +1,5 @@
-//! Starts the program of `quorate launch`.
+//! Starts the program of `quorate launch` as a child process: finds its executable, completes its
+//! environment, and sets its signal mask.
 
 use std::ffi::{CString, OsStr, OsString};
 use std::io;
@@ -19,7 +20,8 @@ use quorate_spawn::libraries::{SEARCH_PATH, yield_to_run_path};
 /// The signal mask and the process group with which a launcher starts its program.
 #[derive(Clone, Copy)]
 pub(super) struct Attrs {
-    /// The program's signal mask.
+    /// The signals that are blocked when the program starts. It leaves out those that the launcher
+    /// blocks for its own use.
     pub(super) mask: SigSet,
     /// Whether the launcher leaves its process group, in which the program stays, so that the
     /// launcher survives a SIGKILL to that group. The launcher must leave before the program can
@@ -37,6 +39,7 @@ impl Environment {
         Self(variables.collect())
     }
 
+    /// Adds variables, each as NAME=VALUE, in place of any that have the same names.
     fn with(mut self, variables: &[OsString]) -> Self {
         fn name(variable: &OsString) -> Option<&[u8]> {
             variable.as_bytes().split(|&byte| byte == b'=').next()
@@ -105,6 +108,8 @@ fn spawn(words: &[OsString], mut environment: Environment, attrs: Attrs) -> io::
             .collect::<io::Result<Vec<_>>>()
     };
     let (mut words, variables) = (texts(words)?, texts(&environment.0)?);
+    // The child waits before it executes the program, until the launcher has left the process
+    // group.
     if attrs.leaves_group {
         let program = text(program.into())?;
         return spawn_gated(&program, &words, &variables, &attrs.mask, || _ = setsid());

@@ -9,8 +9,9 @@ use quorate_event_loop::Testbed;
 /// the check has already waited.
 const FIRST_INTERVAL: Duration = Duration::from_micros(100);
 
-/// Postpones the command of a check or a property while threads of the programs are runnable. The
-/// scheduler limits the delay.
+/// Postpones the shell command of a step's `check` or of a property while threads of the programs
+/// are waiting to run, so that the command does not see a half-finished reaction. The scheduler
+/// limits the delay.
 #[derive(Debug, Default)]
 pub(super) struct CheckDelay {
     /// The virtual time at which the postponed check became due.

@@ -1,4 +1,8 @@
 //! Runs a shell command that examines what programs have done: a `check` or a property.
+//!
+//! Each command runs under a launcher (`quorate launch`). Properties run very often, so their
+//! launcher is *reused*: it sends each exit status through a socket, and then waits there for the
+//! next command.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -19,8 +23,9 @@ use crate::node_environments::{NodeEnvironments, Role, Start};
 use crate::output::MAX_REPORTED;
 use crate::tail::Tail;
 
-/// The most times that a check is started again after its private node has lost power. The number
-/// is limited, because the check itself may cause the power cut.
+/// The most times that the command of a check or a property is started again after a power cut of
+/// its node has killed it. The number is limited, because the command itself may cause the power
+/// cut.
 const REPETITIONS: u32 = 3;
 
 /// The environment variable that marks the processes of checks and properties.
@@ -35,7 +40,8 @@ fn shell_words(command: &str) -> [OsString; 3] {
     ["sh", "-c", command].map(Into::into)
 }
 
-/// Describes the start of a check's process on a node.
+/// Returns the settings with which the command `words` of a check or a property is started on a
+/// node. They mark its processes, so that they are not taken for programs under test.
 fn start_of<'a>(testbed: &Testbed<'_>, node: NodeId, words: &'a [OsString]) -> Start<'a> {
     Start {
         options: launch::Options::default(),
@@ -125,8 +131,8 @@ impl RunningCommand {
         })
     }
 
-    /// Runs another command with the launcher of this command, which has ended. Returns `None` if a
-    /// new launcher is needed.
+    /// Runs another shell command under the `quorate launch` process of this command, which has
+    /// ended. That saves starting a process. Returns `None` if a new launcher is needed.
     pub(super) fn reuse(
         mut self,
         environments: &mut NodeEnvironments,
@@ -164,7 +170,8 @@ impl RunningCommand {
         self.status.is_none().then(|| self.child.id())
     }
 
-    /// Returns the exit status and the output of the command, once it has ended.
+    /// Returns the exit status and the output of the shell command, or `None` until it has ended. A
+    /// command that a power cut of its node has killed is started again, up to `REPETITIONS` times.
     pub(super) fn result(
         &mut self,
         environments: &mut NodeEnvironments,

@@ -1,5 +1,10 @@
 //! Controls a run from within the event loop: starts programs and commands when they are due, and
 //! enters the phases that [`Phase::next`] decides on.
+//!
+//! `Run` implements the loop's hooks. In each iteration (a *pass*), `collect` reads signals and
+//! exit statuses, and stops the loop at the end of a phase. `act` starts or signals one program, or
+//! starts one command. `follow` carries out what the scenario's steps have requested, and says how
+//! soon the next pass is needed. `lifecycle.rs` has a drawing of the phases.
 
 use std::time::Duration;
 
@@ -50,13 +55,14 @@ pub(super) struct Run<'a, 'b> {
     command: Option<RunningCommand>,
     check_delay: CheckDelay,
     hang_detector: HangDetector,
-    /// A failed check for each program that has misused corosync. It is `None` until the end of the
-    /// scenario.
+    /// A failed check for each program that has not connected to corosync, has not reconnected, or
+    /// does not read its events. It is `None` until the end of the scenario.
     pub(super) misuse: Option<Vec<Check>>,
     /// The messages that the run has printed for the user, such as that a program waits in real
     /// time.
     pub(super) notices: Vec<String>,
-    /// The repairs that the run has made after the last step, with their virtual times.
+    /// The operations by which the run has undone the scenario's faults after the last step, such
+    /// as healing a partition, with their virtual times.
     pub(super) repairs: Vec<(Duration, Operation)>,
     deadline: Option<Deadline>,
     /// If `--timeout` has expired, the explanation of what the run was waiting for.
@@ -104,6 +110,8 @@ impl Programs for Run<'_, '_> {
             self.notices.push(notice);
         }
         let mut timeouts = Vec::new();
+        // Warn if the run seems to wait for ever. `is_bounded` says that the present wait needs no
+        // warning, because the run or the user will end it.
         if self.programs.has_running() || !self.commands().is_empty() {
             let is_bounded = match self.phase.part() {
                 _ if self.is_debugged() => true,
@@ -123,11 +131,14 @@ impl Programs for Run<'_, '_> {
             testbed.force_step()?;
             timeouts.push(Duration::ZERO);
         }
+        // Keep the output of the running commands from filling the memory.
         for command in self.running_commands() {
             command.trim_output()?;
             timeouts.push(COMMAND_TIME);
         }
         if let Some(termination) = &mut self.termination {
+            // While the programs are being ended, send the next SIGTERM early unless the run has to
+            // be deterministic, and kill the programs whose time to stop is over.
             let is_cut_short = self.timed_out.is_some() || self.interrupt.is_some();
             let is_overdue = self.deadline.as_ref().is_some_and(Deadline::has_passed);
             if is_cut_short || !self.scenario.schedule.is_seeded() {
@@ -236,8 +247,8 @@ impl<'a, 'b> Run<'a, 'b> {
         }
     }
 
-    /// Runs the event loop to the end of the present phase, and returns the phase to
-    /// [enter](Self::enter) next.
+    /// Runs the event loop to the end of the run's present phase (`Running`, `Remainder` or
+    /// `Cleanup`), and returns the phase to [enter](Self::enter) next.
     pub(super) fn finish_phase(&mut self, event_loop: &mut EventLoop<'_>) -> Result<Phase> {
         event_loop.run(self)?;
         let next = self.next_phase(Moment::Pass, &event_loop.testbed);
@@ -285,8 +296,8 @@ impl<'a, 'b> Run<'a, 'b> {
         }
     }
 
-    /// Enters a phase, and takes its first actions, such as repairing the cluster or beginning to
-    /// end the programs.
+    /// Moves the run to `phase`, and takes the first actions that this requires, such as undoing
+    /// the scenario's faults before `progress` is tried, or beginning to end the programs.
     pub(super) fn enter(&mut self, phase: Phase, testbed: &mut Testbed<'_>) -> Result<()> {
         let before = std::mem::replace(&mut self.phase, phase);
         match phase.part() {
@@ -315,8 +326,9 @@ impl<'a, 'b> Run<'a, 'b> {
         Ok(())
     }
 
-    /// Enters a phase now that the programs have settled, and sends the next SIGTERM if the run is
-    /// terminating. Returns false if there was nothing to do.
+    /// Moves the run to `phase` now that the programs have finished reacting, and sends the next
+    /// SIGTERM if the run is terminating. If a program may be about to fence a node, the run first
+    /// gives it more time instead of ending. Returns false if there was nothing to do.
     fn proceed(&mut self, phase: Phase, testbed: &mut Testbed<'_>) -> Result<bool> {
         testbed.state.player.end_steps();
         if matches!(phase.part(), Part::Concluding | Part::Terminating)
@@ -381,8 +393,9 @@ impl<'a, 'b> Run<'a, 'b> {
         }
     }
 
-    /// Runs the remaining steps without waiting for programs, until the phase is over or a command
-    /// has to be awaited. `--timeout` is only checked while the run waits.
+    /// Runs the scenario's remaining steps without waiting for programs, as after the main program
+    /// has ended. It returns when the phase is over, or when a command or real time has to be
+    /// awaited. `--timeout` is only checked while the run waits.
     fn force_steps(&mut self, testbed: &mut Testbed<'_>) -> Result<()> {
         while self.interrupt.is_none() && !self.is_abandoned() {
             self.collect_command(testbed)?;
@@ -412,8 +425,9 @@ impl<'a, 'b> Run<'a, 'b> {
         Ok(())
     }
 
-    /// Returns whether the programs have an excuse for not fencing: steps have ended or stopped a
-    /// program, or have switched a fault on.
+    /// Returns whether the programs have an excuse for not fencing a node while the cluster is
+    /// split: the scenario's steps have ended or stopped a program, or have enabled a `[[fault]]`
+    /// that was disabled at the start.
     fn is_hindered(&self, testbed: &Testbed<'_>) -> bool {
         let faults = testbed.nodes().situation().faults;
         let mut faults = faults.iter().zip(&self.scenario.faults);
@@ -447,7 +461,8 @@ impl<'a, 'b> Run<'a, 'b> {
         Ok(())
     }
 
-    /// Forwards signals to the programs, and collects their output and exit statuses.
+    /// Forwards to the programs each signal that asks `quorate run` to terminate, and collects
+    /// their output and exit statuses.
     fn read(&mut self, testbed: &mut Testbed<'_>) -> std::io::Result<()> {
         self.properties.collect();
         while let Some(info) = self.signals.read_signal()? {
@@ -462,6 +477,8 @@ impl<'a, 'b> Run<'a, 'b> {
                 continue;
             }
             self.debugger.iter_mut().for_each(Debugger::end);
+            // Start the time limit for the programs' reaction, except after a Ctrl-C that the main
+            // program may handle and survive, as a shell does.
             let is_left_to_main = is_ctrl_c && self.lasts_as_long_as_main();
             let new = Interrupt::new(signal, self.unexamined(testbed));
             let interrupt = self.interrupt.get_or_insert(new);
@@ -487,7 +504,8 @@ impl<'a, 'b> Run<'a, 'b> {
         !self.options.stops_at_end && self.programs.main().is_some()
     }
 
-    /// Describes what the run would leave unexamined if it ended now.
+    /// Describes for the user what the run would leave untested if a signal ended it now, as in
+    /// `progress had not held`. Returns `None` if nothing would be missing.
     fn unexamined(&self, testbed: &Testbed<'_>) -> Option<String> {
         let steps = testbed.player().unfinished();
         if let Some(goal) = self.properties.awaited() {
@@ -519,8 +537,9 @@ impl<'a, 'b> Run<'a, 'b> {
         at_signal
     }
 
-    /// Returns whether a step has ended the main program, and the run continues nevertheless. That
-    /// is so if the run may start the program again, or does not wait for its exit status.
+    /// Returns whether a step of the scenario has ended the main program, and the run continues
+    /// nevertheless. That is so if the run may start the program again, or does not wait for its
+    /// exit status.
     fn may_return(&self, main: &Program) -> bool {
         let acts = |operation: &Operation| {
             operation.target().is_some() || matches!(operation, Operation::PowerOn(_))
@@ -536,6 +555,8 @@ impl<'a, 'b> Run<'a, 'b> {
     /// invariants.
     fn follow_steps(&mut self, testbed: &mut Testbed<'_>) -> Result<()> {
         self.programs.follow(testbed)?;
+        // With `progress_while_ended`, the programs that steps have ended must not restart by
+        // themselves before `progress` has held.
         if self.scenario.progress_while_ended
             && testbed.player().due() == Due::Finished
             && self.properties.awaited() == Some(Goal::Progress)
@@ -551,8 +572,9 @@ impl<'a, 'b> Run<'a, 'b> {
         self.next_action(testbed).is_some_and(|at| at <= now)
     }
 
-    /// Starts or signals one program, or else works on a property. Returns the real time for which
-    /// the loop need not examine the processes.
+    /// Does one thing that is due: starts or signals a program, or else starts or polls the command
+    /// of a property. Returns the real time for which the event loop need not examine the
+    /// processes.
     fn run_action(&mut self, testbed: &mut Testbed<'_>) -> Result<Duration> {
         if self.programs.wake_next(testbed)? {
             return Ok(Duration::ZERO);
@@ -593,7 +615,9 @@ impl<'a, 'b> Run<'a, 'b> {
     }
 
     /// Checks once, at the end of the scenario, whether the programs have connected to corosync and
-    /// read their events. A run that an interrupt has left incomplete fails without that check.
+    /// read their events. Programs that still run are examined only if they `have_settled`, which
+    /// means that they have had their time to react. A run that an interrupt has left incomplete
+    /// fails without that check.
     pub(super) fn judge_usage(&mut self, testbed: &mut Testbed<'_>, have_settled: bool) {
         if self.misuse.is_some() || self.left_unexamined(testbed).is_some() || self.is_abandoned() {
             return;

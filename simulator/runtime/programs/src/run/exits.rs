@@ -27,7 +27,8 @@ pub(super) struct RunEnd {
     pub(super) interrupted: Option<Signal>,
     /// What the run had yet to examine, as text for the user.
     pub(super) unexamined: Option<String>,
-    /// Whether the main program should have lasted until the scenario was over.
+    /// Whether the main program should have kept running until the scenario was over, as with
+    /// `--stop-at-end`.
     pub(super) is_main_to_last: bool,
     /// The exit status that the scenario expects with its key `exit_code`.
     pub(super) expected_code: Option<i32>,
@@ -41,8 +42,9 @@ struct JudgedExit<'a> {
     missed_steps: Option<String>,
 }
 
-/// Returns the exit that has ended a run's main program. `has_stopped_programs` says that the run
-/// has lasted until the scenario was over, and has then sent SIGTERM.
+/// Returns the exit by which a run's main program is judged: its first failure, or else its last
+/// exit. `has_stopped_programs` says that the run has lasted until the scenario was over, and has
+/// then sent SIGTERM. An exit that is no failure then counts as status 0.
 pub(super) fn exit_of_main(main: &Program, has_stopped_programs: bool) -> Option<Ended> {
     let mut ended = main.failure.or(main.ended())?;
     if has_stopped_programs && main.failure.is_none() {
@@ -63,6 +65,7 @@ impl RunEnd {
             exits.extend(self.judge_main(main));
             verdict.failed_status = exits.iter().find_map(|exit| Some(exit.failure?.code));
         }
+        // Judge the other programs. The main program, if there is one, is the first in the list.
         for program in &programs[main.is_some().into()..] {
             let is_expected = main.is_none() && program.has_failed_as(self.expected_code);
             exits.push(JudgedExit {
@@ -91,6 +94,7 @@ impl RunEnd {
     ) {
         for (program, &had_passed) in programs.iter().zip(had_passed) {
             if had_passed && program.spec.role == Role::Service && program.has_crashed() {
+                // Replace the passed check that `judge` has recorded for this program.
                 let passed = program.check(None, self.at).name;
                 verdict
                     .checks
@@ -228,6 +232,8 @@ impl RunEnd {
         verdict.messages.push(message);
     }
 
+    /// Says how many steps ran after the main program had exited, as in `2 steps ran without it`.
+    /// Returns `None` if there were none, or if the program was allowed to exit early.
     fn describe_missed_steps(&self) -> Option<String> {
         if !self.is_main_to_last || self.expected_code.is_some() {
             return None;

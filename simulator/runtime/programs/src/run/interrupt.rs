@@ -11,7 +11,8 @@ use nix::sys::signal::Signal;
 use crate::launch::TERMINATION_TIMEOUT;
 use crate::supervisor::{Program, Supervisor};
 
-/// Records that `quorate run` has received SIGINT, SIGTERM or SIGHUP.
+/// Records that `quorate run` has received SIGINT, SIGTERM or SIGHUP, and how long the run still
+/// waits for its programs to exit.
 #[derive(Debug)]
 pub(super) struct Interrupt {
     pub(super) signal: Signal,

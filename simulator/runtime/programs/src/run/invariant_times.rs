@@ -22,8 +22,9 @@ const SHORTEST_INTERVAL: Duration = Duration::from_millis(1);
 /// is scheduled, so that virtual time can come to rest.
 const HORIZON: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Upper bounds for the delay from a membership change to an examination of the invariants. Each
-/// change draws one bound.
+/// The upper bounds for the random delay from a new membership to an extra check of the invariants.
+/// The seed picks one bound for each such check, so that both quick and slow handovers between
+/// programs are caught in the middle.
 const AFTER_CHANGE: [Duration; 3] = [
     Duration::from_millis(20),
     Duration::from_millis(300),
@@ -38,8 +39,8 @@ pub(super) struct InvariantTimes {
     steps: usize,
     /// The virtual time of the last step, or of the run's start.
     since: Duration,
-    /// The cluster's count of rings when it was last read. A different count means a new
-    /// membership.
+    /// The cluster's count of installed memberships (rings) when it was last read. A different
+    /// count means a new membership.
     rings: u64,
     /// The virtual time at which the invariants are next due.
     pub(super) next: Option<Duration>,
@@ -67,12 +68,15 @@ impl InvariantTimes {
         self.next = (passed < HORIZON).then(|| now + interval);
     }
 
-    /// Makes the invariants due after a new step, and with a chance of one half soon after a new
-    /// membership.
+    /// Brings the next check of the invariants forward if something has happened: to now after a
+    /// step of the scenario, and with a chance of one half to shortly after a new membership.
     pub(super) fn observe(&mut self, scenario: &Scenario, testbed: &Testbed<'_>) {
         let now = testbed.now();
         let (steps, rings) = (testbed.player().position(), testbed.nodes().rings());
+        // `rings` is stored in either branch, so that each new membership is noticed only once.
         if steps != self.steps {
+            // Seed the generator from the text of the step's operation, and not from its position,
+            // which changes when a search removes earlier steps.
             let operation = scenario.steps[steps - 1].operation.as_ref();
             let text = operation.map(ToString::to_string).unwrap_or_default();
             let seed = text.bytes().fold(scenario.seed, |seed, byte| {

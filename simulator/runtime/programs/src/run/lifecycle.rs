@@ -15,6 +15,10 @@
 //!
 //! [`Phase::next`] only decides. `controller.rs` collects the [`Facts`], and carries out what the
 //! new phase requires.
+//!
+//! A *goal* is one of the properties `progress` and `eventually`, which must come to hold after the
+//! last step. Before it tries a goal, the run *repairs* the cluster: it undoes the faults that the
+//! steps have left.
 
 use super::properties::Goal;
 
@@ -23,7 +27,8 @@ use super::properties::Goal;
 pub(super) enum Phase {
     /// The programs are running, and each step waits for them to react.
     Running(Part),
-    /// The steps and properties that are left run without waiting for programs.
+    /// The programs are done or the run is cut short, so the scenario's remaining steps and
+    /// properties run without waiting for programs.
     Remainder(Part),
     /// The verdict is known. The programs that are left get SIGTERM, and SIGKILL if they do not end
     /// in time.
@@ -36,7 +41,8 @@ pub(super) enum Phase {
 pub(super) enum Part {
     /// The scenario's steps are running, or the programs are settling after the last step.
     Steps,
-    /// The cluster has been repaired for `progress` or `eventually`, and the programs are settling.
+    /// The scenario's faults have been undone for `progress` or `eventually`, and the programs are
+    /// still reacting to that.
     Repaired(Goal),
     /// The commands of `progress` or `eventually` are retried until they succeed.
     Awaiting(Goal),
@@ -46,7 +52,8 @@ pub(super) enum Part {
     Terminating,
 }
 
-/// The moments at which a run can enter a phase.
+/// The two occasions on which a run checks whether to move to its next phase: at the start of each
+/// iteration of the event loop, and when the programs have finished reacting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Moment {
     /// The event loop begins a pass.
@@ -99,7 +106,9 @@ pub(super) enum Goals {
     Met,
 }
 
-/// Everything that the decision about a run's next phase depends on.
+/// A snapshot of a run's programs, steps, properties and timeout, from which `Phase::next` decides
+/// whether the run moves on. Keeping it apart from the run lets the decision be tested without
+/// processes.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Facts {
     pub(super) main: MainProgram,
@@ -126,8 +135,9 @@ pub(super) struct Facts {
 }
 
 impl Phase {
-    /// Returns the phase to enter, or `None` if the run stays as it is. A terminating run enters
-    /// its phase again for each process that gets SIGTERM.
+    /// Returns the phase that the run has to enter at this `moment`, or `None` if the run stays as
+    /// it is. A run that is ending its programs enters its phase again for each process that gets
+    /// SIGTERM.
     pub(super) fn next(self, moment: Moment, facts: &Facts) -> Option<Self> {
         match (self, moment) {
             (Self::Running(part), Moment::Pass) => {
@@ -165,6 +175,8 @@ impl Phase {
 }
 
 impl Part {
+    /// Returns whether the run can stop waiting for its programs to react, for example because the
+    /// main program has ended.
     fn are_programs_done(self, facts: &Facts) -> bool {
         match (self, facts.main, facts.programs) {
             // After the final SIGTERM, wait for all programs, because any of them may still fail
@@ -177,6 +189,8 @@ impl Part {
         }
     }
 
+    /// Returns the part of the scenario that follows once the programs have finished reacting, or
+    /// `None` if the present part is not over.
     fn after_settling(self, facts: &Facts) -> Option<Self> {
         match self {
             Self::Terminating => Some(Self::Terminating),

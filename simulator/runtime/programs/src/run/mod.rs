@@ -3,6 +3,16 @@
 //! [`run()`] is a whole run. It runs the event loop once for each of the three phases in
 //! [`lifecycle`]. [`exits`] decides which programs have failed. The command's `exit.rs` turns the
 //! verdict into the exit status.
+//!
+//! The other modules serve the run while the loop turns:
+//!
+//! * `controller` implements the loop's hooks, and carries out each phase.
+//! * `properties` runs `invariant`, `progress` and `eventually`. `invariant_times` chooses when the
+//!   invariants are due, and `repairs` undoes the scenario's faults before the other two.
+//! * `command` runs the shell command of a check or a property, and `check_delay` postpones it
+//!   until the programs have reacted.
+//! * `timeout` and `interrupt` end a run early, after `--timeout` or a signal.
+//! * `termination` ends the programs.
 
 mod check_delay;
 mod command;

@@ -14,12 +14,14 @@ pub struct RunOptions {
     pub allows_no_connection: bool,
     /// Whether `--check-determinism` will compare this run with a second run.
     pub has_second_run: bool,
-    /// Invariants are skipped until this many steps have run, which speeds up shrinking. They are
-    /// still scheduled, so that the run's timing stays the same.
+    /// Invariants are skipped until this many steps of the scenario have run, which saves time when
+    /// a search shrinks a failing scenario. They are still scheduled, so that the run's timing
+    /// stays the same.
     pub invariants_from: usize,
-    /// Whether the run ends as soon as `progress` has held, which speeds up shrinking.
+    /// Whether the run ends as soon as the property `progress` has held, without trying
+    /// `eventually`. That saves time when a search shrinks a failing scenario.
     pub ends_after_progress: bool,
-    /// Whether the timeout restarts whenever the run makes progress, so that it expires only if the
-    /// run hangs. The runs of a search use this.
+    /// Whether `--timeout` starts anew whenever the run reaches a step or virtual time advances, so
+    /// that it expires only if the run hangs. The runs of a search use this.
     pub restarts_timeout_on_progress: bool,
 }

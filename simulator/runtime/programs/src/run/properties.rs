@@ -30,11 +30,13 @@ const FIRST_RETRY: Duration = Duration::from_millis(500);
 /// intervals are longer.
 const FIRST_POLL: Duration = Duration::from_millis(1);
 
-/// A kind of property that must come to hold after the last step. A run tries the kinds in this
-/// order.
+/// A kind of property whose command must come to succeed after the scenario's last step. A run
+/// tries `progress` first, and then `eventually`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Goal {
+    /// The quorate nodes must work while partitions and lost nodes remain.
     Progress,
+    /// The programs must recover once the whole cluster has been repaired.
     Eventually,
 }
 
@@ -48,7 +50,8 @@ impl Goal {
     }
 }
 
-/// One property that has to be examined on one node.
+/// One pending run of a property's shell command on one node. A property that covers three nodes
+/// gives three tasks.
 #[derive(Clone, Copy, Debug)]
 struct Task<'a> {
     property: &'a Property,
@@ -193,7 +196,8 @@ impl<'a> Properties<'a> {
         present.or(self.goals.front().copied())
     }
 
-    /// Schedules the invariants after new steps and memberships.
+    /// Schedules a check of the invariants if a step of the scenario has run or the membership has
+    /// changed since the last call.
     pub(super) fn observe(&mut self, testbed: &Testbed<'_>) {
         if !self.scenario.properties.invariants.is_empty() {
             self.invariant_times.observe(self.scenario, testbed);
@@ -243,7 +247,7 @@ impl<'a> Properties<'a> {
     }
 
     /// Makes the first attempt of `progress` or `eventually` due now, because the programs have
-    /// settled.
+    /// finished reacting to the cluster's repair.
     pub(super) fn attempt(&mut self, now: Duration) {
         self.attempts.next = self.attempts.next.min(now);
     }
@@ -268,6 +272,7 @@ impl<'a> Properties<'a> {
         testbed: &mut Testbed<'_>,
     ) -> io::Result<()> {
         let now = testbed.now();
+        // If a command is running, judge its result, or poll it again after a growing interval.
         if let Some(mut running) = self.running.take() {
             let result = running
                 .command
@@ -285,6 +290,7 @@ impl<'a> Properties<'a> {
             self.judge(testbed, task, result);
             return Ok(());
         }
+        // Otherwise choose the next command, once no thread is waiting to run.
         if let Some(later) = self.check_delay.postpone(testbed) {
             self.not_before = later;
             return Ok(());
@@ -303,6 +309,8 @@ impl<'a> Properties<'a> {
         if task.goal.is_none() && testbed.player().position() < self.options.invariants_from {
             return Ok(());
         }
+        // Skip a node on which the property need not hold, but remember whether it has applied
+        // anywhere.
         let applies = task.applies(programs, testbed);
         *self
             .examined
@@ -315,6 +323,7 @@ impl<'a> Properties<'a> {
             }
             return Ok(());
         }
+        // Start the command, with the previous command's launcher if possible.
         let (node, text) = (task.node, task.property.command.as_str());
         let ended = self.ended.take();
         let environments = &mut programs.environments;
@@ -331,8 +340,8 @@ impl<'a> Properties<'a> {
         Ok(())
     }
 
-    /// Returns whether the run can end after this property, because a search has asked only for
-    /// `progress`.
+    /// Returns whether `task` was the last `progress` that had to hold, in a run that a search
+    /// wants to end there without trying `eventually`.
     fn was_last(&self, task: Task<'_>) -> bool {
         self.options.ends_after_progress
             && task.goal == Some(Goal::Progress)

@@ -6,8 +6,9 @@ use quorate_scenario::{DaemonState, Nodes, Operation, OutstandingFaults, Scenari
 use super::properties::Goal;
 use crate::supervisor::Supervisor;
 
-/// Returns the operations that repair the cluster for `progress` or `eventually`: first faults and
-/// the network, then nodes, then programs.
+/// Returns the operations that undo what the scenario's steps have broken, before `goal` is tried:
+/// first faults and the network, then nodes, then programs. For `progress`, partitions and stopped
+/// nodes are left as they are.
 pub(super) fn repairs(
     goal: Goal,
     scenario: &Scenario,

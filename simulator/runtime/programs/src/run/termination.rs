@@ -15,11 +15,13 @@ use crate::supervisor::{Supervisor, Timestamp};
 /// to be deterministic.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Times the signals with which a run ends its programs.
+/// The state of a run that is ending its programs. It decides when the next process gets SIGTERM,
+/// and when a program that has not exited gets SIGKILL.
 #[derive(Debug)]
 pub(super) struct Termination {
     began: Timestamp,
-    /// The moment at which virtual time has last advanced.
+    /// The moment at which virtual time was last seen to advance, which tells a slow machine from a
+    /// run that is stuck.
     clock: Timestamp,
     last_signal: Option<Instant>,
 }
@@ -45,7 +47,8 @@ impl Termination {
         programs.terminate_next(testbed)
     }
 
-    /// Sends the next SIGTERM although the programs have not settled, unless the previous signal
+    /// Sends SIGTERM to the next process without waiting for the programs to finish reacting, so
+    /// that a busy program cannot hold up the end of the run. Does nothing if the previous signal
     /// was sent less than [`BUSY_TIMEOUT`] ago.
     pub(super) fn hasten(&mut self, programs: &mut Supervisor<'_>, testbed: &Testbed<'_>) {
         if self

@@ -10,18 +10,21 @@ use std::time::{Duration, Instant};
 use super::lifecycle::Part;
 use crate::launch::TERMINATION_TIMEOUT;
 
-/// The virtual time that must pass before the timeout is restarted at the same step.
+/// How far virtual time must advance to count as progress, which restarts the timeout of a search's
+/// run although the scenario is still at the same step.
 const MIN_ADVANCE: Duration = Duration::from_secs(1);
 
-/// A run that stays at one step for this much virtual time, in addition to `settle`, is taken to be
-/// endless.
+/// A run that waits at one step of its scenario for this much virtual time, in addition to the
+/// scenario's `settle`, is taken to be endless. Further virtual time then no longer restarts its
+/// timeout.
 const ENDLESS_AFTER: Duration = Duration::from_secs(120);
 
 /// Programs are deadlocked if they stay blocked after SIGTERM for this many passes of the loop.
 /// Unlike real time, passes do not add up while the machine gives the run no processor.
 const DEADLOCK_PASSES: u32 = 200;
 
-/// The progress of a run at one pass of the event loop.
+/// A snapshot of how far a run has come in its scenario and in virtual time. Comparing snapshots
+/// shows whether the run makes progress or hangs.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Position {
     pub(super) step: usize,
@@ -47,7 +50,7 @@ pub(super) struct Deadline {
     part: Part,
     /// The virtual time since which the run has waited at its present step without a time limit.
     waiting_since: Duration,
-    /// The virtual time at which the timeout was last restarted.
+    /// The virtual time at which the run's progress has last restarted the timeout.
     advanced_at: Duration,
     has_waited_too_long: bool,
     /// For how many passes of the event loop in a row all programs have been blocked after SIGTERM.
@@ -81,9 +84,9 @@ impl Deadline {
         self.end = Instant::now() + self.timeout;
     }
 
-    /// Restarts the timeout if the run has reached a new step. Another second of virtual time
-    /// restarts the timeout too, unless the run has already waited too long at its step or for its
-    /// programs to exit.
+    /// Restarts the timeout if `position` shows that the run has reached a new step of its
+    /// scenario. Another second of virtual time restarts the timeout too, unless the run has
+    /// already waited too long at its step or for its programs to exit.
     pub(super) fn extend_on_advance(&mut self, position: Position) {
         let now = position.virtual_time.unwrap_or_default();
         let is_new_step = position.step != self.step || position.part != self.part;

@@ -36,8 +36,9 @@ impl Supervisor<'_> {
         self.scenario.progress_while_ended && self.programs_on(node).any(has_ended)
     }
 
-    /// Returns whether `progress` can do without a node: either its partition is not examined for
-    /// lack of quorum, or the members that keep their programs have a quorum among themselves.
+    /// Returns whether the other nodes can be expected to satisfy the property `progress` while
+    /// this node's programs stay ended. That is so if the node lacks quorum, so that its partition
+    /// is not examined, or if the members that keep their programs have a quorum among themselves.
     fn can_spare(&self, node: NodeId, cluster: &dyn Nodes) -> bool {
         let Some(status) = cluster.votequorum(node).filter(|status| status.quorate) else {
             return true;

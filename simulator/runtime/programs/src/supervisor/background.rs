@@ -26,8 +26,9 @@ use crate::launch::Leftovers;
 use crate::launch::reports::{Pipe, Report};
 use crate::node_environments::Role;
 
-/// What is known about a program's processes since its last start. The process ids are those of the
-/// launcher's PID namespace.
+/// What is known about a program's first process and the daemons that it has left behind, since the
+/// program's last start. It decides which of their exits counts as the program's. The process ids
+/// are those of the launcher's PID namespace.
 #[derive(Debug, Default)]
 pub(super) struct Background {
     /// The exit status of the program's first process, once that process has ended.
@@ -47,6 +48,8 @@ pub(super) struct Background {
     has_warned: bool,
 }
 
+/// Translates process ids of this machine to those that a node's own PID namespace uses, if there
+/// is one.
 fn ids_on_node(processes: Vec<u32>) -> impl Iterator<Item = u32> {
     processes.into_iter().map(|id| id_on_node(id).unwrap_or(id))
 }
@@ -59,7 +62,8 @@ impl Background {
         self.last_exit = None;
     }
 
-    /// Records the launcher's children just before the program is first sent SIGTERM.
+    /// Records the children of the program's launcher (`quorate launch`) just before the program is
+    /// first sent SIGTERM. A worker that the signal orphans can then be told from a daemon.
     pub(super) fn expect_sigterm(&mut self, launcher: u32) {
         self.before_sigterm
             .get_or_insert_with(|| ids_on_node(children(launcher)).collect());
@@ -74,8 +78,9 @@ impl Program {
         self.child.is_some() && !(is_followed && self.life.background.first_status == Some(0))
     }
 
-    /// Presumes that a successful exit is the end of a program of the command line, until another
-    /// of its processes turns out to use corosync.
+    /// Takes the successful exit `ended` of one of its processes as the end of a program of the
+    /// command line, because only helpers such as `tail -f` may be left. That is withdrawn if
+    /// another of the program's processes turns out to use corosync.
     fn presume_end(&mut self, ended: Ended) {
         let background = &mut self.life.background;
         if self.spec.role == Role::Foreground
@@ -103,12 +108,15 @@ impl Program {
             return false;
         }
         let is_client = awaits_client || background.clients.contains(&process);
+        // A *late* orphan has lost its parent only after the program was sent SIGTERM, and so is a
+        // worker rather than a daemon.
         let is_late = background
             .before_sigterm
             .as_ref()
             .is_some_and(|all| !all.contains(&process));
         let is_service = self.spec.role == Role::Service;
         let is_followed = self.spec.leftovers == Leftovers::Follow;
+        // If the run follows the program's daemons, a crash of any orphan counts.
         if is_followed && ended.signal().is_some_and(is_crash) {
             return true;
         }
@@ -116,6 +124,7 @@ impl Program {
         // stopping.
         let is_error =
             ended.code != 0 && (ended.signal().is_none() || self.life.has_outlasted_stop);
+        // Apart from that, only the first process's own status counts while it runs.
         if background.first_status.is_none() {
             if is_error && background.clients.contains(&process) {
                 self.warn(
@@ -126,6 +135,7 @@ impl Program {
             }
             return false;
         }
+        // A program whose daemons are not followed has ended with its first process.
         if !is_followed {
             if is_client && ended.steps_left > 0 {
                 self.warn(
@@ -147,6 +157,8 @@ impl Program {
             // A script or a master may signal its children, and exit without waiting for them.
             return (is_service || is_client) && !is_late && background.last_exit.is_none();
         }
+        // An error counts for any process of a `[[program]]`, and otherwise only for a daemon that
+        // uses corosync.
         let counts = is_service || (is_client && (!is_late || self.life.has_outlasted_stop));
         if !counts {
             self.warn(
@@ -196,8 +208,9 @@ impl Supervisor<'_> {
         }
     }
 
-    /// Withdraws the presumed end of each program that still has a living client of corosync in the
-    /// background. Call this while the programs are blocked.
+    /// Reads the launchers' reports, and corrects each program that was presumed to have ended
+    /// although one of its processes in the background still uses corosync. Call this while the
+    /// programs are blocked.
     pub(crate) fn follow_background(&mut self, testbed: &mut Testbed<'_>) {
         self.read_reports(testbed);
         for program in &mut self.all {

@@ -18,7 +18,8 @@ use crate::syslog::Syslog;
 /// and more failures would bury the first.
 const MAX_FAILURES: u32 = 3;
 
-/// Only failures within this time after a program's start count towards giving up its restarts.
+/// A program that fails within this virtual time after its start is taken to be in a crash loop.
+/// Only such failures count towards `MAX_FAILURES`, after which it is not restarted.
 const START_TIME: Duration = Duration::from_secs(10);
 
 /// The exit status that is assumed for a program which has a sanitizer's report but no error
@@ -26,7 +27,8 @@ const START_TIME: Duration = Duration::from_secs(10);
 const REPORTED: i32 = 66;
 
 impl Supervisor<'_> {
-    /// Records that the program with this index has exited with the status `code`.
+    /// Handles the exit of the program with this index, whose status is `code`: prints its last
+    /// output, decides whether the exit is a failure, and schedules the restart.
     pub(super) fn record_exit(&mut self, testbed: &mut Testbed<'_>, index: usize, code: i32) {
         self.output.borrow_mut().close(index);
         self.forward(testbed);
@@ -52,10 +54,12 @@ impl Supervisor<'_> {
             },
         };
         program.life.ended = Some(ended);
+        // Note whether any operation has hit the cluster while this program was running.
         let steps = &self.scenario.steps[program.life.steps_before..ended.steps];
         self.has_met_operation |=
             !program.spec.is_client && steps.iter().any(|step| step.operation.is_some());
 
+        // Only the program's first failure is kept. A sanitizer's report makes any exit a failure.
         let kind = ExitKind::of(ended, circumstances);
         let mut has_failed = kind.is_failure();
         if program.failure.is_none() {

@@ -36,6 +36,8 @@ pub(super) enum ExitKind {
 }
 
 impl ExitKind {
+    /// Classifies a program's exit by its status, and by the signals that a step or the end of the
+    /// run has sent to it.
     pub(super) fn of(ended: Ended, circumstances: Circumstances<'_>) -> Self {
         use Signal::{SIGKILL, SIGTERM};
         let Circumstances {
@@ -43,6 +45,8 @@ impl ExitKind {
             shutdown_signals,
             may_exit,
         } = circumstances;
+        // The columns are the exit status, the signal that has killed the program, and the signal
+        // that a step has sent.
         match (ended.code, ended.signal(), step_signal) {
             (0, ..) => Self::Finished,
             (_, Some(signal), _) if shutdown_signals.contains(&signal) => Self::Finished,

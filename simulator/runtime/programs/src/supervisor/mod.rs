@@ -5,6 +5,16 @@
 //!
 //! With a seeded schedule, each start or signal that makes a program run waits in a queue until all
 //! programs are blocked. Programs therefore start, and handle signals, one after another.
+//!
+//! This file starts and signals the programs, and `program` holds the state of each. The other
+//! modules decide:
+//!
+//! * `exit` and `exit_kind`: whether an exit is a failure, and whether a restart follows.
+//! * `background`: whether the exit of a daemon counts as that of its program.
+//! * `sanitizers`: whether a sanitizer has made a report.
+//! * `stopping` and `processes`: which process gets SIGTERM, and when SIGKILL follows.
+//! * `absence`: which programs stay down while `progress` is tried.
+//! * `usage`: whether a program has connected to corosync and reads its events.
 
 mod absence;
 mod background;
@@ -49,7 +59,8 @@ use crate::syslog::{Syslog, label_syslog};
 use exit_kind::NOT_EXECUTED;
 use program::Life;
 
-/// An action that makes a program run, and so has to wait until the other programs are blocked.
+/// A queued start of a program, or a queued signal to it. Either makes the program run, so with a
+/// seeded schedule it has to wait until all programs are blocked (asleep in the kernel).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Wake {
     Start,
@@ -82,8 +93,9 @@ pub struct Supervisor<'a> {
     shutdown_signals: Vec<Signal>,
     /// The virtual time at which the connections to real daemons are next looked up.
     next_lookup: Duration,
-    /// Whether a step has run an operation while a program under test was running, which shows that
-    /// the run has tested something. This is updated when a program exits.
+    /// Whether a step of the scenario has run an operation, such as a partition, while a program
+    /// under test was running. That shows that the run has tested something. This is updated when a
+    /// program exits.
     pub(crate) has_met_operation: bool,
 }
 
@@ -126,6 +138,8 @@ impl<'a> Supervisor<'a> {
     ) -> Self {
         let mut order: Vec<_> = (0..specs.len()).collect();
         if scenario.schedule.is_seeded() {
+            // The random key depends only on the node, so the programs of one node keep their
+            // order.
             order.sort_by_key(|&index| {
                 Rng::new(scenario.seed ^ u64::from(specs[index].node.0) << 32).next_u64()
             });
@@ -147,7 +161,8 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Starts the programs. With a seeded schedule they stay queued, and start one by one.
+    /// Opens the pipe for the launchers' reports, and starts the programs. With a seeded schedule
+    /// the starts stay queued, and `wake_next` carries them out one by one.
     pub(crate) fn begin(&mut self, testbed: &mut Testbed<'_>) -> io::Result<()> {
         // The programs of a node wait for `power_on` if only a later corosync.conf lists the node,
         // or if the setup has powered it off.
@@ -223,8 +238,9 @@ impl<'a> Supervisor<'a> {
             .min()
     }
 
-    /// Returns the position of the first queued action that need not wait. A start waits until a
-    /// starting corosync accepts connections or has ended, as with systemd's `After=`.
+    /// Returns the position in the queue of the first start or signal that can be carried out now.
+    /// A program's start waits until a starting corosync on its node accepts connections or has
+    /// ended, as with systemd's `After=`.
     fn first_ready(&self, testbed: &Testbed<'_>) -> Option<usize> {
         self.queue.iter().position(|&(index, wake)| {
             !matches!(wake, Wake::Start | Wake::AfterStart(_))
@@ -253,7 +269,8 @@ impl<'a> Supervisor<'a> {
         Ok(())
     }
 
-    /// Returns the exit status of a program whose launcher has ended with this status.
+    /// Returns the exit status of the program with this index, whose launcher has ended with
+    /// `status`. The status of a daemon that has failed takes precedence over the launcher's.
     fn exit_code(&mut self, testbed: &mut Testbed<'_>, index: usize, status: ExitStatus) -> i32 {
         self.read_reports(testbed);
         self.queue.retain(|queued| *queued != (index, Wake::End));
@@ -264,8 +281,9 @@ impl<'a> Supervisor<'a> {
             .unwrap_or(launch::code(status))
     }
 
-    /// Powers a private node off, and on again if it `restarts`, after a program has called
-    /// reboot(2) to fence its own node.
+    /// Cuts a node's power after one of its programs has called reboot(2) in the node's own
+    /// namespaces, as it does to fence itself. If the call `restarts` the node, the power is turned
+    /// on again.
     fn reset(&mut self, testbed: &mut Testbed<'_>, node: NodeId, restarts: bool) -> io::Result<()> {
         let operations = [
             Operation::PowerOff(vec![node]),
@@ -300,6 +318,8 @@ impl<'a> Supervisor<'a> {
         for (target, action) in testbed.take_program_actions() {
             self.act_on(testbed, &target, action)?;
         }
+        // Without a seeded schedule nothing has to wait for the programs to block, so carry out all
+        // that is due.
         while !self.scenario.schedule.is_seeded() && self.wake_next(testbed)? {}
         Ok(())
     }
@@ -395,6 +415,7 @@ impl<'a> Supervisor<'a> {
             self.kill_at_stop_deadline(now);
             return Ok(true);
         }
+        // A queued start or signal goes before an automatic restart.
         let restart = self
             .all
             .iter()
@@ -417,6 +438,8 @@ impl<'a> Supervisor<'a> {
             }
             (Wake::Terminate, Some(launcher)) => {
                 let processes = processes::to_terminate(launcher, &program.life.connected);
+                // The signal can excuse the program's exit only if some receiver does not ignore
+                // it.
                 if !processes.iter().all(|id| processes::ignores_sigterm(*id)) {
                     program.life.step_signal = Some(Signal::SIGTERM);
                     program.life.background.expect_sigterm(launcher);
@@ -489,7 +512,8 @@ impl<'a> Supervisor<'a> {
         Ok(())
     }
 
-    /// Kills a program with its descendants, and waits for their end.
+    /// Kills the program with this index and its descendants, waits for their end, and records the
+    /// exit. The kill is no failure, but a crash that has preceded it still is.
     fn kill(&mut self, testbed: &mut Testbed<'_>, index: usize) -> io::Result<()> {
         let program = &mut self.all[index];
         let Some(child) = &mut program.child else {
@@ -609,8 +633,8 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Returns the number of steps that had run when the last program ended, or `None` while a
-    /// program is running.
+    /// Returns how many of the scenario's steps had run when the last program ended, so that no
+    /// program can have seen a later step. Returns `None` while a program is running.
     pub(crate) fn steps_seen(&self) -> Option<usize> {
         let started = self.all.iter().filter(|program| program.starts > 0);
         let seen: Option<Vec<_>> = started

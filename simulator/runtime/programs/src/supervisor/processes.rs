@@ -32,6 +32,8 @@ pub(super) fn continue_descendants(process: u32) {
 /// themselves. A wrapper script gets its signal after they have ended.
 pub(super) fn to_terminate(launcher: u32, connected: &BTreeSet<u32>) -> Vec<u32> {
     let started = children(launcher);
+    // Search the tree of processes from the top, and stop at the first connected process of each
+    // branch.
     let (mut found, mut next) = (Vec::new(), started.clone());
     while let Some(process) = next.pop() {
         if connected.contains(&process) && !is_zombie(process) {
@@ -62,7 +64,8 @@ fn first_of_program(process: u32, launcher: u32) -> u32 {
     same.last().unwrap_or(process)
 }
 
-/// Returns whether a launcher is still on its way to executing its program.
+/// Returns whether the `quorate launch` process with this id has yet to execute its program: it has
+/// no child, or a child is still a copy of the launcher.
 pub(super) fn is_launching(launcher: u32) -> io::Result<bool> {
     let launch = format!("{SELF}\0{LAUNCH}\0");
     let own = std::fs::metadata(SELF)?;

@@ -54,7 +54,7 @@ impl Spec {
 #[derive(Debug)]
 pub(crate) struct Program {
     pub(crate) spec: Spec,
-    /// The program's launcher, while the program runs.
+    /// The program's launcher (its parent, `quorate launch`), while the program runs.
     pub(super) child: Option<Child>,
     /// How many times the program has been started.
     pub(super) starts: u64,
@@ -81,16 +81,18 @@ pub(crate) struct Program {
     pub(super) first_end: Option<Ended>,
 }
 
-/// The state of a program between one start and the following exit.
+/// What the supervisor knows about one execution of a program, from a start to the following exit.
+/// Each restart begins a new `Life`.
 #[derive(Debug, Default)]
 pub(super) struct Life {
     /// The program's processes that have connected to corosync.
     pub(super) connected: BTreeSet<u32>,
     /// The processes that have received SIGTERM at the end of the run.
     pub(super) terminated: BTreeSet<u32>,
-    /// When the first process of the program has received SIGTERM at the end of the run.
+    /// When the run has first sent SIGTERM to any process of the program in order to end it. The
+    /// program's time to stop counts from here.
     pub(super) stopping_since: Option<Timestamp>,
-    /// Whether the run has killed the program because its time to stop was over.
+    /// Whether the run has killed the program because it had not exited in time after SIGTERM.
     pub(super) has_outlasted_stop: bool,
     pub(super) background: Background,
     pub(super) began_at: Duration,
@@ -246,7 +248,8 @@ impl Program {
         self.report.is_none() && self.failure.is_some_and(|it| Some(it.code) == exit_code)
     }
 
-    /// Returns the status that `exit_code` is compared with if there is no main program.
+    /// Returns the exit status of the program that has failed first. If a run has no main program,
+    /// the scenario's `exit_code` is compared with this status.
     pub(crate) fn first_failed_status<'p>(programs: impl Iterator<Item = &'p Self>) -> Option<i32> {
         let failures = programs.filter_map(|program| program.failure);
         Some(failures.min_by_key(|ended| ended.at)?.code)
@@ -257,8 +260,9 @@ impl Program {
         format!("node {}: {}", self.spec.node, self.spec.name)
     }
 
-    /// Returns the check that the program exits successfully, which fails if `failure` is given.
-    /// `now` is the end of the run.
+    /// Returns the program's entry in the verdict, such as `node 2: daemon: exits successfully`.
+    /// The check fails if `failure` is given. `now`, the end of the run, is its time if the program
+    /// has not exited.
     pub(crate) fn check(&self, failure: Option<Ended>, now: Duration) -> Check {
         let at = failure.or(self.ended()).map_or(now, |ended| ended.at);
         let end = failure.map(|ended| self.describe(ended));

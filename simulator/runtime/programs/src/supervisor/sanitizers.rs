@@ -15,6 +15,8 @@ use quorate_spawn::environment::Variable;
 
 const SUMMARY: &str = "SUMMARY: ";
 
+/// An error that a sanitizer, such as AddressSanitizer, has found in a program. It fails the
+/// program whatever its exit status.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SanitizerReport {
     /// The summary line, which is the same in every run, as in
@@ -54,11 +56,13 @@ impl SanitizerReport {
             .chain(output.lines())
             .find(|line| is_sanitizer_summary(line))
             .or(recorded.lines().next())?;
+        // A leak's own summary counts bytes and allocations, which can differ between runs.
         let summary = if line.contains(" leaked in ") {
             "LeakSanitizer: memory leak"
         } else {
             line.trim_start_matches(SUMMARY)
         };
+        // The text of the report runs from the sanitizer's first line up to its summary.
         let is_first =
             |line: &str| line.contains("Sanitizer: ") || line.contains(": runtime error: ");
         let lines = output

@@ -18,7 +18,8 @@ use super::{Program, Supervisor, Timestamp};
 use crate::launch::{self, TERMINATION_TIMEOUT};
 use crate::node_environments::Role;
 
-/// The interval at which the connections to real daemons are looked up.
+/// The interval at which the supervisor looks up which processes are connected to a real corosync,
+/// which does not announce its clients as a simulated one does.
 const LOOKUP_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Program {
@@ -44,8 +45,8 @@ impl Program {
         }
     }
 
-    /// Returns a warning if the program uses corosync, and has not ended in its time to stop. A
-    /// frozen corosync is an excuse, because the program cannot finalize then.
+    /// Returns a warning if the program uses corosync, and has not exited in time after SIGTERM. A
+    /// paused corosync is an excuse, because the program cannot close its connections then.
     pub(crate) fn late_stop(&self, testbed: &Testbed<'_>) -> Option<Check> {
         let now = testbed.now();
         if testbed.nodes().daemon_state(self.spec.node) == Some(DaemonState::Paused) {
@@ -145,9 +146,10 @@ impl Supervisor<'_> {
         late.into_iter().for_each(Program::kill_as_late);
     }
 
-    /// Kills each program whose time to stop `is_over`, counted from its SIGTERM. A program that
-    /// has had no SIGTERM yet gets the longest time of all programs, counted from the latest
-    /// SIGTERM or else from `began`.
+    /// Kills each program that has taken too long to exit. `is_over` gets the moment of the
+    /// program's SIGTERM and the time that it is allowed, and says whether that time has passed. A
+    /// program that has had no SIGTERM yet gets the longest time of all programs, counted from the
+    /// latest SIGTERM or else from `began`, when the run began to end its programs.
     pub(crate) fn kill_late_programs(
         &mut self,
         began: Timestamp,

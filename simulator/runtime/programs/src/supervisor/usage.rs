@@ -1,4 +1,8 @@
 //! Detects programs that never connect to corosync, do not reconnect, or do not read their events.
+//!
+//! Such a program can exit with 0 although the scenario's faults have never reached it, so the run
+//! reports a *misuse*. `first_misuse` in `quorate-event-loop` has the rules. This file chooses the
+//! programs to which they apply, and warns if they cannot be checked.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -23,6 +27,8 @@ pub(super) fn lacks_corosync(testbed: &mut Testbed<'_>, program: &Program) -> bo
     };
     let own = processes_of(&all, program);
     let serves_since = testbed.backend.serves_since(program.spec.node);
+    // The program has lost corosync if corosync has started or stopped since the program last
+    // connected. If it has never connected, its own start counts instead.
     let has_lost = match own.iter().map(|process| process.connected).max() {
         // A program that connects for each request has had no connection to lose.
         Some(at) => serves_since > Some(at) || own.iter().any(|it| it.lost >= Some(at)),
@@ -46,8 +52,10 @@ fn processes_of<'a>(all: &'a [ClientProcess], program: &Program) -> Vec<&'a Clie
     own.collect()
 }
 
-/// Returns a failed check for each program that has misused corosync since its last start, unless
-/// the scenario allows that. Running programs are only examined if they `have_settled`.
+/// Returns a failed check for each program that, since its last start, has not connected to
+/// corosync, has not reconnected, or does not read its events, unless the scenario allows that.
+/// Running programs are only examined if they `have_settled`, which means that they have had their
+/// time to react.
 pub(crate) fn failures(
     testbed: &mut Testbed<'_>,
     programs: &[Program],
@@ -97,7 +105,7 @@ pub(crate) fn failures(
 }
 
 /// Returns a warning if no program under test has connected to corosync, although they run on
-/// several nodes or a client has connected.
+/// several nodes or a test tool (a program with `client = true`) has connected.
 pub(super) fn ignored_corosync(programs: &[Program], at: Duration) -> Option<Check> {
     let (clients, servers): (Vec<_>, Vec<_>) =
         programs.iter().partition(|program| program.spec.is_client);
