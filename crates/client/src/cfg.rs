@@ -1,4 +1,5 @@
-//! The cfg service: links and addresses of nodes, reload and shutdown.
+//! The session with corosync's cfg service, which `corosync-cfgtool` uses. It reports the network
+//! links and addresses of nodes, reloads the configuration, and shuts corosync down.
 
 use crate::error::REASON_TOO_LONG;
 use crate::flags::flags;
@@ -18,7 +19,8 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::ops::RangeInclusive;
 use zerocopy::{FromZeros, IntoBytes};
 
-/// Gives cfg's event the lifetime that `linked_session!` expects, although the event borrows nothing.
+/// Cfg's event as the daemon sends it, with an unused lifetime. The macro `linked_session!` expects
+/// an event type with a lifetime, although this event borrows nothing.
 type AnyEvent<'a> = RawEvent;
 
 /// The size in bytes of cfg's only event, the request to shut down.
@@ -37,9 +39,9 @@ pub struct NodeStatus {
     pub node: NodeId,
     /// Whether at least one link to the node is connected.
     pub reachable: bool,
-    /// Whether knet reaches the node only through another node.
+    /// Whether knet, corosync's network layer, reaches the node only through another node.
     pub remote: bool,
-    /// Whether the node is outside of knet's mesh network.
+    /// Whether the node is outside of the mesh of knet, corosync's network layer.
     pub external: bool,
     /// The versions of knet's packet format that both nodes support.
     pub onwire_versions: RangeInclusive<u8>,
@@ -60,9 +62,10 @@ pub struct NodeLink {
     pub dynamic: bool,
     /// The link's MTU in bytes.
     pub mtu: u32,
-    /// The local address. Without knet, corosync puts the other node's address here instead.
+    /// The local node's address on this link. With a transport other than knet, corosync puts the
+    /// other node's address here instead.
     pub source: String,
-    /// The other node's address. It is empty without knet.
+    /// The other node's address on this link. It is empty with a transport other than knet.
     pub destination: String,
 }
 
@@ -93,6 +96,7 @@ impl From<&RawNodeStatus> for NodeStatus {
     }
 }
 
+// Defines a wrapper of `u32` with one constant for each line: see `flags.rs`.
 flags! {
     /// `corosync_cfg_shutdown_flags_t`: who decides whether corosync shuts down.
     ShutdownFlags {
@@ -124,7 +128,8 @@ impl From<RawEvent> for Event {
     }
 }
 
-/// A session with the cfg service.
+/// A session with corosync's cfg service, which reports the network links and addresses of nodes,
+/// reloads the configuration, and shuts corosync down.
 ///
 /// ```no_run
 /// use quorate_client::{Cfg, Options, cfg::Event};
@@ -164,6 +169,8 @@ impl Cfg {
     }
 }
 
+// Defines `events`, `queued_events`, `fd` and `close` by means of `take_event`: see `session.rs`.
+// The aliases name the C functions that these methods replace.
 event_methods! {
     Cfg, Event,
     #[doc(alias = "corosync_cfg_dispatch")]
@@ -174,6 +181,8 @@ event_methods! {
     close,
 }
 
+// Defines `CfgBuffer`, a buffer of `EVENT_LEN` bytes, and the methods that wait for an event and
+// decode it there, such as `wait` and `next_event`: see `session.rs`.
 linked_session!(Cfg, Service::Cfg, AnyEvent, CfgBuffer[EVENT_LEN]);
 
 impl<L: Link> Cfg<L> {
@@ -202,7 +211,8 @@ impl<L: Link> Cfg<L> {
         self.with_link_status(|links| links.iter().map(texts).collect())
     }
 
-    /// Like [`Self::link_status`], but lends the reply to `read` instead of copying it.
+    /// Asks for the name and state of each of the local node's links like [`Self::link_status`],
+    /// but lends them to `read` instead of copying them.
     ///
     /// # Errors
     ///
@@ -235,7 +245,8 @@ impl<L: Link> Cfg<L> {
         self.with_node_status(node.into().0, |reply| reply.into())
     }
 
-    /// Like [`Self::node_status`], but lends the reply to `read` instead of copying it.
+    /// Asks for the state of the links to a node like [`Self::node_status`], but lends the reply to
+    /// `read` instead of copying it.
     ///
     /// # Errors
     ///
@@ -247,6 +258,7 @@ impl<L: Link> Cfg<L> {
         read: impl FnOnce(&RawNodeStatus) -> T,
     ) -> Result<T, Error> {
         self.session.require(Feature::NodeStatusAndTracking)?;
+        // 1 is the only version of the reply's layout.
         let request = NodeStatusGet::new(nodeid, 1);
         let id = reply_id::NODE_STATUS_GET;
         // The reply is read in place, because copies would need more stack than libcfg promises.
@@ -271,7 +283,8 @@ impl<L: Link> Cfg<L> {
         })
     }
 
-    /// Like [`Self::node_addresses`], but lends the address family and the raw addresses to `read`.
+    /// Asks for a node's addresses like [`Self::node_addresses`], but lends the address family and
+    /// the raw addresses to `read`.
     ///
     /// # Errors
     ///
@@ -355,7 +368,8 @@ impl<L: Link> Cfg<L> {
         self.track_start(0)
     }
 
-    /// Like [`Self::track`], but also sends the flags of a C program, which corosync ignores.
+    /// Subscribes to attempts to shut corosync down like [`Self::track`], but also sends the flags
+    /// of a C program, which corosync ignores.
     ///
     /// # Errors
     ///
@@ -377,7 +391,8 @@ impl<L: Link> Cfg<L> {
         self.status(TrackStop::new().as_bytes(), reply_id::TRACK_STOP)
     }
 
-    /// Shuts corosync down on this node.
+    /// Asks corosync on this node to shut down. `flags` says whether the sessions that have called
+    /// `track` are informed, and whether they can refuse.
     ///
     /// # Errors
     ///

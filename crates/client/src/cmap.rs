@@ -1,4 +1,8 @@
-//! The configuration map: the keys of corosync.conf, the daemon's state and programs' own keys.
+//! The session with corosync's configuration map (cmap), a key-value store on each node. It holds
+//! the keys of corosync.conf, the daemon's state and programs' own keys.
+//!
+//! A session reads and writes keys, and lists them. It can also add a *tracker*: a subscription to
+//! the changes of one key, or of all keys with a prefix.
 
 use crate::error::KEY_TOO_LONG;
 use crate::flags::flags;
@@ -26,20 +30,23 @@ const KEYS_MAX: usize = 1 << 16;
 /// statistic must always offer this much room.
 const STATISTIC_MAX: usize = 16;
 
-/// The value of the connection's shared word until some process has selected a map.
+/// The value of `Connection::shared_word` until some process that shares the connection has asked
+/// the daemon to select a map. Until then, the connection is known to use the default map.
 const NEVER_SELECTED: u32 = 0;
 
-/// Defines the types of values with a Rust type of their own.
+/// Defines the enum `Value` and its conversions from a table of cmap's number types. A row
+/// `Variant(Rust type) = CONSTANT` names a variant, its content, and its number in `value_type`.
 macro_rules! numbers {
     ($($Type:ident($number:ident) = $kind:ident,)*) => {
-        /// A value of the map.
+        /// The value of a cmap key: an integer, a floating-point number, a text or bytes.
         #[derive(Clone, Debug, PartialEq)]
         #[expect(missing_docs, reason = "the names are those of the types")]
         pub enum Value {
             $($Type($number),)*
             Text(String),
             Binary(Vec<u8>),
-            /// The number of the type and the bytes: a text that is not UTF-8, or a number of another length.
+            /// A value that fits no other variant, as its `cmap_value_types_t` and its bytes: a
+            /// text that is not UTF-8, or a number whose length does not match its type.
             Other(u8, Vec<u8>),
         }
 
@@ -59,7 +66,8 @@ macro_rules! numbers {
                 number.unwrap_or_else(|| Self::Other(kind, bytes.to_vec()))
             }
 
-            /// Passes the type and the bytes to `write`.
+            /// Passes the value's `cmap_value_types_t` and its bytes to `write`, in the form in
+            /// which a request stores them under a key.
             fn encode<T>(&self, write: impl FnOnce(u8, &[u8]) -> T) -> T {
                 match self {
                     $(Self::$Type(number) => write(value_type::$kind, &number.to_ne_bytes()),)*
@@ -138,8 +146,9 @@ impl From<RawEvent<'_>> for Event {
     }
 }
 
+// Defines a wrapper of `u32` with one constant for each line: see `flags.rs`.
 flags! {
-    /// `CMAP_TRACK_*`: the changes that a tracker reports.
+    /// `CMAP_TRACK_*`: selects which changes of keys a subscription by `Cmap::track_add` reports.
     TrackFlags {
         /// Reports a key that is deleted.
         DELETE = track::DELETE;
@@ -163,7 +172,7 @@ impl Map {
     pub const STATS: Self = Self(1);
 }
 
-/// A session with the cmap service.
+/// A session with corosync's cmap service, a node's key-value store of configuration and state.
 ///
 /// A session stores no context pointer: use your own variables in the loop over [`Self::events`].
 ///
@@ -210,6 +219,8 @@ impl Cmap {
     }
 }
 
+// Defines `events`, `queued_events`, `fd` and `close` by means of `take_event`: see `session.rs`.
+// The aliases name the C functions that these methods replace.
 event_methods! {
     Cmap, Event,
     #[doc(alias = "cmap_dispatch")]
@@ -220,10 +231,13 @@ event_methods! {
     close,
 }
 
+// Defines `CmapBuffer`, a buffer of `EVENT_MAX` bytes, and the methods that wait for an event and
+// decode it there, such as `wait` and `next_event`: see `session.rs`.
 linked_session!(Cmap, Service::Cmap, RawEvent, CmapBuffer[EVENT_MAX]);
 
 impl<L: Link> Cmap<L> {
-    /// Selects the map to which all later requests refer. A new session uses [`Map::ICMAP`].
+    /// Selects whether the session's later requests refer to the configuration or to the
+    /// statistics. A new session uses [`Map::ICMAP`], the configuration.
     ///
     /// # Errors
     ///
@@ -286,6 +300,8 @@ impl<L: Link> Cmap<L> {
         read: impl FnOnce(&GetReply<'_>) -> T,
     ) -> Result<T, Error> {
         let key = validate_key(key.as_ref())?;
+        // Corosync writes a statistic whole, so offer at least `STATISTIC_MAX` bytes for one. The
+        // caller's own limit is applied to the reply below.
         let is_statistic = key.starts_with(b"stats.");
         let least = if is_statistic { STATISTIC_MAX } else { 0 };
         let offered = room.clamp(least, STORED_MAX) as u64;
@@ -343,8 +359,8 @@ impl<L: Link> Cmap<L> {
         self.try_set_bytes(key.as_ref(), kind, value)
     }
 
-    /// Like [`Self::set_bytes`], but sends a long value too, so that a C program gets the error
-    /// that corosync gives.
+    /// Sets a key like [`Self::set_bytes`], but also sends a value of more than 16 KiB, so that a C
+    /// program gets the error that corosync gives.
     ///
     /// # Errors
     ///
@@ -473,8 +489,9 @@ impl<L: Link> Cmap<L> {
             .map(drop)
     }
 
-    /// Requests events for changes of a key, or of all keys with a prefix, on this node.
-    /// Returns the tracker's number. An [`Event`] does not contain `cookie`, so you can pass 0.
+    /// Adds a tracker, which requests events for changes of a key, or of all keys with a prefix, on
+    /// this node. Returns the tracker's number, for `track_delete`. The daemon repeats `cookie` in
+    /// its messages, but an [`Event`] does not contain it, so you can pass 0.
     ///
     /// # Errors
     ///
@@ -492,7 +509,8 @@ impl<L: Link> Cmap<L> {
         Ok(tracker.handle)
     }
 
-    /// Removes a tracker that [`Self::track_add`] has returned. Its queued events still arrive.
+    /// Ends a subscription to changes of keys. `tracker` is the number that [`Self::track_add`] has
+    /// returned. The events that are queued already still arrive.
     ///
     /// # Errors
     ///

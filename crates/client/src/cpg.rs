@@ -1,5 +1,13 @@
 //! Closed process groups: messages that all members of a group receive in the same order.
+//!
+//! A `Cpg` session joins a group by its name, multicasts messages to it, and receives the group's
+//! messages and changes of members as events. A message of more than `CPG_ATOMIC_MAX` bytes travels
+//! in *fragments*, which the receiving session reassembles.
 
+// The methods of `Cpg` are divided by task: `join` joins and leaves, `multicast` sends, `query`
+// lists groups and members, `receive` takes events, and `finalize` ends the session. `event`
+// defines the events, `buffer` holds one of them, `fragments` reassembles long messages, and
+// `state` is what a session remembers between calls.
 mod buffer;
 mod event;
 mod finalize;
@@ -27,8 +35,10 @@ use quorate_proto::cpg::GROUP_NAME_MAX;
 use quorate_proto::{CsError, ReplyError};
 use state::ForkSafeMutex;
 
-/// A session with the cpg service, which can be in one group at a time. A defect of corosync 3.0.3
-/// and later keeps a session that has left a group from joining any group, so connect again.
+/// A session with corosync's cpg service (closed process groups), by which processes multicast
+/// messages that all members of a group receive in the same order. A session can be in one group at
+/// a time. A defect of corosync 3.0.3 and later keeps a session that has left a group from joining
+/// any group, so connect again.
 ///
 /// Corosync discards the messages that it has not read when a connection ends. So dropping a session
 /// waits until corosync has read them, for at most a second. [`Self::finalize`] waits without that
@@ -109,7 +119,8 @@ impl Cpg {
         Ok(Connection::connect(Service::Cpg, &options.endpoint, limits)?.into())
     }
 
-    /// Starts to connect, and returns without waiting for the daemon.
+    /// Starts to connect to the cpg service, and returns without waiting for the daemon. Call
+    /// `Connecting::advance` until it returns the connection.
     ///
     /// # Errors
     ///

@@ -55,7 +55,8 @@ pub use quorum::Quorum;
 pub use votequorum::VoteQuorum;
 
 /// The types for Quorate's C libraries, which must neither copy nor block. With them, a caller
-/// makes a request in steps, and reads a message in the form in which the daemon has sent it.
+/// makes a request as a series of non-blocking attempts, and reads a message in the form in which
+/// the daemon has sent it.
 #[doc(hidden)]
 pub mod raw {
     pub use crate::cfg::CfgBuffer;

@@ -8,13 +8,14 @@ use std::cell::Cell;
 use std::ffi::{OsStr, OsString};
 use std::time::Duration;
 
-/// The variable that names the directory of a simulated node's sockets.
+/// The environment variable that names the directory of a simulated node's sockets.
 const RUN_DIR: &str = "QUORATE_RUN_DIR";
 
-/// The variable that sets the timeout for replies, in milliseconds.
+/// The environment variable that sets the timeout for the daemon's replies, in milliseconds.
 const TIMEOUT: &str = "QUORATE_TIMEOUT_MS";
 
-/// The variable that turns busy polling off if its value is 0.
+/// The environment variable whose value 0 turns busy polling off, so that a wait for a reply never
+/// spins before it blocks.
 const BUSY_POLL: &str = "QUORATE_BUSY_POLL";
 
 /// The largest message in bytes that a connection to cmap or cpg announces, as corosync's libraries
@@ -22,16 +23,17 @@ const BUSY_POLL: &str = "QUORATE_BUSY_POLL";
 /// because an idle corosync retries a full ring only every 50 ms.
 pub(crate) const MAX_MSG_SIZE: usize = 1 << 20;
 
-/// The largest message in bytes for the other services, whose events are small and rare. Smaller
-/// rings connect faster, because corosync clears them. A ring of this size holds the events of
-/// about 500 membership changes of 32 nodes.
+/// The largest message in bytes for cfg, quorum and votequorum, whose events are small and rare.
+/// Smaller rings connect faster, because corosync clears them. A ring of this size holds the events
+/// of about 500 membership changes of 32 nodes.
 const SMALL_MSG_SIZE: u32 = 256 << 10;
 
 thread_local! {
     static IS_THREAD_OF_NCSSDK: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Tells simulated nodes that the connections which this thread opens belong to libncssdk.
+/// Tells simulated nodes that the connections which this thread opens from now on belong to
+/// libncssdk, the library of Novell's Cluster Services SDK, and not to the program itself.
 #[doc(hidden)]
 pub fn mark_thread_as_ncssdk() {
     IS_THREAD_OF_NCSSDK.set(true);
@@ -95,8 +97,8 @@ impl Options {
         })
     }
 
-    /// Starts to connect without blocking, and tells a simulated node which callbacks the C program
-    /// has.
+    /// Starts to connect to a service of the selected daemon without blocking, and tells a
+    /// simulated node which callbacks the C program has set.
     #[doc(hidden)]
     pub fn start(
         &self,
@@ -112,7 +114,8 @@ impl Options {
         )?)
     }
 
-    /// Returns the transport's options for a connection to this service.
+    /// Returns the settings that `quorate_ipc` needs for a connection to this service: the size of
+    /// the largest message, the timeout and busy polling.
     pub(crate) fn for_connection(&self, service: Service) -> quorate_ipc::Options {
         let max_msg_size = match self.endpoint {
             Endpoint::RunDir(_) if IS_THREAD_OF_NCSSDK.get() => MARKED_MESSAGE_SIZE,

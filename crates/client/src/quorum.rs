@@ -10,10 +10,11 @@ pub use quorate_proto::{NodeId, RingId};
 use quorate_proto::{WordReply, votequorum::NODES_MAX};
 use zerocopy::IntoBytes;
 
-/// `QUORUM_MODEL_V0`, which every daemon has.
+/// `QUORUM_MODEL_V0`: the original version of the quorum service's events, which every daemon has.
 const MODEL_V0: u32 = 0;
 
-/// `QUORUM_MODEL_V1`, whose notifications contain the ring id.
+/// `QUORUM_MODEL_V1`: the newer version of the quorum service's events, which contain the whole
+/// ring id, and list the nodes that have joined and left.
 const MODEL_V1: u32 = 1;
 
 /// The size in bytes of the largest event, which lists the members and the joined and left nodes.
@@ -85,7 +86,8 @@ impl From<RawEvent<'_>> for Event {
     }
 }
 
-/// A session with the quorum service.
+/// A session with corosync's quorum service, which reports whether the local node's partition is
+/// quorate, and which nodes are members.
 ///
 /// A session stores no context pointer: use your own variables in the loop over [`Self::events`].
 ///
@@ -142,6 +144,8 @@ impl Quorum {
     }
 }
 
+// Defines `events`, `queued_events`, `fd` and `close` by means of `take_event`: see `session.rs`.
+// The aliases name the C functions that these methods replace.
 event_methods! {
     Quorum, Event,
     #[doc(alias = "quorum_dispatch")]
@@ -152,11 +156,14 @@ event_methods! {
     close,
 }
 
+// Defines `QuorumBuffer`, a buffer of `EVENT_LEN` bytes, and the methods that wait for an event and
+// decode it there, such as `wait` and `next_event`: see `session.rs`.
 linked_session!(Quorum, Service::Quorum, RawEvent, QuorumBuffer[EVENT_LEN]);
 
 impl<L: Link> Quorum<L> {
-    /// Selects the events of model 0 or 1, which must be the first request after [`Self::start`]. Returns
-    /// whether a quorum provider is configured; without one, every partition is quorate.
+    /// Selects the model, which is the version of the events that the daemon sends: 0 or 1. This
+    /// must be the first request after [`Self::start`]. Returns whether a quorum provider, such as
+    /// votequorum, is configured; without one, every partition is quorate.
     ///
     /// # Errors
     ///
@@ -205,7 +212,8 @@ impl<L: Link> Quorum<L> {
             .status(TrackStop::new().as_bytes(), reply_id::TRACK_STOP)
     }
 
-    /// Sends a request whose reply is one boolean.
+    /// Sends a request, and returns the one boolean in its reply. `id` is the id that the reply
+    /// must have.
     fn flag(&self, request: &[u8], id: i32) -> Result<bool, Error> {
         let reply: WordReply = self.session.call(request, id)?;
         Ok(reply.value.get() != 0)

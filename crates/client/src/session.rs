@@ -261,7 +261,7 @@ macro_rules! linked_session {
 }
 pub(crate) use linked_session;
 
-/// Converts the numbers in a message to node ids.
+/// Converts a list of nodes in one of the daemon's messages from plain numbers to node ids.
 pub(crate) fn nodes(ids: &[u32]) -> Vec<quorate_proto::NodeId> {
     ids.iter().copied().map(Into::into).collect()
 }
@@ -276,7 +276,7 @@ pub(crate) fn text(bytes: &[u8]) -> String {
 /// such events would block the caller.
 pub(crate) const MAX_SKIPPED: usize = 1 << 10;
 
-/// The result of an attempt to take an event.
+/// The result of a non-blocking attempt to take the next event from a session's connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Taken<E> {
     /// The next event of a known type.
@@ -308,7 +308,8 @@ impl<E> Taken<E> {
 }
 
 impl Taken<()> {
-    /// Decodes the event that [`Session::take_known`] has put into a buffer.
+    /// Calls `decode` if [`Session::take_known`] has put an event into a buffer, and returns the
+    /// decoded event. An event for which `decode` returns `None` counts as skipped.
     pub(crate) fn decode<E>(
         self,
         decode: impl FnOnce() -> Result<Option<E>, Error>,
@@ -321,7 +322,9 @@ impl Taken<()> {
     }
 }
 
-/// Carries a session's requests: a [`Connection`], which blocks, or a [`Resumable`].
+/// Carries a session's requests to the daemon, and decides how they wait. A [`Connection`] blocks
+/// until the reply has arrived. A [`Resumable`] fails with `IpcError::Pending` instead, so that a C
+/// library can wait where its thread may be cancelled.
 pub trait Link {
     /// Sends a request and receives the reply; returns the reply's length.
     ///
@@ -347,8 +350,9 @@ pub trait Link {
     /// As [`Connection::send_only`].
     fn send(&self, request: [&[u8]; 2]) -> Result<(), IpcError>;
 
-    /// Like [`Self::send`], but for up to [`quorate_ipc::client::MAX_PARTS`] parts. Returns `None`
-    /// if this link requires the caller to join the parts first.
+    /// Sends a request that has no reply like [`Self::send`], but from up to
+    /// [`quorate_ipc::client::MAX_PARTS`] slices. Returns `None`, and sends nothing, if this link
+    /// requires the caller to join the slices first.
     fn send_parts(&self, _request: &[&[u8]]) -> Option<Result<(), IpcError>> {
         None
     }
@@ -434,7 +438,8 @@ pub struct Resumable<'a> {
 }
 
 impl<'a> Resumable<'a> {
-    /// Creates the link for the next step of a request, whose progress is stored in `call`.
+    /// Creates the link for the next non-blocking attempt at a request. `call` stores the request's
+    /// progress, and must be the same for all attempts.
     #[inline(always)]
     pub fn new(connection: &'a Connection, call: &'a Call) -> Self {
         Self { connection, call }
@@ -472,12 +477,13 @@ impl Link for Resumable<'_> {
     }
 }
 
-/// Sends requests over a link, and validates the replies and events.
+/// The part of a session that is the same for all five services: sends requests to the daemon over
+/// a `Link`, and validates the replies and events.
 #[derive(Debug)]
 pub(crate) struct Session<L = Connection> {
     pub(crate) link: L,
-    /// What the daemon is known to support. A session that is made from a link has `None`, and
-    /// sends every request, as corosync's C libraries do.
+    /// Which newer requests the daemon is known to support. A session that is made from a link has
+    /// `None`, and sends every request, as corosync's C libraries do.
     features: Option<Box<Features>>,
 }
 
@@ -504,13 +510,15 @@ impl Session {
 }
 
 impl<L: Link> Session<L> {
-    /// Returns whether the session may send the requests of a feature.
+    /// Returns whether the daemon is new enough for the requests of a feature. Always true for a
+    /// session that was made from a link, which does not check.
     pub(crate) fn has(&self, feature: Feature) -> Result<bool, Error> {
         let features = self.features.as_ref();
         features.map_or(Ok(true), |features| features.has(feature))
     }
 
-    /// Fails with `CS_ERR_NOT_SUPPORTED` unless requests of a feature can be sent.
+    /// Fails with `CS_ERR_NOT_SUPPORTED` if the daemon is too old for the requests of a feature,
+    /// which would crash it.
     pub(crate) fn require(&self, feature: Feature) -> Result<(), Error> {
         if self.has(feature)? {
             return Ok(());
@@ -518,8 +526,10 @@ impl<L: Link> Session<L> {
         Err(ReplyError::Rejected(CsError::CS_ERR_NOT_SUPPORTED).into())
     }
 
-    /// Takes events until `is_known` accepts one, which is then in the buffer. `filled` returns
-    /// the part of the buffer that `take` has written.
+    /// Discards events of unknown types, which a newer daemon may send, until one of a known type
+    /// is in `buffer`. `take` writes the next event into the buffer and returns its full length,
+    /// `filled` returns the written bytes, and `is_known` checks their type. A malformed event ends
+    /// the connection.
     pub(crate) fn take_known<B>(
         &self,
         buffer: &mut B,
@@ -545,7 +555,8 @@ impl<L: Link> Session<L> {
         Ok(Taken::Skipped)
     }
 
-    /// Sends a request and reads a reply of a fixed size, which starts with its header.
+    /// Sends a request, and returns its reply as an `R`, a struct of a fixed size that starts with
+    /// the header. Fails unless the reply reports success and has this `id`.
     pub(crate) fn call<R: FromZeros + FromBytes + IntoBytes + Immutable>(
         &self,
         request: &[u8],
@@ -556,8 +567,8 @@ impl<L: Link> Session<L> {
         Ok(reply)
     }
 
-    /// Like [`Self::call`], but leaves the reply in the caller's buffer. That saves clearing and
-    /// copying a large reply.
+    /// Sends a request and checks its reply like [`Self::call`], but leaves the reply in the
+    /// caller's buffer `room`. That saves clearing and copying a large reply.
     pub(crate) fn call_in<'a, R: FromBytes + KnownLayout + Immutable, const N: usize>(
         &self,
         request: &[u8],
@@ -575,8 +586,9 @@ impl<L: Link> Session<L> {
         }
     }
 
-    /// Sends a request whose reply has a variable length of at least `least` bytes, and returns
-    /// that length.
+    /// Sends a request whose reply has a variable length, receives the reply into `reply`, and
+    /// returns its length. Fails unless the reply reports success, and has this `id` and at least
+    /// `least` bytes.
     pub(crate) fn call_at_least<R: FromBytes + IntoBytes + Immutable>(
         &self,
         request: &[u8],
@@ -613,7 +625,8 @@ impl<L: Link> Session<L> {
         self.call::<ResponseHeader>(request, id).map(drop)
     }
 
-    /// Like [`Self::status`], but waits beyond the timeout; see [`Link::call_patiently`].
+    /// Sends a request whose reply is only a header like [`Self::status`], but waits beyond the
+    /// timeout once corosync has accepted the request; see [`Link::call_patiently`].
     pub(crate) fn status_patiently(&self, request: &[u8], id: i32) -> Result<(), Error> {
         let mut reply = [0; size_of::<ResponseHeader>()];
         let room = &mut RecvBuf::from(&mut reply[..]);
@@ -621,8 +634,9 @@ impl<L: Link> Session<L> {
         self.check(&reply, len, id, reply.len())
     }
 
-    /// Converts the error of a reply. A malformed reply also closes the connection, because nothing
-    /// that the daemon sends afterwards can be trusted.
+    /// Converts the daemon's rejection of a request, or the defect of its message, to the session's
+    /// error. A malformed reply also closes the connection, because nothing that the daemon sends
+    /// afterwards can be trusted.
     pub(crate) fn refused_or_malformed(&self, error: ReplyError) -> Error {
         match error {
             ReplyError::Rejected(_) => error.into(),

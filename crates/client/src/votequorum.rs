@@ -1,4 +1,9 @@
-//! The votequorum service: votes of nodes and of the quorum device.
+//! The session with corosync's votequorum service, which counts the votes of nodes to decide
+//! quorum.
+//!
+//! A session reads and changes votes, and receives events about them. It can also act as the local
+//! node's *quorum device*: an arbiter that adds votes, as corosync-qdevice does. A device registers
+//! under a name, and then polls regularly to cast or withhold its votes.
 
 use crate::flags::flags;
 use crate::session::{Feature, Link, Session, event_methods, linked_session, nodes, text};
@@ -19,25 +24,30 @@ use quorate_proto::votequorum::{
 pub use quorate_proto::{NodeId, NodeState, RingId};
 use zerocopy::{FromZeros, IntoBytes};
 
+// Defines a wrapper of `u32` with one constant for each line: see `flags.rs`.
 flags! {
     /// `VOTEQUORUM_INFO_*`: the flags of an [`Info`]. The flags `QDEVICE_*` describe the node that
     /// you have asked about. All others describe the local node.
     InfoFlags {
-        /// The cluster runs with two_node.
+        /// The cluster runs with `two_node`: one of its two nodes suffices for quorum.
         TWO_NODE = VOTEQUORUM_INFO_TWONODE;
         /// The partition of the local node is quorate.
         QUORATE = VOTEQUORUM_INFO_QUORATE;
-        /// The cluster runs with wait_for_all.
+        /// The cluster runs with `wait_for_all`: it first becomes quorate when all nodes have been
+        /// members at once.
         WAIT_FOR_ALL = VOTEQUORUM_INFO_WAIT_FOR_ALL;
-        /// The cluster runs with last_man_standing.
+        /// The cluster runs with `last_man_standing`: some time after nodes have failed, a quorate
+        /// partition lowers the expected votes.
         LAST_MAN_STANDING = VOTEQUORUM_INFO_LAST_MAN_STANDING;
-        /// The cluster runs with auto_tie_breaker.
+        /// The cluster runs with `auto_tie_breaker`: after an even split, the half with a chosen
+        /// node stays quorate.
         AUTO_TIE_BREAKER = VOTEQUORUM_INFO_AUTO_TIE_BREAKER;
-        /// The cluster runs with allow_downscale.
+        /// The cluster runs with `allow_downscale`: a node that leaves cleanly lowers the expected
+        /// votes.
         ALLOW_DOWNSCALE = VOTEQUORUM_INFO_ALLOW_DOWNSCALE;
         /// The node has a quorum device registered.
         QDEVICE_REGISTERED = VOTEQUORUM_INFO_QDEVICE_REGISTERED;
-        /// The node's quorum device is polling in time.
+        /// The node's quorum device is alive: its last poll has not timed out.
         QDEVICE_ALIVE = VOTEQUORUM_INFO_QDEVICE_ALIVE;
         /// The node's quorum device casts its votes.
         QDEVICE_CAST_VOTE = VOTEQUORUM_INFO_QDEVICE_CAST_VOTE;
@@ -144,7 +154,8 @@ impl From<RawEvent<'_>> for Event {
     }
 }
 
-/// A session with the votequorum service.
+/// A session with corosync's votequorum service, which reports and changes the votes of nodes, and
+/// lets a program act as a quorum device.
 ///
 /// A session stores no context pointer: use your own variables in the loop over [`Self::events`].
 ///
@@ -184,6 +195,8 @@ impl VoteQuorum {
     }
 }
 
+// Defines `events`, `queued_events`, `fd` and `close` by means of `take_event`: see `session.rs`.
+// The aliases name the C functions that these methods replace.
 event_methods! {
     VoteQuorum, Event,
     #[doc(alias = "votequorum_dispatch")]
@@ -194,6 +207,8 @@ event_methods! {
     close,
 }
 
+// Defines `EventBuffer`, a buffer of `EVENT_MAX` bytes, and the methods that wait for an event and
+// decode it there, such as `wait` and `next_event`: see `session.rs`.
 linked_session!(
     VoteQuorum,
     Service::VoteQuorum,
@@ -212,7 +227,8 @@ impl<L: Link> VoteQuorum<L> {
         self.with_info(node.into().0, |reply| reply.into())
     }
 
-    /// Like [`Self::info`], but lends the reply to `look` instead of copying it.
+    /// Asks for the votes of a node and of its partition like [`Self::info`], but lends the reply
+    /// to `look` instead of copying it.
     ///
     /// # Errors
     ///
@@ -231,7 +247,8 @@ impl<L: Link> VoteQuorum<L> {
         Ok(look(info))
     }
 
-    /// Changes the cluster's expected votes.
+    /// Changes the cluster's expected votes, from which the votes required for quorum are
+    /// calculated.
     ///
     /// # Errors
     ///
@@ -266,7 +283,8 @@ impl<L: Link> VoteQuorum<L> {
         self.track_start(0, flags.0)
     }
 
-    /// Like [`Self::track`], but the daemon repeats `context` in every [`RawEvent`].
+    /// Requests events like [`Self::track`], but the daemon repeats `context`, a number of the
+    /// caller's choice, in every [`RawEvent`].
     ///
     /// # Errors
     ///
@@ -286,7 +304,8 @@ impl<L: Link> VoteQuorum<L> {
         self.status(TrackStop::new().as_bytes())
     }
 
-    /// Registers the local quorum device.
+    /// Registers a quorum device with this name on the local node. A quorum device is an arbiter
+    /// that adds votes, which it casts by `qdevice_poll`.
     ///
     /// Once a real corosync has accepted the request, this function waits for the reply even beyond
     /// the timeout, because corosync writes to freed memory if the client disconnects earlier.
@@ -303,7 +322,7 @@ impl<L: Link> VoteQuorum<L> {
             .status_patiently(request.as_bytes(), reply_id::STATUS)
     }
 
-    /// Unregisters the quorum device.
+    /// Unregisters the local node's quorum device, which must have this name.
     ///
     /// # Errors
     ///
@@ -333,7 +352,9 @@ impl<L: Link> VoteQuorum<L> {
         self.status(Update::new(old, new).as_bytes())
     }
 
-    /// Reports the quorum device's vote for a ring, and that the device is alive.
+    /// Reports that the local quorum device `name` is alive, and whether it casts its votes for the
+    /// local node. `ring` is the id of the membership for which the device has decided, which must
+    /// be the current one.
     ///
     /// # Errors
     ///
@@ -351,7 +372,8 @@ impl<L: Link> VoteQuorum<L> {
         self.try_qdevice_poll(name.as_ref(), cast_vote.into(), ring)
     }
 
-    /// Like [`Self::qdevice_poll`], but sends the integer of a C program unchanged.
+    /// Reports the quorum device's vote like [`Self::qdevice_poll`], but sends a C program's
+    /// integer `cast_vote` unchanged.
     ///
     /// # Errors
     ///
@@ -365,7 +387,8 @@ impl<L: Link> VoteQuorum<L> {
         self.status(Poll::new(validate_name(name)?, cast_vote, ring).as_bytes())
     }
 
-    /// Sets whether the device's vote makes a partition without quorum quorate.
+    /// Sets whether the vote of the local quorum device `name` makes a partition quorate that has
+    /// too few votes otherwise.
     ///
     /// # Errors
     ///
@@ -377,7 +400,8 @@ impl<L: Link> VoteQuorum<L> {
         self.try_qdevice_master_wins(name.as_ref(), allow.into())
     }
 
-    /// Like [`Self::qdevice_master_wins`], but sends the integer of a C program unchanged.
+    /// Sets whether the quorum device's vote alone makes a partition quorate, like
+    /// [`Self::qdevice_master_wins`], but sends a C program's integer `allow` unchanged.
     ///
     /// # Errors
     ///
@@ -387,7 +411,8 @@ impl<L: Link> VoteQuorum<L> {
         self.status(MasterWins::new(validate_name(name)?, allow).as_bytes())
     }
 
-    /// Attaches bytes to the local quorum device; an empty slice clears them.
+    /// Attaches opaque bytes to the local quorum device, which programs on all nodes can read by
+    /// `qdevice_extra_info`. An empty slice clears them.
     ///
     /// # Errors
     ///
@@ -416,7 +441,8 @@ impl<L: Link> VoteQuorum<L> {
         self.with_qdevice_extra_info(node.into().0, <[u8]>::to_vec)
     }
 
-    /// Like [`Self::qdevice_extra_info`], but lends the bytes to `read` instead of copying them.
+    /// Asks for the bytes that are attached to a node's quorum device like
+    /// [`Self::qdevice_extra_info`], but lends them to `read` instead of copying them.
     ///
     /// # Errors
     ///

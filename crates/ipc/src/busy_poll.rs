@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 const MAX_SPIN: Duration = Duration::from_micros(50);
 /// A wait shorter than this consists mostly of blocking and waking up, so spinning is worthwhile.
 const QUICK_WAIT: Duration = Duration::from_micros(100);
-/// The minimum number of consecutive quick waits before the next wait spins.
+/// The minimum number of consecutive quick waits (see `QUICK_WAIT`) before the next wait spins.
 const MIN_STREAK: u32 = 4;
 /// A failed spin multiplies the required streak of quick waits by this factor, up to
 /// [`MAX_STREAK`]. A successful spin halves the required streak.
@@ -25,12 +25,12 @@ const BACKOFF: u32 = 4;
 /// The upper limit for the number of consecutive quick waits that spinning requires.
 const MAX_STREAK: u32 = 4096;
 
-/// If the clock has not advanced after this many polls, time is virtual, and the peer answers only
-/// when this thread blocks.
+/// A spin gives up if the clock has not advanced after this many polls. Time is then virtual, as in
+/// a simulation, and the peer answers only when this thread blocks.
 const FROZEN_CLOCK_POLLS: u64 = 32;
 
-/// Decides whether the next wait spins. Waits do not spin while the peer is idle, or while both
-/// sides share a CPU.
+/// Decides from the lengths of recent waits whether the next wait for the peer's message spins
+/// before it blocks. Waits do not spin while the peer is idle, or while both sides share a CPU.
 #[derive(Debug)]
 pub(crate) struct BusyPoll {
     /// The number of consecutive waits that found a result within [`QUICK_WAIT`].
@@ -129,12 +129,14 @@ impl BusyPoll {
         self.longest = Duration::ZERO;
     }
 
-    /// Encodes the state as words for shared memory.
+    /// Encodes the state as words for shared memory, so that all threads and forked processes that
+    /// use a connection have one history of waits.
     pub(crate) fn save(&self) -> [u32; 3] {
         [self.streak, self.needed, self.longest.subsec_nanos()]
     }
 
-    /// Decodes the result of [`Self::save`]. All zeros yield the initial state.
+    /// Rebuilds the history of waits from the words that [`Self::save`] has returned. All zeros
+    /// yield the initial state.
     pub(crate) fn restore([streak, needed, longest]: [u32; 3]) -> Self {
         Self {
             streak,

@@ -22,20 +22,24 @@
 
 use crate::atomic::{AtomicU64, Ordering};
 
-/// The bits of the word that count the claimed events.
+/// The bits of the shared word that count the events of the current offer that threads have claimed
+/// (taken for delivery).
 const CLAIMED: u64 = 0xff;
 const OFFERED_SHIFT: u32 = 8;
-/// The bits of the word that count the offered events.
+/// The bits of the shared word that count the offered events: those that were copied out of the
+/// ring, for threads to take without the lock.
 const OFFERED: u64 = 0xff << OFFERED_SHIFT;
-/// The position of the offer's number, which fills the rest of the word.
+/// The bit position of the `OfferNumber`, which fills the rest of the shared word.
 const NUMBER_SHIFT: u32 = 16;
 
-/// Distinguishes an offer from the connection's earlier and later offers.
+/// The serial number of an offer, which is a batch of events copied out of a connection's ring. The
+/// number keeps a thread with the copies of an old offer from claiming the events of a newer one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct OfferNumber(u64);
 
-/// Makes `count` events available to [`claim`], under a new offer number. The caller holds the
-/// connection's lock, and has withdrawn the previous offer.
+/// Lets threads take the next `count` events of the ring by [`claim`], and returns the new offer
+/// number that they need for that. `word` is the connection's shared word of claims. The caller
+/// holds the connection's lock, and has withdrawn the previous offer.
 pub(crate) fn offer(word: &AtomicU64, count: u8) -> OfferNumber {
     let number = (word.load(Ordering::Relaxed) >> NUMBER_SHIFT) + 1;
     let offer = number << NUMBER_SHIFT | u64::from(count) << OFFERED_SHIFT;
@@ -59,7 +63,8 @@ pub(crate) fn claim(word: &AtomicU64, offer: OfferNumber) -> Option<usize> {
     None
 }
 
-/// Returns whether an event of the offer can still be claimed.
+/// Returns whether `offer`, a batch of copied events, is still the current one in `word` and has an
+/// event that no thread has claimed.
 pub(crate) fn is_open(word: &AtomicU64, offer: OfferNumber) -> bool {
     has_unclaimed(word.load(Ordering::Relaxed), offer)
 }
@@ -69,17 +74,20 @@ fn has_unclaimed(word: u64, offer: OfferNumber) -> bool {
     word >> NUMBER_SHIFT == offer.0 && word & CLAIMED < (word & OFFERED) >> OFFERED_SHIFT
 }
 
-/// Ends the current offer, so that further claims fail. Keeps the count of claimed events.
+/// Ends the current offer of copied events, so that further calls of `claim` fail. Keeps the count
+/// of claimed events, because these must still be removed from the ring.
 pub(crate) fn withdraw(word: &AtomicU64) {
     word.fetch_and(!OFFERED, Ordering::Release);
 }
 
-/// Returns how many events of the current offer have been claimed.
+/// Returns how many of the currently offered events threads have claimed for delivery. That many
+/// events must be removed from the ring without being delivered again.
 pub(crate) fn claimed(word: &AtomicU64) -> u32 {
     (word.load(Ordering::Relaxed) & CLAIMED) as u32
 }
 
-/// Records that the claimed events of a withdrawn offer have left the ring.
+/// Resets the count of claimed events to 0. Call this after `withdraw`, once the events that
+/// threads have claimed for delivery are removed from the ring.
 pub(crate) fn settle(word: &AtomicU64) {
     word.fetch_and(!CLAIMED, Ordering::Release);
 }

@@ -14,8 +14,8 @@ impl Endpoint {
     }
 }
 
-/// These methods belong to busy polling for events. A wait for events never spins, so both methods
-/// do nothing.
+/// Keeps old callers compiling that busy-poll for events. A wait for events never spins, so
+/// `expects_event` is always false and `poll_event` does nothing.
 #[doc(hidden)]
 impl Connection {
     pub fn expects_event(&self) -> bool {

@@ -68,7 +68,8 @@ pub(crate) enum Daemon {
     UnknownUser,
 }
 
-/// The address of a daemon.
+/// Where a client finds the sockets of its daemon, which is the system's corosync or a node of a
+/// simulated cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Endpoint {
     /// The abstract sockets of the corosync of this network namespace.
@@ -107,9 +108,10 @@ impl Endpoint {
         matches!(self, Self::Corosync | Self::Filesystem(_))
     }
 
-    /// Classifies a daemon by its address and its user id, and rejects a daemon of another user.
-    /// The check is needed because any user can listen on corosync's abstract socket while corosync
-    /// is down. `uid` is `None` if a sandbox refuses `getsockopt`.
+    /// Classifies a daemon by its user id and by whether it listens at the address of the system's
+    /// corosync (`is_system`), and rejects a daemon of another user. The check is needed because
+    /// any user can listen on corosync's abstract socket while corosync is down. `uid` is `None` if
+    /// a sandbox refuses `getsockopt`.
     pub(crate) fn classify(is_system: bool, uid: Option<u32>) -> Result<Daemon, Error> {
         match (is_system, uid) {
             (true, None | Some(0)) => Ok(Daemon::System),
@@ -183,7 +185,8 @@ pub(crate) fn try_concat(parts: &[&[u8]]) -> Result<Vec<u8>, Error> {
     Ok(whole)
 }
 
-/// Checks that only the program's user or root can create a socket in the directory.
+/// Checks that only the program's user or root can create a socket in `dir`, the directory that
+/// `QUORATE_RUN_DIR` names. Another user could otherwise pose as the daemon.
 fn check_run_dir(dir: &Path) -> Result<(), Error> {
     let meta = fs::metadata(dir).map_err(|e| Error::system("stat", e))?;
     if !meta.is_dir() {

@@ -28,24 +28,27 @@ pub enum Error {
     /// again.
     #[error("the call has to wait")]
     Pending(Pause),
-    /// The timeout expired before the reply.
+    /// The connection's timeout has expired before the daemon's reply arrived. The request may
+    /// still have been carried out.
     #[error("the daemon did not answer in time")]
     TimedOut,
     /// Flow control: the daemon accepts no requests now, and nothing was sent.
     #[error("the daemon's queue is full")]
     FlowControl,
-    /// The request is larger than the connection carries.
+    /// A request is larger than the connection carries, or an event is larger than a receive buffer
+    /// that must not truncate it.
     #[error("a message of {size} bytes exceeds the connection's limit of {limit}")]
     TooBig {
-        /// Size of the request in bytes.
+        /// The size of the request or event in bytes.
         size: usize,
-        /// The largest message of this connection in bytes.
+        /// The largest size in bytes that the connection or the buffer takes.
         limit: usize,
     },
     /// The daemon violated the protocol; the connection is unusable.
     #[error("protocol violation: {0}")]
     Protocol(&'static str),
-    /// The daemon chose an unknown connection type.
+    /// The daemon's handshake names this connection type, which is neither shared memory nor
+    /// datagram sockets.
     #[error("connection type {0} is not supported")]
     UnknownTransport(u32),
     /// A directory or file named by the environment or the daemon is untrusted: wrong owner,

@@ -19,8 +19,9 @@ pub fn ring(data: &[u8]) {
     in_files(data);
 }
 
-/// Reads and appends chunks while the ring's words are overwritten. The input is the ring's size,
-/// followed by steps.
+/// Reads and appends chunks (messages) while the words of a ring in memory are overwritten, as by a
+/// hostile daemon. The input's first byte sets the ring's size. Each further six bytes are one
+/// action: its kind, an index or a length, and a 32-bit value.
 fn in_memory(data: &[u8]) {
     let (size, mut steps) = data.split_first().unwrap_or((&0, &[]));
     let memory = Memory::new(4 + usize::from(*size));
@@ -32,6 +33,7 @@ fn in_memory(data: &[u8]) {
         let (at, value) = (usize::from(at), u32::from_ne_bytes(bytes));
         steps = rest;
         match kind % 8 {
+            // Kinds 0 to 4 corrupt the ring, 5 reads a chunk, and the others append one.
             0 => memory.read_index().store(value, Ordering::Relaxed),
             1 => memory.semaphore().store(value.into(), Ordering::Relaxed),
             2..=4 => memory.words()[at % words].store(value, Ordering::Relaxed),
@@ -64,9 +66,9 @@ fn file(len: usize) -> File {
     file
 }
 
-/// Reads and appends chunks while the ring's files are overwritten and truncated, as by a hostile
-/// daemon. Each six bytes of the input are a step, which truncates a file if the highest bit of its
-/// first byte is set.
+/// Reads and appends chunks (messages) while the ring's files are overwritten and truncated, as by
+/// a hostile daemon. Each six bytes of the input are one action: its kind, an index or a length,
+/// and a 32-bit value. An action truncates a file if the highest bit of its first byte is set.
 fn in_files(data: &[u8]) {
     const MAX: usize = 200;
     let len = data_len(MAX);
@@ -96,6 +98,7 @@ fn in_files(data: &[u8]) {
                 let len = u64::from(value % 16384);
                 cut.set_len(len).expect("a file can be cut");
             }
+            // Kinds 0 to 4 corrupt the ring, 5 reads a chunk, 6 uses the header, and 7 appends.
             0 => word(&header, READ_INDEX, value),
             1 => word(&header, COUNT, value),
             2..=4 => word(&chunks, at * 4, value),

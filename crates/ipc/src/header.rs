@@ -1,11 +1,12 @@
-//! Message headers: every field is a 32-bit integer in an eight-byte slot.
+//! The headers with which libqb begins every request, response and event. Every field is a 32-bit
+//! integer in an eight-byte slot.
 //!
 //! The four bytes after each field are garbage in messages from libqb. They are ignored when
 //! received and zero when sent.
 
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// The message id of both messages of the handshake.
+/// The `id` in the header of a client's request to connect, and of the daemon's response to it.
 pub const AUTHENTICATE: i32 = -1;
 /// The id of a request that asks the daemon to close the connection.
 pub const DISCONNECT: i32 = -3;

@@ -2,6 +2,17 @@
 //!
 //! A program's seccomp filter may allow only the system calls that corosync's own libraries make,
 //! so this module makes no others. It also allocates no memory.
+//!
+//! The lines of interest look like this. `NStgid` has the process's id in each nested pid
+//! namespace, the innermost last:
+//!
+//! ```text
+//! Tgid:     4711
+//! NStgid:   4711  7
+//! VmPTE:    56 kB
+//! Threads:  2
+//! Seccomp:  0
+//! ```
 
 use std::fmt::Display;
 use std::fs::File;

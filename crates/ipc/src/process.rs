@@ -35,15 +35,16 @@ static FORKS: AtomicU32 = AtomicU32::new(0);
 /// The ids of this process and of its nearest ancestors, indexed by generation modulo the array's
 /// length. An id is 0 if it is unknown.
 static ANCESTORS: [AtomicU32; 16] = [const { AtomicU32::new(0) }; 16];
-/// For each process in [`ANCESTORS`], the kernel's id of the thread that has forked last.
+/// For each process in [`ANCESTORS`], the kernel's id of the thread that has forked last. While
+/// that thread runs, a child knows without reading `/proc` that the process is alive.
 static FORKING_THREADS: [AtomicU32; 16] = [const { AtomicU32::new(0) }; 16];
 
 /// Whether the fork handlers are registered.
 static HAS_HANDLERS: OnceBool = OnceBool::new();
 
-/// Registers the fork handlers that maintain [`generation`], unless they are registered already.
-/// Returns false if memory is out. `_Fork` and the raw system call run no handlers. Internal to
-/// Quorate.
+/// Registers the fork handlers that maintain [`generation`], by which the library notices that it
+/// runs in a forked child, unless they are registered already. Returns false if memory is out.
+/// `_Fork` and the raw system call run no handlers. Internal to Quorate.
 #[doc(hidden)]
 pub fn watch_forks() -> bool {
     extern "C" fn prepare() {
@@ -71,7 +72,8 @@ pub fn keep_connections_from_children() -> Result<(), Error> {
     close_on_fork::enable_in_this_thread()
 }
 
-/// Returns the entry of [`ANCESTORS`] that holds the process id of a generation.
+/// Returns the entry of [`ANCESTORS`] that holds the id of this process or of an ancestor, selected
+/// by its depth in the tree of forks.
 fn ancestor(generation: u32) -> &'static AtomicU32 {
     &ANCESTORS[generation as usize % ANCESTORS.len()]
 }
@@ -99,7 +101,8 @@ pub fn generation() -> u32 {
     }
 }
 
-/// A snapshot of the fork counters, which detects later forks.
+/// A snapshot of the process's number of forks and its depth in the tree of forks. A connection
+/// takes one when it opens, to detect later that other processes share it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Forks {
     forks: u32,
@@ -131,9 +134,9 @@ impl Forks {
             .is_some_and(|mut ancestors| ancestors.all(has_ended))
     }
 
-    /// Returns whether this process takes over the work of `process`, which must be known to have
-    /// ended. If `process` is an ancestor, all nearer ancestors must have ended too, because they
-    /// inherit the work first.
+    /// Returns whether this process is responsible for what `process` did with a shared connection,
+    /// such as joining a group. `process` must be known to have ended. If it is an ancestor, all
+    /// nearer ancestors must have ended too, because they inherit the responsibility first.
     pub(crate) fn is_heir_of(&self, process: u32) -> bool {
         let ancestors = self.ancestors().into_iter().flatten();
         let mut heirs = ancestors

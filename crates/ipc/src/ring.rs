@@ -34,11 +34,13 @@ use crate::error::Error;
 use crate::semaphore;
 use crate::sys::{self, RecvBuf, copy};
 
-/// The magic number of a chunk that is complete and may be read.
+/// The magic number in the header of a chunk (a message in a ring) that is complete and may be
+/// read.
 pub(crate) const COMMITTED: u32 = 0xA1A1_A1A1;
-/// The magic number of a chunk that the producer is still writing.
+/// The magic number in the header of a chunk (a message in a ring) that the producer is still
+/// writing.
 const ALLOCATED: u32 = 0xA110_CED0;
-/// The magic number of a chunk that the consumer has read.
+/// The magic number in the header of a chunk (a message in a ring) that the consumer has read.
 const CONSUMED: u32 = 0xD0D0_D0D0;
 
 /// The size in bytes of a chunk's header: the payload's length and the magic number.
@@ -69,7 +71,8 @@ pub(crate) const FLOW_CONTROL: usize = 8240;
 /// The number of bytes at the start of a ring's header file that contain all fields used here.
 pub(crate) const HEADER_LEN: usize = 8244;
 
-/// Access to a ring that is shared with the peer.
+/// Appends and reads the chunks (messages) of a ring that a client shares with its daemon. Hides
+/// whether the ring is mapped or accessed by system calls. Indexes count 32-bit words.
 pub(crate) trait SharedRing {
     /// Returns the ring's length in words.
     fn size(&self) -> usize;
@@ -86,10 +89,11 @@ pub(crate) trait SharedRing {
     fn release(&self, at: usize, next: usize) -> Result<(), Error>;
 }
 
-/// A message in parts, which are copied straight into the ring.
+/// A message as a list of slices, such as a header and a payload. The slices are copied straight
+/// into the ring, without being joined first.
 pub(crate) type Parts<'a> = &'a [&'a [u8]];
 
-/// The size and the end of a chunk that was read from a ring.
+/// The size and the end of a chunk (a message with its header) that was read from a ring.
 pub(crate) struct Chunk {
     /// The payload's full length in bytes, even if the copy was truncated.
     pub(crate) len: usize,
@@ -177,6 +181,7 @@ pub(crate) fn fits(
     if read >= words {
         return Err(Error::Protocol("the ring's read index is outside the ring"));
     }
+    // The distance from `at` forward to `read`, in words. One word of it stays unused.
     let free = match advance(read, words - at, words) {
         0 if pending()? => 0,
         0 => words,
@@ -196,7 +201,8 @@ pub(crate) trait Words {
     fn wake(&self);
 }
 
-/// Stores the payload of a chunk at `at`, which may wrap around.
+/// Copies a message into the ring's `words`, after the header of the chunk at index `at`. The
+/// message may wrap around at the end of the ring.
 #[inline(always)]
 fn store_payload(words: &[AtomicU32], at: usize, payload: Parts<'_>) {
     let ring_bytes = words.len() * 4;
@@ -211,7 +217,8 @@ fn store_payload(words: &[AtomicU32], at: usize, payload: Parts<'_>) {
     }
 }
 
-/// Loads the payload of a chunk at `at` that wraps around.
+/// Appends the `len` bytes of payload of the chunk at index `at` to `room`, for a chunk that wraps
+/// around at the end of the ring.
 #[cold]
 fn load_around(words: &[AtomicU32], at: usize, len: usize, room: &mut RecvBuf<'_>) {
     let from = advance(at, CHUNK_HEADER_WORDS, words.len());

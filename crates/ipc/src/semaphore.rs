@@ -15,7 +15,8 @@ use crate::atomic::{AtomicU64, Ordering};
 const WAITER: u64 = 1 << 32;
 /// The bits of the semaphore's word that count the waiting threads.
 const WAITERS: u64 = !ODD & !0 << 32;
-/// The bit of the semaphore's word that is set after an odd number of calls of [`post`].
+/// The bit of the semaphore's word that is set after an odd number of calls of [`post`]. It shows
+/// whether a process that was killed while sending had posted.
 const ODD: u64 = 1 << 63;
 
 /// Limits the compare-and-swap loops, which a peer could keep failing forever by rewriting the
@@ -85,7 +86,8 @@ pub(crate) fn post(word: &AtomicU64) -> bool {
     word.fetch_add(ODD | 1, Ordering::Release) & WAITERS != 0
 }
 
-/// Returns whether [`post`] was called an odd number of times.
+/// Returns whether [`post`] was called an odd number of times. A caller that counts its posts can
+/// so tell whether a killed process has made the last one.
 pub(crate) fn posts_are_odd(word: &AtomicU64) -> bool {
     word.load(Ordering::Relaxed) & ODD != 0
 }

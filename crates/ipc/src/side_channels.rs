@@ -12,13 +12,15 @@ use crate::sys::pause;
 use std::time::Duration;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// The message size that libncssdk requests of a simulated node. By this unusual size, the node
-/// distinguishes libncssdk's connections from the program's own.
+/// The message size that libncssdk, the library of Novell's Cluster Services SDK, requests of a
+/// simulated node. By this unusual size, the node distinguishes libncssdk's connections from the
+/// program's own.
 pub const MARKED_MESSAGE_SIZE: u32 = (1 << 20) - 8;
 
-/// The message size of the connection on which libncssdk tests corosync's totem ring before it
-/// joins its group. Small buffers make that connection cheap. A simulated node recognizes the
-/// connection by this size, and exempts it from a scenario's faults.
+/// The message size of the connection on which libncssdk tests whether the cluster delivers
+/// messages (whether corosync's totem ring works), before it joins its group. Small buffers make
+/// that connection cheap. A simulated node recognizes the connection by this size, and exempts it
+/// from a scenario's faults.
 pub const PROBE_MESSAGE_SIZE: u32 = (64 << 10) - 8;
 
 /// A message from a client library to the library that the simulator preloads into programs: see
@@ -31,7 +33,8 @@ pub enum Hint {
     Sleep = 0x51ee0,
     /// The client library has refused a multicast, because of flow control or a full ring.
     RefusedMulticast = 0x51ee8,
-    /// The program has called a function of libncssdk that it may be calling in a polling loop.
+    /// The program has called a function of libncssdk that it may be calling in a polling loop. The
+    /// simulator charges virtual time for such calls, so that the loop does not stop the clock.
     SdkQuery = 0x51ef0,
 }
 
@@ -60,15 +63,16 @@ pub fn sleep(time: Duration) {
 pub struct CallbackSet(u32);
 
 impl CallbackSet {
-    /// The value that says nothing about callbacks. Every client other than Quorate's C libraries
-    /// sends this value.
+    /// The value of a client that does not report which callbacks its program has set. Every client
+    /// other than Quorate's C libraries sends this value.
     pub const UNKNOWN: Self = Self(0);
 
     /// The pattern in the upper three bytes that distinguishes a mask from the garbage in libqb's
     /// padding. The lowest byte has a bit for each callback.
     const MARK: u32 = 0xca11_ba00;
 
-    /// Creates the mask from one flag for each callback, of which there are at most eight.
+    /// Creates the mask from one flag for each of a service's callbacks, which is true if the
+    /// program has set that callback. There are at most eight.
     #[must_use]
     pub fn new(are_set: &[bool]) -> Self {
         let bits = are_set.iter().rev();

@@ -1,5 +1,15 @@
 //! Safe wrappers of system calls and shared memory: the only unsafe code of this crate outside
 //! `server::sys`.
+//!
+//! This file wraps single calls for sockets, files and futexes. A program's seccomp filter may
+//! allow only the calls that corosync's own libraries make, so several wrappers avoid the usual
+//! call. The submodules solve larger problems:
+//!
+//! * `mapping`, `copy` and `shared_futex` access memory that the peer can change at any time.
+//! * `lock` shares state with forked children, and `close_on_fork` keeps sockets from them.
+//! * `pause` and `notifier` are waits that a thread can leave by cancellation or `longjmp`.
+//! * `recv_buf` receives messages without clearing the buffer first.
+//! * `credentials` finds out who has sent a message, and `thread` starts and identifies threads.
 
 pub(crate) mod close_on_fork;
 pub(crate) mod copy;

@@ -7,6 +7,9 @@ use crate::{CsError, ReplyError};
 use quorate_ipc::header::ResponseHeader;
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
+// Each row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout };`. It defines
+// a constant in `request_id`, the struct that a client sends, and a variant of `Request`. A layout
+// is the field's form in the message: `Word` and `Octet` are padded to eight bytes. See `wire.rs`.
 requests! {
     /// A request to the cfg service, as a daemon decodes it.
     pub enum Request<'a> {
@@ -218,6 +221,7 @@ impl NodeAddrsReply {
     /// [`ReplyError::Rejected`] if the reply reports an error, and [`ReplyError::Malformed`] if it
     /// cannot be decoded.
     pub fn decode(bytes: &[u8]) -> Result<(u32, &[Address]), ReplyError> {
+        // The header, the family and the count take 32 bytes.
         let mut reply = Decoder::reply(bytes, reply_id::GET_NODE_ADDRS, 32)?;
         Ok((reply.field::<u32>()?, reply.counted_list()?))
     }
@@ -237,7 +241,7 @@ pub struct Link {
     pub enabled: u8,
     /// 1 if the link reaches the other node, otherwise 0.
     pub connected: u8,
-    /// 1 if the other node's address on this link is dynamic, otherwise 0.
+    /// 1 if the other node's address on this link is dynamic (may change), otherwise 0.
     pub dynamic: u8,
     pad: u8,
     /// The link's maximum transmission unit, in bytes.

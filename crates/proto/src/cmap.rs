@@ -56,6 +56,10 @@ pub const GET_MAX: u64 = (1 << 20) - GET_REPLY_LEN as u64;
 /// value.
 pub const EVENT_MAX: usize = 336 + 2 * STORED_MAX;
 
+// Each row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout };`. It defines
+// a constant in `request_id`, the struct that a client sends, and a variant of `Request`. A layout
+// is the field's form in the message: `Word` and `Octet` are padded to eight bytes, and `Data64` is
+// the length of data that follows the struct. See `wire.rs`.
 requests! {
     /// A request to the cmap service, as a daemon decodes it. Decoding does not check that key
     /// names and value types are valid: the daemon's map does that.
@@ -225,7 +229,8 @@ pub mod reply_id {
     pub const ITER_NEXT: i32 = 5;
     /// The id of the reply to [`super::IterFinalize`], which is only a header.
     pub const ITER_FINALIZE: i32 = 6;
-    /// The id of the [`HandleReply`](crate::HandleReply) that contains a new tracker's handle.
+    /// The id of the [`HandleReply`](crate::HandleReply) that contains the handle of a new tracker,
+    /// which is a subscription to changes of keys.
     pub const TRACK_ADD: i32 = 7;
     /// The id of the [`HandleReply`](crate::HandleReply) that confirms a tracker's deletion. In
     /// place of a handle, it contains the cookie that the client passed to [`super::TrackAdd`].

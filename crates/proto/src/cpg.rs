@@ -31,6 +31,11 @@ pub mod iter_kind {
     pub const ALL: u32 = 3;
 }
 
+// Each row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout };`. It defines
+// a constant in `request_id`, the struct that a client sends, and a variant of `Request`. A layout
+// is the field's form in the message: `Word` is padded to eight bytes, and `Data` is the length of
+// data that follows the struct. The two lines after the table name the ids whose fields are not
+// decoded, and the request that gets no reply. See `wire.rs`.
 requests! {
     /// A request to the cpg service, as a daemon decodes it. A field `pid` is the process id that
     /// the client states for itself.
@@ -39,8 +44,8 @@ requests! {
         JOIN = 0: Join[168] {
             group: &'a [u8] as GroupName,
             pid: u32 as Word,
-            /// With 1, the daemon also reports the present nodes of the ring, by an
-            /// [`Event::TotemConfchg`].
+            /// With 1, the daemon also reports the present nodes of the ring (the cluster's
+            /// membership), by an [`Event::TotemConfchg`].
             flags: u32 as Word,
         };
         /// Ends the client's membership of a process group.
@@ -94,8 +99,8 @@ impl Mcast {
     /// The length of an [`Mcast`] request without the payload, in bytes.
     pub const FIXED_LEN: usize = size_of::<Self>();
 
-    /// Encodes the part of the request that precedes a payload of `len` bytes, for a caller that
-    /// sends the payload from its own buffers.
+    /// Encodes the part of a multicast request that precedes a payload of `len` bytes, for a caller
+    /// that sends the payload from its own buffers. `guarantee` is the requested delivery order.
     pub fn header(guarantee: u32, len: usize) -> [u8; Self::FIXED_LEN] {
         let mut header = [0; Self::FIXED_LEN];
         let mut fixed = Self::new(guarantee, &[]);
@@ -114,8 +119,9 @@ impl PartialMcast {
     /// The length of a [`PartialMcast`] request without the fragment's data, in bytes.
     pub const FIXED_LEN: usize = size_of::<Self>();
 
-    /// Fills in the first [`Self::FIXED_LEN`] bytes of `request`. The rest of `request` must be the
-    /// fragment's data.
+    /// Turns a buffer that contains a fragment into a request, by filling in its first
+    /// [`Self::FIXED_LEN`] bytes. The rest of `request` must be the fragment's data. `total` is the
+    /// length of the whole message, and `kind` is one of the values in `fragment_kind`.
     pub fn complete(request: &mut [u8], guarantee: u32, total: u32, kind: u32) {
         let fixed = Self::new(guarantee, total, &request[Self::FIXED_LEN..], kind);
         wire::write_fixed(request, 0, fixed);

@@ -6,6 +6,14 @@
 //! [`Report`] into a FIFO of the cluster. Unlike a connection, the FIFO also works while the node's
 //! corosync is down. On a real corosync the library reports nothing.
 //!
+//! A line has the node, the process, the thread and the kind of report, followed by the details.
+//! The fields are separated by tabs:
+//!
+//! ```text
+//! 1   4711   4712   call     NCS_Lock   my.key
+//! 1   4711   4712   return   NCS_SUCCESS
+//! ```
+//!
 //! A scenario can also act on a call. If it has a fault or an `on_call` step for one of the
 //! [`FUNCTIONS`], the node's directory contains a stream socket with the function's name. The
 //! library connects to that socket before it does anything for the call, and reads until end of

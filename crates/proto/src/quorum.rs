@@ -12,6 +12,9 @@ use crate::reply::{Decoder, Encoder, list_mut};
 use crate::votequorum::WireRingId;
 use crate::wire::{Word, requests};
 
+// Each row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout };`. It defines
+// a constant in `request_id`, the struct that a client sends, and a variant of `Request`. A layout
+// is the field's form in the message: `Word` is 32 bits padded to eight bytes. See `wire.rs`.
 requests! {
     /// A request to the quorum service, as a daemon decodes it.
     pub enum Request {
@@ -65,7 +68,8 @@ mod event_id {
 /// version of the callback interface) that it has selected.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Event<'a> {
-    /// Tells a client of model 0 that quorum or the membership has changed.
+    /// Tells a client of model 0, the older callback interface, that quorum or the membership has
+    /// changed.
     Notification {
         /// Whether the local node's partition is quorate.
         quorate: bool,
@@ -75,7 +79,8 @@ pub enum Event<'a> {
         /// that is not `const`.
         members: &'a mut [u32],
     },
-    /// Tells a client of model 1 that quorum or the membership has changed.
+    /// Tells a client of model 1, the newer callback interface, that quorum or the membership has
+    /// changed.
     Quorum {
         /// Whether the local node's partition is quorate.
         quorate: bool,
@@ -84,7 +89,8 @@ pub enum Event<'a> {
         /// The ids of the member nodes.
         members: &'a [u32],
     },
-    /// Tells a client of model 1 which nodes have joined or left in a membership change.
+    /// Tells a client of model 1, the newer callback interface, which nodes have joined or left in
+    /// a membership change.
     NodeList {
         /// The id of the new ring, which identifies this membership.
         ring: RingId,

@@ -108,7 +108,8 @@ impl Encoder {
         Self(status(id, error).to_vec())
     }
 
-    /// Appends a value in the layout `F`.
+    /// Appends a value to the message in the layout `F`. For example, `field::<Word>(7)` appends a
+    /// 32-bit 7 and four bytes of padding.
     pub(crate) fn field<F: Field>(self, value: F::Value<'_>) -> Self {
         self.bytes(F::new(value).as_bytes())
     }
@@ -158,7 +159,8 @@ impl<'a> Decoder<'a> {
         Ok(Self { message, at })
     }
 
-    /// Reads the next field, which has the layout `F`.
+    /// Reads the message's next field, which has the layout `F`. For example, `field::<Word>()`
+    /// returns a `u32` and skips its padding.
     pub(crate) fn field<F: Field>(&mut self) -> Result<F::Value<'a>, ReplyError> {
         let value = F::read(self.message, self.at).map_err(|_| MALFORMED)?;
         self.at += size_of::<F>();
@@ -199,6 +201,7 @@ impl<'a> Decoder<'a> {
 
     /// Returns the error code in the message's header.
     pub(crate) fn error(&self) -> CsError {
+        // The error code is the header's third eight-byte slot.
         read(self.message, 16).map_or(CsError::CS_ERR_LIBRARY, CsError::from_reply)
     }
 }

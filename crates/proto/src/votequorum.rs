@@ -30,6 +30,10 @@ pub const NODES_MAX: usize = 384;
 /// information.
 pub const EVENT_MAX: usize = 48 + EXTRA_INFO_MAX;
 
+// Each row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout };`. It defines
+// a constant in `request_id`, the struct that a client sends, and a variant of `Request`. A layout
+// is the field's form in the message: `Word` is padded to eight bytes, a plain `u32` is not, and
+// `DeviceName<N>` is a name with N bytes of padding. See `wire.rs`.
 requests! {
     /// A request to the votequorum service, as a daemon decodes it. A field `name` is the quorum
     /// device's name, which has at most 254 bytes.
@@ -156,7 +160,7 @@ impl<const PAD: usize> Field for DeviceName<PAD> {
 }
 
 /// The id of a ring, which is one membership of the cluster, with the plain integers that messages
-/// and the C API use. It converts to the typed [`crate::RingId`].
+/// and the C API use. It converts to [`crate::RingId`], whose node is a `NodeId`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RingId {
     /// The id of the node that represents the ring, normally the lowest id among the members.

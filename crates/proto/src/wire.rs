@@ -29,8 +29,8 @@ pub(crate) trait Field: IntoBytes + Immutable {
     /// Reads the field that begins at byte offset `at` of a message.
     fn read(message: &[u8], at: usize) -> Result<Self::Value<'_>, Fault>;
 
-    /// Returns how many bytes follow the message's fixed part because of the field at offset `at`.
-    /// Only a field that holds the length of variable data returns more than 0.
+    /// Returns how many bytes follow the message's fixed part (its C struct) because of the field
+    /// at offset `at`. Only a field that holds the length of variable data returns more than 0.
     fn tail(_message: &[u8], _at: usize) -> u64 {
         0
     }
@@ -148,9 +148,11 @@ macro_rules! data {
 }
 
 data! {
-    /// A field that holds the 32-bit length of the data that follows the message's fixed part.
+    /// A field that holds the 32-bit length of the data that follows the message's C struct, such
+    /// as a multicast's payload. Reading the field yields that data.
     Data(Word);
-    /// A field that holds the 64-bit length of the data that follows the message's fixed part.
+    /// A field that holds the 64-bit length of the data that follows the message's C struct, such
+    /// as a cmap key's value. Reading the field yields that data.
     Data64(u64);
 }
 
@@ -341,16 +343,16 @@ pub(crate) fn check_length(bytes: &[u8], fixed: u64, tail: u64) -> Result<(), Fa
     Ok(())
 }
 
-/// Joins the fixed part of a request and its variable data, and stores the total size in the
-/// header.
+/// Joins the fixed part of a request (its C struct) and its variable data, and stores the total
+/// size in the header.
 pub(crate) fn with_data(fixed: impl IntoBytes + Immutable, data: &[u8]) -> Vec<u8> {
     let mut request = [fixed.as_bytes(), data].concat();
     set_size(&mut request, 0);
     request
 }
 
-/// Writes the fixed part of a request to the start of the buffer `request`. The size in the header
-/// counts the whole buffer, plus `more` bytes that the caller will send after it.
+/// Writes the fixed part of a request (its C struct) to the start of the buffer `request`. The size
+/// in the header counts the whole buffer, plus `more` bytes that the caller will send after it.
 pub(crate) fn write_fixed(request: &mut [u8], more: usize, fixed: impl IntoBytes + Immutable) {
     request[..size_of_val(&fixed)].copy_from_slice(fixed.as_bytes());
     set_size(request, more);

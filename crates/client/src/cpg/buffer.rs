@@ -1,4 +1,4 @@
-//! The buffer for an event of any size.
+//! The buffer on the heap into which a cpg session receives an event of any size.
 //!
 //! An event can have a mebibyte. But malloc may map so much memory afresh for each event, and a
 //! program that has locked its memory then pays for every page. So a buffer is only as large as the
@@ -10,19 +10,21 @@ use quorate_ipc::client::RecvBuf;
 use quorate_proto::cpg::{Event as RawEvent, Message};
 use zerocopy::IntoBytes;
 
-/// A buffer for one event of a [`Cpg`](super::Cpg) session.
+/// A buffer on the heap for one event of a [`Cpg`](super::Cpg) session. It grows to the size of the
+/// largest event that it has received.
 #[derive(Debug, Default)]
 pub struct CpgBuffer {
-    /// The event, which must be aligned to eight bytes.
+    /// The bytes of the last event. They are stored as `u64` to align them to eight bytes.
     words: Vec<u64>,
     /// The event's length in bytes.
     len: usize,
-    /// A message that was received in fragments.
+    /// The last long message that was reassembled from its fragments, which the decoded event
+    /// borrows.
     pub(super) message: Vec<u8>,
 }
 
 impl CpgBuffer {
-    /// An empty buffer, which allocates its memory when it is used.
+    /// Creates an empty buffer, which allocates its memory when it receives an event.
     pub const fn new() -> Self {
         Self {
             words: Vec::new(),
@@ -37,8 +39,9 @@ impl CpgBuffer {
         self.message = Vec::new();
     }
 
-    /// Decodes a whole message that is outside of a buffer. Other events must wait for their turn,
-    /// because they change the session's fragments.
+    /// Decodes a copy of an event that is still queued, so that libcpg can deliver a backlog in a
+    /// batch. Returns `None` unless the event is a message that was sent whole. Other events must
+    /// be taken one by one, because they can change the session's unfinished messages.
     #[doc(hidden)]
     pub fn decode_ahead(bytes: &mut [u8]) -> Option<CpgEvent<'_>> {
         let RawEvent::Deliver { .. } = RawEvent::decode(bytes).ok()?? else {
@@ -47,12 +50,15 @@ impl CpgBuffer {
         Message::decode(bytes).ok().map(CpgEvent::Deliver)
     }
 
-    /// Lets `take` write an event, and returns the event's length.
+    /// Lets `take` write the connection's next event into the buffer, and returns the event's
+    /// length, or `None` if no event is queued. If the event does not fit, grows the buffer and
+    /// calls `take` again.
     pub(super) fn receive(
         &mut self,
         take: impl Fn(RecvBuf<'_>) -> Result<Option<usize>, IpcError>,
     ) -> Result<Option<usize>, IpcError> {
         loop {
+            // The last byte is reserved for the NUL that `parts` writes behind the event.
             let capacity = size_of_val(&self.words[..]).saturating_sub(1);
             let room = RecvBuf::from(&mut self.words.as_mut_bytes()[..capacity]);
             match take(room.without_truncation()) {
@@ -71,9 +77,9 @@ impl CpgBuffer {
         Ok(())
     }
 
-    /// Returns the last event, and the vector that takes a message whose last fragment it is. A NUL
-    /// is written behind the event, because programs read a message as a string, which usually
-    /// works with corosync's own library.
+    /// Returns the bytes of the last event, and the vector in which to store a long message if this
+    /// event is its last fragment. A NUL is written behind the event, because programs read a
+    /// message as a string, which usually works with corosync's own library.
     pub(super) fn parts(&mut self) -> (&mut [u8], &mut Vec<u8>) {
         let (event, rest) = self.words.as_mut_bytes().split_at_mut(self.len);
         if let Some(next) = rest.first_mut() {

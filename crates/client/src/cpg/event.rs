@@ -1,10 +1,12 @@
-//! The events of a group, and the processes that they name.
+//! The events that a member of a process group receives, and the processes that they name. An
+//! `Event` owns its data. A `CpgEvent` borrows the receive buffer instead, so that libcpg need not
+//! copy.
 
 use crate::session::{nodes, text};
 use quorate_proto::NodeId;
 use quorate_proto::cpg::{Address, Message, RingId};
 
-/// A process in a group.
+/// A process in a cpg group, identified by its node and its process id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Member {
     /// The node on which the process runs.
@@ -60,9 +62,9 @@ pub enum Event {
     Deliver {
         /// The group's name.
         group: String,
-        /// The sender.
+        /// The process that has multicast the message.
         from: Member,
-        /// The message.
+        /// The payload that the sender has multicast.
         data: Vec<u8>,
     },
     /// The group's members changed.
@@ -86,7 +88,8 @@ pub enum Event {
 }
 
 impl Event {
-    /// Copies a borrowed event. Returns `None` for a fragment of an unfinished message.
+    /// Copies an event out of its receive buffer. Returns `None` for a fragment of an unfinished
+    /// message.
     pub(super) fn new(event: CpgEvent<'_>) -> Option<Self> {
         let reason = |address: &Address| (address.into(), address.reason.get().into());
         Some(match event {
@@ -129,9 +132,9 @@ pub enum CpgEvent<'a> {
         group: &'a [u8],
         /// The members after the change.
         members: &'a [Address],
-        /// Former members, with the reason.
+        /// The processes that have left the group in this change, each with its reason.
         left: &'a [Address],
-        /// New members, with the reason.
+        /// The processes that have joined the group in this change, each with its reason.
         joined: &'a [Address],
     },
     /// The cluster's membership has changed, so the nodes have formed a new ring.
@@ -141,6 +144,7 @@ pub enum CpgEvent<'a> {
         /// The nodes in the new ring.
         nodes: &'a [u32],
     },
-    /// A fragment of a message that is not complete yet.
+    /// A part of a long message has arrived, and the message is not complete yet. There is nothing
+    /// to deliver.
     Fragment,
 }

@@ -20,30 +20,44 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use zerocopy::IntoBytes;
 
+/// The value of `Connection::shared_word` until some process has joined a group by the connection.
 const NEVER_JOINED: u32 = 0;
-/// Marks a retired connection in its shared word. The value is neither a process id, nor the
+/// The value of `Connection::shared_word` once a forked child has joined a group and then finalized
+/// the session, so that the connection can join no more. The value is neither a process id, nor the
 /// negative number that `getpid` returns if a sandbox refuses the call.
 const RETIRED: u32 = 1 << 31;
 
-/// The interval between attempts while the daemon is busy.
+/// The delay before a request that ends a session is repeated, while the daemon applies flow
+/// control or has not completed the join.
 const RETRY: Duration = Duration::from_millis(10);
 
-/// Stores the progress of [`Cpg::try_finalize`] between its steps. The type has no destructor, so a
-/// cancelled thread may abandon it.
+/// Remembers which request [`Cpg::try_finalize`] sends next, so that the function can be called
+/// again after a wait. The type has no destructor, so a cancelled thread may abandon it.
 #[derive(Debug, Default)]
 pub struct CpgFinalizing(Cell<Step>);
 
+/// The next request that ending a cpg session requires. `Start` leads to one of four sequences:
+///
+/// ```text
+/// this process may close the connection     AnnounceClose
+/// this forked child must remove a member    Leave, Retire, Done
+/// another process is the member             Flush
+/// no process is a member                    Done
+/// ```
 #[derive(Clone, Copy, Debug, Default)]
 enum Step {
     #[default]
     Start,
-    /// This process will close the connection.
+    /// This process will close the connection, and tells the daemon so by a `Finalize` request.
     AnnounceClose,
     /// The connection stays open, and the member with this process id must leave.
     Leave(u32),
+    /// The member has left. A `Finalize` request makes corosync forget its process id and its
+    /// group, although the connection stays open.
     Retire,
     /// The member stays, but the connection may close when this process exits. Corosync would then
-    /// discard the messages that it has not read, and a reply proves that it has read them.
+    /// discard the messages that it has not read. So this process sends a query, whose reply proves
+    /// that corosync has read them.
     Flush,
     Done,
 }
@@ -63,8 +77,9 @@ impl<L: Link> Cpg<L> {
         self.state.finalize(self, &CpgFinalizing::default())
     }
 
-    /// Like [`Self::finalize`], but can be called again with `progress` after a wait. `group` is the
-    /// group that the session has joined last, or empty.
+    /// Ends the session like [`Self::finalize`], but records in `progress` which requests are done,
+    /// so that it can be called again after `IpcError::Pending`. `group` is the group that the
+    /// session has joined last, or empty.
     ///
     /// # Errors
     ///
@@ -84,6 +99,8 @@ impl<L: Link> Cpg<L> {
                 Step::Flush => return self.local_nodeid().map(drop),
                 Step::Done => return Ok(()),
             };
+            // After a success, prepare the link for the next request. Repeat a request for which
+            // the daemon was too busy.
             match next {
                 Ok(next) => {
                     progress.0.set(next);
@@ -107,12 +124,15 @@ impl<L: Link> Cpg<L> {
         connection.shared_word().load(Ordering::Relaxed) == RETIRED
     }
 
-    /// Tells the processes that share the connection that this process has joined.
+    /// Stores this process's id in `Connection::shared_word` after a join, so that the processes
+    /// that share the connection know which of them must leave the group.
     pub(super) fn record_join(&self) {
         let word = self.session.link.connection().shared_word();
         word.store(std::process::id(), Ordering::Relaxed);
     }
 
+    /// Decides how this process ends the session, from whether it may close the connection and from
+    /// which process has joined `group`.
     fn first_step(&self, group: &[u8]) -> Step {
         let connection = self.session.link.connection();
         if connection.is_own() {

@@ -1,34 +1,41 @@
-//! Reassembles messages that arrive in fragments.
+//! Reassembles cpg messages that were too long for one request, and so arrive in fragments. The
+//! fragments of different senders may be interleaved, but those of one sender arrive in order.
 //!
-//! corosync passes on the lengths that the sender has written, without checking them. A message is therefore delivered only
-//! if it has the length that its first fragment announced, and its memory grows with the bytes that have arrived.
+//! Corosync passes on the lengths that the sender has written, without checking them. A message is
+//! therefore delivered only if it has the length that its first fragment announced, and its memory
+//! grows with the bytes that have arrived.
 
 use crate::Error;
 use quorate_ipc::Error as IpcError;
 use quorate_proto::cpg::{Address, fragment_kind};
 
-/// Messages of which fragments have been received.
+/// The long cpg messages of which a session has received some fragments, but not yet the last.
 #[derive(Debug, Default)]
 pub struct CpgFragments(Vec<Unfinished>);
 
-/// A node id and a process id. Each sender has at most one unfinished message.
+/// The node id and the process id of a message's sender. Each sender has at most one unfinished
+/// message.
 type Sender = (u32, u32);
 
+/// The fragments of one sender's long message that have arrived so far, joined in `data`.
 #[derive(Debug)]
 struct Unfinished {
     sender: Sender,
-    /// The announced length in bytes, which `data` never exceeds.
+    /// The length in bytes of the whole message, as its first fragment has announced it. `data`
+    /// never exceeds this length.
     total: usize,
     data: Vec<u8>,
 }
 
 impl CpgFragments {
-    /// None.
+    /// Creates a collection without unfinished messages.
     pub const fn new() -> Self {
         Self(Vec::new())
     }
 
-    /// Adds a fragment, and returns the message if it is complete. If memory is out, the message is dropped.
+    /// Adds a fragment to its sender's unfinished message, and returns the message if it is
+    /// complete. `total` is the length of the whole message, and `kind` is the fragment's position
+    /// from `fragment_kind`. If memory is out or the lengths do not add up, the message is dropped.
     pub(super) fn add(
         &mut self,
         sender: Sender,
@@ -36,6 +43,7 @@ impl CpgFragments {
         kind: u32,
         fragment: &[u8],
     ) -> Result<Option<Vec<u8>>, Error> {
+        // Take the message out of the list, so that every early return drops it.
         let mut message = match (kind, self.remove(sender)) {
             // The sender has given up an earlier message, if there is one.
             (fragment_kind::FIRST, _) => Unfinished {
@@ -72,7 +80,8 @@ impl CpgFragments {
         Some(self.0.swap_remove(at))
     }
 
-    /// Bytes that are allocated for the contents of unfinished messages.
+    /// Returns the bytes that are allocated for the contents of unfinished messages, so that tests
+    /// can check that a sender's lengths do not waste memory.
     #[cfg(any(test, fuzzing))]
     pub fn allocated(&self) -> usize {
         self.0.iter().map(|message| message.data.capacity()).sum()
@@ -80,7 +89,8 @@ impl CpgFragments {
 }
 
 impl Unfinished {
-    /// Appends a fragment that fits the announced length. Allocates at most twice the bytes that have arrived.
+    /// Appends a fragment to the message, which must not grow beyond `total`. Allocates at most
+    /// twice the bytes that have arrived.
     fn append(&mut self, fragment: &[u8]) -> Result<(), IpcError> {
         let len = self.data.len() + fragment.len();
         if len > self.data.capacity() {

@@ -14,26 +14,30 @@ use std::cell::Cell;
 use std::time::Duration;
 use zerocopy::IntoBytes;
 
-/// The flag of a join that requests an event with the ring's current members.
+/// The flag of a join that requests an `Event::TotemConfchg` with the cluster's current nodes.
 const INITIAL_TOTEM_CONFCHG: u32 = 1;
 
 /// The pause before a join or leave is repeated, while the daemon is busy with the previous one.
 const RETRY: Duration = Duration::from_millis(1);
 
-/// Stores the progress of [`Cpg::try_join`] between its steps. The type has no destructor, so a
-/// cancelled thread may abandon it.
+/// Remembers which request [`Cpg::try_join`] sends next, so that the function can be called again
+/// after a wait. The type has no destructor, so a cancelled thread may abandon it.
 #[derive(Debug, Default)]
 pub struct CpgJoining(Cell<JoinStep>);
 
+/// The next request of a join. If the daemon answers `Join` with `CS_ERR_BUSY`, two queries follow,
+/// and then either `Join` again or `LastJoin`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum JoinStep {
     #[default]
     Join,
-    /// The daemon is busy with the earlier group. This step and the next find out whether that group
-    /// still lists this process.
+    /// The daemon is busy with the group that the connection has left. Ask for the local node's id,
+    /// which is needed to find this process among that group's members.
     LocalNode,
+    /// Ask whether the group that the connection has left still lists this process on this node.
     Members(NodeId),
-    /// The earlier group no longer lists this process, so a daemon that stays busy has the defect.
+    /// The group that was left no longer lists this process, so try to join once more. A daemon
+    /// that is still busy will stay so, by a defect of corosync 3.0.3 and later.
     LastJoin,
 }
 
@@ -51,7 +55,8 @@ impl<L: Link> Cpg<L> {
         self.join_with(group.as_ref(), INITIAL_TOTEM_CONFCHG)
     }
 
-    /// Like [`Self::join`], but the event with the ring's nodes only comes if `flags` is 1.
+    /// Joins a group like [`Self::join`], but requests the event with the cluster's current nodes
+    /// only if `flags` is 1.
     ///
     /// # Errors
     ///
@@ -61,8 +66,9 @@ impl<L: Link> Cpg<L> {
         self.state.join(self, &CpgJoining::default(), group, flags)
     }
 
-    /// Like [`Self::join_with`], but can be called again with `progress` after a wait. `left` is the
-    /// group that the connection has left last, or empty.
+    /// Joins a group like [`Self::join_with`], but records in `progress` which request is next, so
+    /// that it can be called again after `IpcError::Pending`. `left` is the group that the
+    /// connection has left last, or empty.
     ///
     /// # Errors
     ///
@@ -80,7 +86,8 @@ impl<L: Link> Cpg<L> {
             return Err(Error::Argument("the group's name is empty"));
         }
         let request = Join::new(validate_group(group)?, self.pid(), flags);
-        // A daemon without the defect would let a retired connection join, and never send it an event.
+        // A forked child has finalized a retired connection: see `finalize.rs`. A daemon without
+        // the defect would let such a connection join, and never send it an event.
         if self.is_retired() {
             return Err(rejected(CsError::CS_ERR_EXIST));
         }

@@ -1,4 +1,6 @@
-//! Sends messages, whole or in fragments.
+//! Sends messages to a process group: whole, or in fragments if they exceed `CPG_ATOMIC_MAX`. A
+//! whole message is one request without a reply. Each fragment is a request that the daemon accepts
+//! or rejects by a reply.
 //!
 //! A fragment is sent only while corosync reads requests. Otherwise the call would block until
 //! corosync has formed the next ring, and the change of members would then interrupt the message.
@@ -40,16 +42,18 @@ impl Guarantee {
     pub const SAFE: Self = Self(3);
 }
 
-/// Stores the progress of a message that is being sent in fragments.
+/// The progress of a long message that is being sent in fragments, so that
+/// `Cpg::multicast_fragments` can be called again after a wait.
 #[derive(Debug, Default)]
 pub struct CpgOutgoing {
-    /// The current fragment's request.
+    /// The encoded request for the fragment that is being sent, or empty if it has yet to be built.
     request: Vec<u8>,
     /// Bytes of the message that the daemon has accepted.
     sent: usize,
     /// Failed attempts to send the current fragment.
     tries: u32,
-    /// Whether the current attempt has passed flow control, so that its reply may be outstanding.
+    /// Whether the attempt to send the current fragment has passed the check of flow control, and
+    /// is waiting. Its reply may be outstanding, so the check must not be repeated.
     is_admitted: bool,
 }
 
@@ -120,6 +124,7 @@ impl<L: Link> Cpg<L> {
         if let Some(sent) = self.multicast_in_place(guarantee, parts.clone()) {
             return Ok(sent?);
         }
+        // The link takes only a header and one slice, so several parts must be joined first.
         let mut gathered = Vec::new();
         let all = parts.clone();
         let data = match [parts.next(), parts.next()] {
@@ -133,8 +138,8 @@ impl<L: Link> Cpg<L> {
         Ok(self.session.link.send([&header, data])?)
     }
 
-    /// Sends the parts without first copying them into one buffer. Returns `None` if the link cannot
-    /// take so many parts.
+    /// Multicasts `parts` as one message, without first copying them into one buffer. Returns
+    /// `None`, and sends nothing, if the session's `Link` cannot take so many parts.
     #[inline(always)]
     fn multicast_in_place<'p>(
         &self,
@@ -142,6 +147,7 @@ impl<L: Link> Cpg<L> {
         parts: impl Iterator<Item = &'p [u8]>,
     ) -> Option<Result<(), IpcError>> {
         let mut request: [&[u8]; MAX_PARTS] = [&[]; MAX_PARTS];
+        // Element 0 is left for the header, which needs the total length.
         let mut count = 1;
         let mut len = 0;
         for part in parts {
@@ -154,8 +160,9 @@ impl<L: Link> Cpg<L> {
         self.session.link.send_parts(&request[..count])
     }
 
-    /// Sends parts as one message of more than [`CPG_ATOMIC_MAX`] bytes. The caller must not send two such messages
-    /// at once.
+    /// Multicasts `parts` as one message of more than [`CPG_ATOMIC_MAX`] bytes, in fragments.
+    /// `message` records the progress, so that the call can be repeated after `IpcError::Pending`.
+    /// The caller must not send two such messages at once.
     ///
     /// # Errors
     ///
@@ -173,6 +180,7 @@ impl<L: Link> Cpg<L> {
         };
         loop {
             let len = (total - message.sent).min(CPG_ATOMIC_MAX);
+            // Build the fragment's request once, and keep it for repeated attempts.
             if message.request.is_empty() {
                 let kind = match message.sent {
                     0 => fragment_kind::FIRST,
@@ -210,7 +218,8 @@ impl<L: Link> Cpg<L> {
         }
     }
 
-    /// Makes or resumes one attempt to send the current fragment.
+    /// Makes or resumes one attempt to send the fragment in `message.request`. Fails without
+    /// sending if the daemon applies flow control.
     fn send_fragment(&self, message: &mut CpgOutgoing) -> Result<(), Error> {
         if !message.is_admitted {
             self.session.link.connection().check_flow_control()?;
@@ -224,8 +233,8 @@ impl<L: Link> Cpg<L> {
 }
 
 impl CpgOutgoing {
-    /// Whether to repeat the current fragment after this error. A rejected first fragment is not repeated, because the
-    /// program loses nothing by starting again.
+    /// Returns whether to send the current fragment again after this error. A rejected first
+    /// fragment is not repeated, because the program loses nothing by starting again.
     fn may_retry(&self, error: &Error) -> bool {
         let is_stopped = matches!(error, Error::Ipc(IpcError::FlowControl));
         let is_rejected = is_rejection(error, CsError::CS_ERR_TRY_AGAIN);

@@ -74,7 +74,8 @@ impl<L: Link> Cpg<L> {
         ended
     }
 
-    /// Like [`Self::members`], but lends the reply to `read` instead of copying it.
+    /// Asks for a group's members like [`Self::members`], but lends them to `read` instead of
+    /// copying them.
     ///
     /// # Errors
     ///
@@ -110,7 +111,8 @@ impl<L: Link> Cpg<L> {
         Ok(reply.handle)
     }
 
-    /// Returns the next entry of an iteration. After reporting its end, the iteration starts again.
+    /// Returns the next group or member of the iteration whose handle `iteration_start` has
+    /// returned. After reporting its end, the iteration starts again.
     ///
     /// # Errors
     ///
@@ -121,7 +123,8 @@ impl<L: Link> Cpg<L> {
         self.session.call(request.as_bytes(), reply_id::ITER_NEXT)
     }
 
-    /// Ends an iteration, so that the daemon frees its snapshot.
+    /// Ends the iteration whose handle `iteration_start` has returned, so that the daemon frees its
+    /// snapshot of the groups.
     ///
     /// # Errors
     ///

@@ -1,4 +1,9 @@
 //! Takes events from the connection, and decodes them in the caller's buffer.
+//!
+//! There are three ways to take an event. `next_event` may block, and serves the iterators of the
+//! Rust API. `try_next_event` never blocks. `try_next_small_event` also avoids the heap for small
+//! events. All three skip events of unknown types, and pass the fragments of a long message to
+//! `CpgFragments`, which returns the message with its last fragment.
 
 use super::{Cpg, CpgBuffer, CpgEvent, CpgFragments, Event};
 use crate::Error;
@@ -12,7 +17,8 @@ use quorate_proto::cpg::{Event as RawEvent, Message};
 /// 8 KiB, or for a change of a hundred members.
 const SMALL: usize = 8 * 1024 + 256;
 
-/// A buffer for a small event, without memory on the heap.
+/// A buffer for a cpg event of up to about 8 KiB, which lets `Cpg::try_next_small_event` receive
+/// most events without memory on the heap.
 #[derive(Debug, Default)]
 pub struct CpgSmallBuffer(RecvArray<SMALL>);
 
@@ -34,6 +40,7 @@ impl Cpg {
         let mut buffer = CpgBuffer::new();
         for _ in 0..MAX_SKIPPED {
             match self.next_event(&mut buffer)?.map(Event::new) {
+                // The event was a fragment of an unfinished message, so take the next event.
                 Some(None) => {}
                 event => return Ok(event.flatten()),
             }
@@ -41,9 +48,12 @@ impl Cpg {
         Ok(None)
     }
 
+    // Defines `wait`, `has_event`, `descriptors` and the like: see `session.rs`.
     waiting_methods!();
 }
 
+// Defines `events`, `queued_events`, `fd` and `close` by means of `take_event`: see `session.rs`.
+// The aliases name the C functions that these methods replace.
 event_methods! {
     Cpg, Event,
     #[doc(alias = "cpg_dispatch")]
@@ -59,8 +69,8 @@ event_methods! {
 }
 
 impl<L: Link> Cpg<L> {
-    /// Like [`Cpg::next_event`], but never blocks. `fragments` holds the connection's unfinished
-    /// messages.
+    /// Takes the next queued event into `buffer` like [`Cpg::next_event`], but never blocks.
+    /// `fragments` holds the long messages of which the connection has received only a part.
     ///
     /// # Errors
     ///
@@ -76,6 +86,8 @@ impl<L: Link> Cpg<L> {
         })
     }
 
+    /// Calls `take` until it has written an event of a known type into `buffer`, and decodes that
+    /// event. A fragment goes into `fragments`, and a message that it completes into `buffer`.
     fn next<'a>(
         &self,
         buffer: &'a mut CpgBuffer,
@@ -84,6 +96,7 @@ impl<L: Link> Cpg<L> {
     ) -> Result<Taken<CpgEvent<'a>>, Error> {
         let take = |buffer: &mut CpgBuffer| buffer.receive(&take);
         let session = &self.session;
+        // `parts().0` is the event that `take` has just written.
         let taken = session.take_known(buffer, take, |it| it.parts().0, is_known)?;
         let (event, message) = buffer.parts();
         taken.decode(|| {
@@ -94,8 +107,9 @@ impl<L: Link> Cpg<L> {
         })
     }
 
-    /// Like [`Self::try_next_event`], but receives a small event without allocating. For a larger
-    /// event it calls `large`, which returns a buffer, or `None` if memory has run out.
+    /// Takes the next queued event like [`Self::try_next_event`], but receives a small event into
+    /// `buffer` without allocating. For a larger event or a reassembled message it calls `large`,
+    /// which returns a buffer, or `None` if memory has run out.
     ///
     /// # Errors
     ///
@@ -125,6 +139,7 @@ impl<L: Link> Cpg<L> {
                     Some(&mut buffer.message)
                 })
             }),
+            // The event is still queued, so take it again into the large buffer.
             Err(Error::Ipc(IpcError::TooBig { size, .. })) => {
                 let buffer = large().ok_or(IpcError::NoMemory)?;
                 buffer.grow(size)?;
@@ -137,7 +152,7 @@ impl<L: Link> Cpg<L> {
 
 #[cfg(fuzzing)]
 impl CpgBuffer {
-    /// Decodes an event as if it had come from a connection.
+    /// Decodes an event as if it had come from a connection, so that a fuzzer can supply the bytes.
     pub fn decode<'a>(
         &'a mut self,
         event: &'a mut [u8],
@@ -154,12 +169,15 @@ fn is_known(event: &mut [u8]) -> Result<bool, ReplyError> {
     Ok(RawEvent::decode(event)?.is_some())
 }
 
-/// Decodes an event of a known type. `keep` stores a message that is complete with this fragment.
+/// Decodes a cpg event of a known type, and updates the unfinished messages in `fragments`. If the
+/// event is the last fragment of a message, `keep` must store that message where the result can
+/// borrow it, or return `None` if memory has run out.
 fn decode<'a>(
     event: &'a mut [u8],
     fragments: &mut CpgFragments,
     keep: impl FnOnce(Vec<u8>) -> Option<&'a mut Vec<u8>>,
 ) -> Result<Option<CpgEvent<'a>>, Error> {
+    // A whole message is decoded separately, because its payload is borrowed mutably.
     if let Some(RawEvent::Deliver { .. }) = RawEvent::decode(event)? {
         return Ok(Some(CpgEvent::Deliver(Message::decode(event)?)));
     }

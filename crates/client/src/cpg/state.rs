@@ -1,7 +1,7 @@
 //! What a session remembers between its calls: its group, and the unfinished messages.
 //!
 //! A [`Cpg`] contains this state. libcpg keeps the state beside its connection, because it makes a
-//! new `Cpg` for each step of a call.
+//! new `Cpg` each time that it resumes a call after a wait.
 
 use super::{Cpg, CpgFinalizing, CpgFragments, CpgJoining, validate_group};
 use crate::Error;
@@ -11,8 +11,8 @@ use quorate_proto::cpg::GroupName;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// The group and the unfinished messages of a cpg session. The methods never abort for lack of
-/// memory.
+/// What a cpg session remembers between calls: the group that it has joined, and the long messages
+/// of which only some fragments have arrived. The methods never abort for lack of memory.
 #[derive(Debug, Default)]
 pub struct CpgState {
     fragments: ForkSafeMutex<CpgFragments>,
@@ -21,7 +21,8 @@ pub struct CpgState {
 }
 
 impl CpgState {
-    /// Calls [`Cpg::try_join`], and remembers the group's name for leaving it.
+    /// Joins `group` by [`Cpg::try_join`], which is given `progress` and `flags`, and remembers the
+    /// group's name for leaving it.
     ///
     /// # Errors
     ///
@@ -51,7 +52,8 @@ impl CpgState {
         self.with_group(|joined| cpg.try_leave(joined.unwrap_or(given)))
     }
 
-    /// Calls [`Cpg::try_finalize`] with the name of the joined group.
+    /// Ends the session by [`Cpg::try_finalize`], and supplies the name of the joined group, which
+    /// a forked child must leave explicitly.
     ///
     /// # Errors
     ///
@@ -60,8 +62,9 @@ impl CpgState {
         self.with_group(|joined| cpg.try_finalize(progress, joined.unwrap_or_default()))
     }
 
-    /// Lends the unfinished messages to `take_event`. The lock covers the whole call, so that
-    /// concurrent threads store the fragments in order.
+    /// Lends the session's partly received messages to `take_event`, which may add a fragment to
+    /// them. The lock covers the whole call, so that concurrent threads store the fragments in
+    /// order.
     pub fn with_fragments<T>(&self, take_event: impl FnOnce(&mut CpgFragments) -> T) -> T {
         match self.fragments.lock() {
             Some(mut fragments) => take_event(&mut fragments),
@@ -80,18 +83,21 @@ impl CpgState {
 #[derive(Debug, Default)]
 pub(super) struct ForkSafeMutex<T> {
     mutex: Mutex<T>,
-    /// The last [`process::generation`] that has used the mutex, or 0 before its first use.
+    /// The [`process::generation`] (the depth in the tree of forks) of the process that has used
+    /// the mutex last, or 0 before its first use.
     generation: AtomicU32,
 }
 
 impl<T> ForkSafeMutex<T> {
-    /// Returns `None` if the mutex has been locked ever since the fork.
+    /// Locks the mutex. Returns `None` in a forked child if the mutex has been locked ever since
+    /// the fork, because its holder is a thread that the child does not have.
     pub(super) fn lock(&self) -> Option<MutexGuard<'_, T>> {
         let generation = process::generation();
         if [0, generation].contains(&self.generation.load(Ordering::Relaxed)) {
             self.generation.store(generation, Ordering::Relaxed);
             return Some(self.mutex.lock().unwrap_or_else(PoisonError::into_inner));
         }
+        // This is the first use since a fork. Waiting is safe only once the mutex was seen free.
         let guard = self.mutex.try_lock().ok()?;
         self.generation.store(generation, Ordering::Relaxed);
         Some(guard)

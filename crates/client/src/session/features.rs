@@ -11,18 +11,22 @@ use std::sync::atomic::{AtomicU8, Ordering};
 /// A group of requests that older versions of corosync lack.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Feature {
-    /// Since 3.0.0: selecting a map of cmap, and reopening the log files.
+    /// The requests that select a map of cmap and that reopen the log files, since corosync 3.0.0.
     MapsAndLogFiles,
-    /// Since 3.1.0: model 1 of the quorum service.
+    /// The request that selects model 1 of the quorum service's events, which list the nodes that
+    /// have joined and left, since corosync 3.1.0.
     QuorumModel1,
-    /// Since 3.1.1: the state of a node's links, and tracking of shutdowns. No key tells 3.1.1 and
-    /// 3.1.2 from 3.1.0, so these two count as lacking the feature.
+    /// The requests for the state of a node's links and for events about shutdowns, since corosync
+    /// 3.1.1. No cmap key tells 3.1.1 and 3.1.2 from 3.1.0, so these two count as lacking the
+    /// feature.
     NodeStatusAndTracking,
-    /// In no release yet: extra information of the quorum device.
+    /// The requests that set and get the bytes attached to a quorum device (its extra information).
+    /// No release of corosync has them yet.
     ExtraInfo,
 }
 
 impl Feature {
+    /// Returns whether the daemon that `cmap` is connected to has the feature, judged by its keys.
     fn is_in(self, cmap: &Cmap) -> Result<bool, Error> {
         // Corosync has a counter `runtime.services.SERVICE.N.tx` for each type of message between
         // nodes, so a counter shows that the daemon knows the type.

@@ -18,8 +18,9 @@
 //! A continues, and finds reply 8 in the kept replies
 //! ```
 //!
-//! A [`Call`] is what a request remembers between its non-blocking steps, and a [`CallStep`] is the
-//! work that a step does under the connection's lock.
+//! A call runs in *steps*: attempts that never block, between which the caller waits. A [`Call`] is
+//! what a request remembers between its steps, and a [`CallStep`] is the work that a step does
+//! under the connection's lock.
 
 use super::relaxed::{get, set};
 use super::transport::Transport;
@@ -35,22 +36,24 @@ use std::os::fd::AsFd;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-/// The initial interval between checks of the connection during a wait. The checks are needed
-/// because the daemon's death does not wake the waiters of a semaphore.
+/// How long a call blocks at first, before it checks that the daemon still runs. The checks are
+/// needed because the daemon's death does not wake the waiters of a semaphore.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The limit up to which the interval between checks of the connection doubles during a long wait.
 /// Frequent checks by a thousand clients would starve the daemon.
 const MAX_CHECK_INTERVAL: Duration = Duration::from_millis(160);
 
-/// How long a caller gets to take its reply, before another call moves the reply out of the way.
+/// How long a caller gets to take its reply once that has arrived. After this time, another call
+/// that wants to send on the connection moves the reply to the `KeptReplies`.
 const REPLY_GRACE: Duration = Duration::from_millis(10);
 
-/// The delay before a retry if the system has no memory for a message.
+/// The delay before a send is repeated that has failed because the kernel had no memory for the
+/// message.
 pub(super) const OOM_RETRY_DELAY: Duration = Duration::from_millis(5);
 
-/// A call does not busy-poll for its reply if the previous wait for a reply began longer ago than
-/// this.
+/// A call does not busy-poll for its reply if the connection's previous wait for a reply began
+/// longer ago than this. For infrequent calls, spinning costs more CPU time than it saves.
 const MAX_SPIN_GAP: Duration = Duration::from_millis(1);
 
 /// The progress of a request between two attempts of a non-blocking function such as
@@ -58,24 +61,26 @@ const MAX_SPIN_GAP: Duration = Duration::from_millis(1);
 /// two attempts.
 #[derive(Debug)]
 pub struct Call {
-    /// Whether the timeout has yet to be started.
+    /// Whether the call has made no attempt yet, so that `deadline` has yet to be computed.
     is_new: Cell<bool>,
     deadline: Cell<Option<Instant>>,
     /// The time limit of the next wait, which doubles with each wait.
     interval: Cell<Duration>,
     /// The request's number among the connection's requests, or `None` until the request is sent.
     ticket: Cell<Option<u32>>,
-    /// Whether the call is registered as a waiter for a reply.
+    /// Whether the call is registered with the transport as a waiter, so that the daemon's next
+    /// reply wakes it.
     waits: Cell<bool>,
     /// When the call began to block, so that busy polling can adapt to the length of the wait.
     blocked: Cell<Option<Instant>>,
     /// Whether the call has decided to busy-poll for its reply, which [`Connection::advance`] then
     /// does once.
     spins: Cell<bool>,
-    /// Whether the call has had to wait for an earlier call.
+    /// Whether the call has had to wait for an earlier call on the connection to get its reply.
+    /// More calls may then be waiting, and this call must wake the next.
     contended: Cell<bool>,
-    /// The ticket of another call whose reply this call has found unread. That other call gets
-    /// [`REPLY_GRACE`] to take the reply, before this call moves the reply away.
+    /// The ticket (request number) of another call whose reply this call has found unread. That
+    /// other call gets [`REPLY_GRACE`] to take the reply, before this call moves the reply away.
     unread_ticket: Cell<Option<u32>>,
 }
 
@@ -95,7 +100,8 @@ impl Call {
         }
     }
 
-    /// Sets the deadline to `timeout` from now, unless an earlier step of the call has set it.
+    /// Sets the deadline to `timeout` from now. Every attempt to advance the call does this, but
+    /// only the first has an effect.
     #[inline(always)]
     pub(super) fn start(&self, timeout: Option<Duration>) {
         if self.is_new.replace(false) {
@@ -132,13 +138,15 @@ impl Call {
         self.ticket.get()
     }
 
-    /// Marks a request that has no reply as sent. The value of such a ticket is never used.
+    /// Marks a request that has no reply as sent, so that the call's next attempt does not send it
+    /// again. The number 0 that `ticket` then returns has no meaning.
     pub(super) fn sent_without_reply(&self) {
         self.ticket.set(Some(0));
     }
 
-    /// Returns the [`Error::Pending`] that makes the caller wait for at most `longest`, or
-    /// [`Error::TimedOut`] if the deadline has passed.
+    /// Returns the [`Error::Pending`] that makes the caller wait for the condition `until`, at most
+    /// for `longest` and not beyond the call's deadline. Returns [`Error::TimedOut`] if the
+    /// deadline has passed.
     pub(super) fn pause(&self, until: Until, longest: Duration) -> Error {
         let limit = match self.deadline.get() {
             None => longest,
@@ -200,9 +208,10 @@ impl<T: Transport> CallStep<'_, T> {
         Ok(())
     }
 
-    /// Takes the reply for `ticket`, unless `announced`, the result of notifying the daemon, is an
-    /// error. After a timeout, marks the call as given up, so that the next call discards the late
-    /// reply.
+    /// Copies the reply to the request with the number `ticket` into `reply`, and returns its
+    /// length. `announced` is the result of waking the daemon for that request: if it is an error,
+    /// that error is returned instead. After a timeout, marks the call as given up, so that the
+    /// next call discards the late reply.
     #[inline(always)]
     pub(super) fn reply(
         &mut self,
@@ -232,9 +241,12 @@ impl<T: Transport> CallStep<'_, T> {
         }
     }
 
-    /// Takes the reply for `ticket`, from the transport or from the kept replies.
+    /// Takes the reply to the request with the number `ticket`, and returns its length. The reply
+    /// comes from the transport, or from the `KeptReplies` if another call has moved it there.
+    /// Fails with `Error::Pending` if it has not arrived yet.
     #[inline(always)]
     fn receive(&mut self, ticket: u32, reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
+        // If this call's reply is the next to be taken, no other call has moved it.
         if get(&self.state.received) == ticket.wrapping_sub(1) {
             // The daemon has a higher priority than its clients: the reply has usually arrived.
             let received = self.transport.receive(&self.state, reply);
@@ -250,8 +262,8 @@ impl<T: Transport> CallStep<'_, T> {
         }
     }
 
-    /// Ends this call's wait and wakes the next waiting call, after a reply was taken. `found` is
-    /// false if that reply belongs to another call.
+    /// Ends this call's wait after a reply was taken, and wakes the next call that waits to send
+    /// its request on the connection. `found` is false if the reply belongs to another call.
     #[inline(always)]
     fn end_turn(&self, found: bool) {
         if self.call.waits.get() {
@@ -279,6 +291,7 @@ impl<T: Transport> CallStep<'_, T> {
     /// busy-poll or block, or takes the reply if it has just arrived.
     #[inline(never)]
     fn wait_or_receive(&mut self, reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
+        // Before the call's first wait, decide whether to spin or to block.
         if T::HAS_RINGS && self.conn.busy_poll && !self.call.waits.get() && !self.call.spins.get() {
             let is_rare = self.record_wait_start();
             let spins = self.state.reply_poll.change(|busy_poll| {
@@ -316,8 +329,9 @@ impl<T: Transport> CallStep<'_, T> {
         now.wrapping_sub(last) > MAX_SPIN_GAP.as_micros() as u32
     }
 
-    /// Starts or continues to wait for a reply. Returns `Some` with the [`Error::Pending`] or
-    /// [`Error::TimedOut`] that the step must fail with, or `None` if the reply has arrived.
+    /// Registers the call as a waiter for the connection's next reply, but does not block. Returns
+    /// `Some` with the [`Error::Pending`] or [`Error::TimedOut`] that the caller must pass on, or
+    /// `None` if the reply has arrived. Fails if the daemon has ended.
     fn wait_for_reply(&self) -> Result<Option<Error>, Error> {
         // The first wait skips the check for the daemon's exit, because the daemon has just
         // accepted the request.
@@ -336,7 +350,8 @@ impl<T: Transport> CallStep<'_, T> {
             }
             Some(until) => {
                 self.call.waits.set(true);
-                // On a simulated node, five virtual milliseconds can last for any real time.
+                // The caller may keep signals blocked during a brief wait, which lasts at most 5
+                // ms. On a simulated node, five virtual milliseconds can last for any real time.
                 let is_brief = is_first && T::HAS_RINGS && self.conn.daemon == Daemon::System;
                 Ok(Some(match self.call.pause_with_backoff(until) {
                     Error::Pending(pause) if is_brief => Error::Pending(pause.brief()),
@@ -358,6 +373,7 @@ impl<T: Transport> CallStep<'_, T> {
             let has_reply = self.transport.has_reply();
             if has_reply.map_err(|error| self.conn.mark_broken(error))? {
                 let ticket = get(&self.state.received).wrapping_add(1);
+                // Move the earlier reply away if its caller has left, or has had time to take it.
                 if is_abandoned || self.call.unread_ticket.get() == Some(ticket) {
                     self.keep_reply(ticket, caller != 0)?;
                     continue;
@@ -387,8 +403,9 @@ impl<T: Transport> CallStep<'_, T> {
         Ok(())
     }
 
-    /// Takes the reply to another call out of the transport. With `for_caller`, stores the reply
-    /// under `ticket`, because that call may still continue. Otherwise the reply is discarded.
+    /// Takes the reply to another call out of the transport, so that this call can send its
+    /// request. With `for_caller`, stores the reply in the `KeptReplies` under `ticket`, its
+    /// request's number, because that call may still continue. Otherwise the reply is discarded.
     fn keep_reply(&mut self, ticket: u32, for_caller: bool) -> Result<(), Error> {
         let (transport, conn) = (self.transport, self.conn);
         let broken = |error| conn.mark_broken(error);
@@ -406,8 +423,9 @@ impl<T: Transport> CallStep<'_, T> {
         Ok(())
     }
 
-    /// Takes this call's reply from the kept replies, where another call has put it. Fails with
-    /// [`Error::TimedOut`] if the reply was evicted for lack of space.
+    /// Takes the reply to request number `ticket` from the `KeptReplies`, where another call has
+    /// put it because this call was slow. Fails with [`Error::TimedOut`] if the reply was evicted
+    /// for lack of space.
     #[cold]
     fn take_kept_reply(&mut self, ticket: u32, reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
         self.call.waits.set(false);

@@ -16,7 +16,8 @@ use crate::handshake::{ConnectionResponse, TYPE_SHM, TYPE_SOCKET};
 pub(super) enum Channel {
     /// Rings in mapped files, which is the usual case.
     Mmap(Rings<MmapRing>),
-    /// Rings that are accessed by system calls, because the daemon's user is unknown.
+    /// Rings that are accessed by system calls. The daemon's user is unknown, so the daemon is not
+    /// trusted to leave mapped files intact.
     File(Rings<FileRing>),
     /// Datagram sockets, for a corosync that is configured to use them.
     Datagrams(Datagrams),
@@ -40,7 +41,8 @@ impl Channel {
     }
 }
 
-/// Evaluates an expression for the channel's transport, with static dispatch.
+/// Evaluates an expression for whichever transport a `Channel` contains, with static dispatch. In
+/// `with_transport!(&channel, t => t.has_reply())`, `t` is a reference to that transport.
 macro_rules! with_transport {
     ($channel:expr, $transport:ident => $body:expr) => {
         match $channel {

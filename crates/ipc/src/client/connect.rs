@@ -38,7 +38,8 @@ pub struct Connecting {
     /// The stream socket, or `None` after the daemon's response has been received.
     setup: Option<OwnedFd>,
     service: Service,
-    /// Whether the address is that of the system's corosync.
+    /// Whether the client has connected to the machine's own corosync, rather than to a simulated
+    /// node.
     is_system: bool,
     options: Options,
     /// Holds the deadline of the handshake.
@@ -65,7 +66,7 @@ impl Connecting {
     }
 
     /// Sends a connection request like [`Self::start`], and also tells a simulated node which
-    /// callbacks the program has set.
+    /// callbacks the C program has set. The node then knows which events will run a callback.
     #[doc(hidden)]
     pub fn start_with_callbacks(
         service: Service,
@@ -76,6 +77,8 @@ impl Connecting {
         let call = Call::new();
         call.start(options.timeout);
         let setup = endpoint.connect(service)?;
+        // Learn the process id, which forked children need, and whether a seccomp filter may forbid
+        // system calls that corosync's own libraries do not make.
         let own_status = ProcStatus::of("thread-self");
         if let Some(id) = own_status.process_id() {
             process::record_own_id(id);
@@ -114,6 +117,7 @@ impl Connecting {
     /// [`Error::Pending`]: call again after the wait; otherwise as [`Connection::connect`].
     pub fn advance(&mut self) -> Result<Connection, Error> {
         let setup = self.setup.take().ok_or(Error::Closed)?;
+        // Keep the socket for the next attempt until the whole response has arrived.
         if let Err(error) = self.receive(setup.as_fd()) {
             self.setup = Some(setup);
             return Err(error);

@@ -17,8 +17,9 @@ use std::path::{Component, Path, PathBuf};
 /// subdirectory there.
 const SHM: &str = "/dev/shm/";
 
-/// Opens a file that the daemon named, and checks its path and owner. Returns the file and its
-/// path.
+/// Opens a shared file that the daemon has named, and checks its path and owner. `field` is a path
+/// field of the handshake's response, and `suffix` is appended to it, such as `-header`. Returns
+/// the file and its path.
 ///
 /// The owner is not checked for the system's corosync, whose files belong to the program's real
 /// user. In a set-user-ID program, that is not the effective user.
@@ -77,7 +78,8 @@ impl Cleanup {
         Ok(())
     }
 
-    /// Removes the files of rings with `unlinkat`, as libqb does, and then their directory.
+    /// Removes those files of a connection's rings that are not unlinked yet, and then their
+    /// directory. Uses `unlinkat` as libqb does, because a seccomp filter may allow nothing else.
     pub(super) fn remove_rings(&self) {
         // A daemon that stops cleanly leaves no files, and a seccomp filter may not expect
         // `unlinkat` in that case.
@@ -93,7 +95,8 @@ impl Cleanup {
         }
     }
 
-    /// Removes a control file and its directory with `unlink` and `rmdir`, as libqb does.
+    /// Removes the one shared file of a datagram connection, and its directory. Uses `unlink` and
+    /// `rmdir` as libqb does, because a seccomp filter may allow nothing else.
     pub(super) fn remove_control_file(&self) {
         for file in self.named_files() {
             let _ = fs::remove_file(file);

@@ -10,7 +10,8 @@ use crate::sys::{self, FixedMapping};
 use std::fs::File;
 use std::sync::atomic::Ordering;
 
-/// The size of a control file in bytes.
+/// The size in bytes of a datagram connection's control file, which has two 32-bit words each for
+/// requests, responses and events.
 const LEN: usize = 24;
 /// The byte offset, in the control file, of the level at which the daemon throttles requests.
 pub(super) const FLOW_CONTROL: usize = 4;
@@ -52,7 +53,8 @@ impl ControlFile {
         }
     }
 
-    /// Reads the word at this byte offset.
+    /// Reads the 32-bit word at a byte offset of the control file: `FLOW_CONTROL`, or a `Counter`
+    /// of messages in flight.
     pub(super) fn get(&self, offset: usize) -> Result<u32, Error> {
         match self {
             Self::Mapped(words) => Ok(words.u32_at(offset).load(Ordering::Relaxed)),

@@ -41,6 +41,7 @@ impl Datagrams {
         let mut cleanup = Cleanup::new(removal);
         cleanup.add(&file, path)?;
         let control = ControlFile::attach(file, daemon)?;
+        // The response's second path field holds the common beginning of the sockets' names.
         let base = CStr::from_bytes_until_nul(&response.response)
             .map_err(|_| Error::Protocol("the sockets' name is not terminated"))?
             .to_bytes();

@@ -16,8 +16,8 @@ use std::fs::File;
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-/// How many bytes at the start of a chunk are written with one system call, or read before the
-/// chunk's length is known. Most chunks are shorter, and every ring is longer.
+/// How many bytes at the start of a chunk (a message in a ring) are written with one system call,
+/// or read before the chunk's length is known. Most chunks are shorter, and every ring is longer.
 const HEAD_LEN: usize = 512;
 /// The length in bytes of the part of a ring's header that contains the words of a [`RingStatus`],
 /// so that one system call reads them all.
@@ -92,8 +92,9 @@ impl Ring for FileRing {
 
     fn forget_waiters(&self) {}
 
-    /// Always fails. The daemon decrements the semaphore at some later time, so the semaphore's
-    /// value does not show whether the killed process has posted.
+    /// Always fails, because this kind of ring cannot tell whether a killed process had posted the
+    /// semaphore for its request. The daemon decrements the semaphore at some later time, so the
+    /// semaphore's value does not show that.
     fn is_posted(&self, _: u32) -> Result<bool, Error> {
         Err(Error::Protocol(
             "a process was killed while it sent a request",

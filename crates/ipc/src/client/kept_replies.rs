@@ -9,11 +9,11 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicU32, Ordering, compiler_fence};
 use zerocopy::FromZeros;
 
-/// The number of replies that can be kept.
+/// The most replies that a connection keeps at a time for callers that are slow to take them.
 const CAPACITY: usize = 256;
 
-/// Returns the size in bytes of a connection's buffer for kept replies. The buffer's pages take no
-/// memory until they are used or locked.
+/// Returns the size in bytes of the buffer in which a connection keeps replies for callers that are
+/// slow to take them. The buffer's pages take no memory until they are used or locked.
 pub(super) fn buffer_len(max_msg_size: usize) -> usize {
     max_msg_size.max(128 << 10)
 }
@@ -24,7 +24,7 @@ pub(super) fn buffer_len(max_msg_size: usize) -> usize {
 #[repr(C)]
 pub(super) struct KeptReplies([Slot; CAPACITY]);
 
-/// The place of one kept reply in the buffer.
+/// The position in the connection's buffer of one reply that was set aside for a slow caller.
 #[derive(Debug, FromZeros)]
 #[repr(C)]
 struct Slot {
@@ -44,8 +44,9 @@ impl Slot {
 }
 
 impl KeptReplies {
-    /// Keeps a reply of `len` bytes, which `write` copies into the buffer. Evicts the oldest
-    /// replies to make space. A reply that is longer than the whole buffer is not kept.
+    /// Keeps a reply of `len` bytes under `ticket`, the number of its request. `write` copies the
+    /// reply into the part of `buffer` that it is given. Evicts the oldest replies to make space. A
+    /// reply that is longer than the whole buffer is not kept.
     pub(super) fn insert<E>(
         &self,
         ticket: u32,
@@ -78,8 +79,8 @@ impl KeptReplies {
         }
     }
 
-    /// Frees the slot of the reply for `ticket`, and returns the reply's place in the buffer. The
-    /// bytes stay valid until the next [`Self::insert`].
+    /// Frees the slot of the reply to the request with the number `ticket`, and returns the reply's
+    /// place in the buffer. The bytes stay valid until the next [`Self::insert`].
     pub(super) fn remove(&self, ticket: u32) -> Option<Range<usize>> {
         let slot = self.used().find(|slot| get(&slot.ticket) == ticket)?;
         let range = slot.range();

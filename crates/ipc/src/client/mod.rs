@@ -10,9 +10,18 @@
 //! mistaken for the reply to the next call. So the connection counts late replies, and discards
 //! them before it sends another request.
 //!
-//! `connect.rs` performs the handshake, and `call.rs` matches replies to calls. `transport.rs` is
-//! the interface to the two ways of carrying messages: rings in shared memory (`shm.rs`) and
-//! datagram sockets (`datagram.rs`).
+//! The modules divide the work like this:
+//!
+//! * `connect.rs` performs the handshake on a stream socket, and `connection_files.rs` opens the
+//!   shared files that the daemon names in it.
+//! * `call.rs` matches replies to calls, and `kept_replies.rs` stores the replies of slow callers.
+//! * `transport.rs` is the interface to the two ways of carrying messages, and `channel.rs` selects
+//!   one of them: rings in shared memory (`shm.rs`, with `mmap_ring.rs` and `file_ring.rs`), or
+//!   datagram sockets (`datagram.rs`, with `control_file.rs`). A ring cannot be polled, so its
+//!   requests and events are each accompanied by a *notification byte* on the stream socket.
+//! * `shared_state.rs` holds the counters that a process shares with its forked children, and
+//!   `relaxed.rs` reads and writes them.
+//! * `offer.rs` lets a caller take a backlog of events without a lock.
 
 mod call;
 mod channel;
@@ -80,11 +89,12 @@ pub struct Options {
 /// two such steps, so a thread can leave the call there by exit, cancellation or `longjmp`.
 #[derive(Debug)]
 pub struct Connection {
-    /// The stream socket of the handshake, which also carries the notification bytes.
+    /// The stream socket of the handshake. With rings, it also carries the notification bytes: one
+    /// byte for each request or event, which wakes the receiver's `poll`.
     setup: OwnedFd,
     /// The rings or datagram sockets that carry the messages.
     channel: Channel,
-    /// The kind of daemon at the other end.
+    /// The kind of daemon at the other end, which decides how far the client trusts it.
     daemon: Daemon,
     /// The counters and indexes that this process shares with its forked children, and their lock.
     state: ForkShared<SharedState>,
@@ -99,8 +109,9 @@ pub struct Connection {
     /// Whether to report multicasts that flow control refuses, so that a simulated node can log
     /// them. Set only for a program's own connections to such a node, not for libncssdk's.
     reports_refusals: bool,
-    /// The [`process::generation`] of the process that has last sent a request without a reply, or
-    /// 0. A forked child inherits a copy of this value.
+    /// The [`process::generation`] (the depth in the tree of forks) of the process that has last
+    /// sent a request without a reply, or 0. On drop, that process waits for the daemon to read the
+    /// request. A forked child inherits a copy of this value.
     sender: AtomicU32,
     /// Whether this process has called [`Self::close`].
     closed: AtomicBool,
@@ -228,11 +239,13 @@ impl Connection {
         result
     }
 
-    /// Writes the request unless `call` has done so already, notifies the daemon, and tries to take
-    /// the reply. Releases the lock between these three parts.
+    /// Makes one attempt at a call, without blocking: writes the request unless `call` has done so
+    /// already, notifies the daemon, and tries to take the reply. Releases the lock between these
+    /// three parts.
     #[inline(always)]
     fn step(&self, call: &Call, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
         with_transport!(&self.channel, transport => {
+            // Each use of `exchange()` takes the lock, until the end of its statement.
             let exchange = || {
                 let state = self.lock(call)?;
                 self.check_usable()?;
@@ -246,7 +259,8 @@ impl Connection {
         })
     }
 
-    /// Busy-polls for some microseconds, or until a reply has arrived. Does not take the reply.
+    /// Busy-polls until the daemon's reply has arrived, at most for some microseconds, to save the
+    /// cost of blocking. Does not take the reply.
     #[cold]
     fn spin_for_reply(&self) {
         let poll =
@@ -321,7 +335,8 @@ impl Connection {
         self.advance_send_parts(call, &request)
     }
 
-    /// Sends like [`Self::advance_send`], but from up to [`MAX_PARTS`] slices. Internal to Quorate.
+    /// Sends a request that has no reply like [`Self::advance_send`], but from up to [`MAX_PARTS`]
+    /// slices, which saves the caller from joining them. Internal to Quorate.
     #[doc(hidden)]
     pub fn advance_send_parts(&self, call: &Call, request: &[&[u8]]) -> Result<(), Error> {
         let sent = self.try_send(call, request);
@@ -395,6 +410,8 @@ impl Connection {
         let setup = self.setup.as_fd();
         let taken = with_transport!(&self.channel, t => t.take_event(&state, setup, event));
         match taken {
+            // A daemon's end is reported only after its last event was taken. An event that is too
+            // big for the buffer stays queued, and does not break the connection.
             Ok(None) if died => Err(self.check_usable().err().unwrap_or(Error::Disconnected)),
             Err(error @ Error::TooBig { .. }) => Err(error),
             taken => taken.map_err(|error| self.mark_broken(error)),
@@ -484,7 +501,8 @@ impl Connection {
         self.notify(transport, call)
     }
 
-    /// Sends the notification bytes that are due, and turns a full socket into a wait or an error.
+    /// Wakes the daemon by one byte on the stream socket for each request that has had none. If the
+    /// socket is full, fails with `Error::Pending` or with the error that ends the call.
     #[inline(always)]
     fn notify<T: Transport>(&self, transport: &T, call: &Call) -> Result<(), Error> {
         match transport.notify(self.state.get(), self.setup.as_fd()) {
@@ -563,11 +581,12 @@ impl Connection {
     }
 
     /// Returns whether this process should wait before it closes the connection, because a living
-    /// daemon has yet to read a request without a reply. That applies only to the process that has
-    /// sent such a request, or to its successor after `daemon(3)`.
+    /// daemon has yet to read a request without a reply, such as a multicast. That applies only to
+    /// the process that has sent such a request, or to its successor after `daemon(3)`.
     fn has_unread_messages(&self) -> Result<bool, Error> {
         self.check_usable()?;
         let has_messages = with_transport!(&self.channel, transport => {
+            // One unread request may belong to a call, and is not worth waiting for.
             let has_unanswered_call = self.state.get().awaits_reply() && !transport.has_reply()?;
             transport.unread_requests()? > u32::from(has_unanswered_call)
         });
@@ -636,7 +655,8 @@ impl Connection {
     }
 
     /// Returns a word in which a service's client can keep state for all processes that share the
-    /// connection. The word's initial value is 0.
+    /// connection. For example, cpg's client stores there which process has joined a group. The
+    /// word's initial value is 0.
     pub fn shared_word(&self) -> &AtomicU32 {
         &self.state.get().service_word
     }

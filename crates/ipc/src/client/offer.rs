@@ -1,4 +1,5 @@
-//! Lets a dispatch take each event of a backlog without a lock or a system call.
+//! Lets a dispatch function, such as `cpg_dispatch`, take each event of a backlog without a lock or
+//! a system call.
 //!
 //! Taking an event in the usual way needs the connection's lock, and hence system calls that block
 //! signals. That costs more than a small event does. An *offer* therefore copies several events at
@@ -35,7 +36,7 @@ pub struct Offer {
 }
 
 impl Offer {
-    /// The maximum number of events in an offer.
+    /// The maximum number of events that `Connection::offer_events` copies at once.
     pub const MAX_EVENTS: usize = shm::MAX_NOTIFY_BYTES - 1;
 
     /// Marks the next offered event as taken, and returns its index in the offer. Returns `None` if
@@ -45,7 +46,8 @@ impl Offer {
         claims::claim(&self.state.get().claims, self.number)
     }
 
-    /// Returns whether an event of this offer can still be claimed.
+    /// Returns whether `claim` can still return one of the copied events: the offer is neither used
+    /// up nor withdrawn.
     pub fn is_open(&self) -> bool {
         claims::is_open(&self.state.get().claims, self.number)
     }
@@ -60,8 +62,10 @@ impl Connection {
         matches!(self.channel, Channel::Mmap(_)) && self.state.get().announced_events() > 1
     }
 
-    /// Copies queued events into `buf` and offers them. Stops at the first event that does not fit
-    /// or that `accept` rejects. Each copy starts at a multiple of eight bytes in `buf`.
+    /// Copies queued events into `buf`, and returns the `Offer` by which the caller can claim the
+    /// copies one by one without the lock. Passes each copy to `accept`, and stops at the first
+    /// event that does not fit or that `accept` rejects. Each copy starts at a multiple of eight
+    /// bytes in `buf`. Returns `None` if no event is offered.
     ///
     /// A damaged event is not offered, so that the call which takes that event reports the error.
     #[doc(hidden)]
@@ -91,8 +95,8 @@ impl Connection {
         self.daemon == Daemon::Simulated
     }
 
-    /// Removes the events that were claimed from an [`Offer`] from the ring now, and leaves the
-    /// offer open.
+    /// Removes the events that were claimed from an [`Offer`] from the ring now, so that the daemon
+    /// sees that they were taken. Leaves the offer open.
     #[doc(hidden)]
     pub fn remove_claimed_events(&self) -> Result<(), Error> {
         let Channel::Mmap(rings) = &self.channel else {

@@ -31,7 +31,8 @@ pub(crate) struct SharedState {
     /// The number of replies taken. Also the futex on which a call waits until the previous call
     /// has its reply.
     pub(super) received: AtomicU32,
-    /// 1 if a call may be waiting for the previous call to finish, and must then be woken.
+    /// 1 if a call may be waiting for the previous call to get its reply. Whoever takes that reply
+    /// must then wake the waiting call.
     pub(super) contended: AtomicU32,
     /// The number of sent requests that expect a reply.
     pub(super) sent: AtomicU32,
@@ -45,12 +46,14 @@ pub(crate) struct SharedState {
     pub(super) event_index: AtomicU32,
     /// The number of requests written to the ring.
     pub(super) posts: AtomicU32,
-    /// The number of requests whose notification byte was sent, or is about to be. Changed without
-    /// the lock.
+    /// The number of requests whose notification byte, which wakes the daemon, was sent or is about
+    /// to be. Changed without the lock.
     pub(super) announced: AtomicU32,
-    /// The number of notification bytes that were peeked at and are still in the socket.
+    /// The number of the daemon's notification bytes (one for each event) that were peeked at and
+    /// are still in the socket.
     pub(super) peeked_bytes: AtomicU32,
-    /// How many of the peeked bytes belong to events that were already taken.
+    /// How many of the notification bytes in `peeked_bytes` belong to events that were already
+    /// taken.
     pub(super) used_bytes: AtomicU32,
     /// The number of events removed from the ring.
     pub(super) removed_events: AtomicU32,
@@ -60,9 +63,11 @@ pub(crate) struct SharedState {
     /// The word in which threads claim offered events: see [`crate::claims`]. Changed without the
     /// lock.
     pub(super) claims: AtomicU64,
-    /// The [`RingOp`] that has begun and is not committed yet.
+    /// The [`RingOp`] that has begun and is not committed yet. If its process is killed, the next
+    /// holder of the lock finishes or undoes the operation.
     operation: AtomicU32,
-    /// The value that the recorded operation gives to its ring's index.
+    /// The value that committing `operation` gives to `write_index`, `reply_index` or
+    /// `event_index`.
     next_index: AtomicU32,
     /// The values that the recorded operation gives to its counters: `posts` and `sent` for a
     /// request, `received` for a reply, and `removed_events` for an event.
@@ -73,7 +78,8 @@ pub(crate) struct SharedState {
     pub(super) last_wait: AtomicU32,
     /// The word that [`super::Connection::shared_word`] lends to a service's client.
     pub(super) service_word: AtomicU32,
-    /// The replies that were moved out of the ring before their callers took them.
+    /// The replies that a later call has moved out of the ring, because their callers were slow to
+    /// take them.
     pub(super) kept: KeptReplies,
 }
 
@@ -111,8 +117,9 @@ pub(super) enum RingOp {
 }
 
 impl SharedState {
-    /// Records an operation before the caller changes the ring. `next` is the ring's index after
-    /// the operation.
+    /// Records an operation before the caller changes a ring, so that another process can finish or
+    /// undo it if this process is killed. `next` is the ring's index after the operation. Call
+    /// `commit` after the change.
     #[inline(always)]
     pub(super) fn begin(&self, operation: RingOp, next: usize) {
         set(&self.next_index, next as u32);
@@ -134,8 +141,9 @@ impl SharedState {
         compiler_fence(Ordering::SeqCst);
     }
 
-    /// Applies the recorded operation after the ring was changed. Idempotent, so that recovery can
-    /// repeat a commit during which a process was killed.
+    /// Stores the index and the counters that `begin` has recorded, after the ring was changed, and
+    /// clears the record. Idempotent, so that recovery can repeat a commit during which a process
+    /// was killed.
     #[inline(always)]
     pub(super) fn commit(&self, operation: RingOp) {
         compiler_fence(Ordering::SeqCst);
@@ -162,7 +170,8 @@ impl SharedState {
         set(&self.operation, RingOp::None as u32);
     }
 
-    /// Returns whether an operation has begun and was neither committed nor undone.
+    /// Returns whether an operation on a ring has begun and was neither committed nor undone. A new
+    /// holder of the lock must then recover from it.
     #[inline(always)]
     pub(super) fn is_interrupted(&self) -> bool {
         get(&self.operation) != RingOp::None as u32
@@ -178,20 +187,21 @@ impl SharedState {
         (recorded.unwrap_or(RingOp::None), next)
     }
 
-    /// Returns the number of requests that were written before the request whose operation was
-    /// interrupted.
+    /// Returns the number of requests that were written to the ring before the one that a killed
+    /// process was appending. Recovery needs the number to tell whether the daemon can see that
+    /// request.
     pub(super) fn posts_before(&self) -> u32 {
         get(&self.counters[0]).wrapping_sub(1)
     }
 
-    /// Discards the recorded operation. The caller has found that the operation did not change the
-    /// ring.
+    /// Discards the record of the operation that a killed process has begun. The caller has found
+    /// that the operation did not change the ring.
     pub(super) fn undo(&self) {
         set(&self.operation, RingOp::None as u32);
     }
 
-    /// Returns how many requests have had their notification byte sent, and how many more requests
-    /// still need that byte.
+    /// Returns how many requests have had their notification byte sent, which wakes the daemon, and
+    /// how many more requests still need that byte.
     #[inline(always)]
     pub(super) fn unannounced(&self) -> (u32, u32) {
         let announced = self.announced.load(Ordering::Acquire);
@@ -199,8 +209,9 @@ impl SharedState {
         (announced, posts.wrapping_sub(announced))
     }
 
-    /// Records that `count` more requests get their notification byte. Returns false, and changes
-    /// nothing, if another thread has changed the counter since `announced` was read.
+    /// Records that `count` more requests get the byte that wakes the daemon. `announced` is the
+    /// first number that `unannounced` has returned. Returns false, and changes nothing, if another
+    /// thread has changed that counter since.
     #[inline(always)]
     pub(super) fn announce(&self, announced: u32, count: u32) -> bool {
         let next = announced.wrapping_add(count);
@@ -209,7 +220,8 @@ impl SharedState {
             .is_ok()
     }
 
-    /// Returns the number of events in the ring whose notification byte was seen on the socket.
+    /// Returns the number of events that may be taken from the ring, because the daemon's
+    /// notification byte for them was seen on the socket.
     #[inline(always)]
     pub(super) fn announced_events(&self) -> u32 {
         get(&self.peeked_bytes).saturating_sub(get(&self.used_bytes))

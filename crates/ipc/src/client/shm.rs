@@ -49,7 +49,8 @@ use std::time::Duration;
 
 /// A ring's reference count while both the daemon and the client use the ring.
 const CONNECTED: u32 = 2;
-/// The maximum number of notification bytes that one system call sends, peeks at or receives.
+/// The maximum number of notification bytes that one system call sends, peeks at or receives. Such
+/// a byte tells the peer's `poll` that one more message is in a ring.
 pub(super) const MAX_NOTIFY_BYTES: usize = 64;
 /// From this number of unread requests on, the next request waits until the socket is writable.
 /// A socket of the default size holds 278 single bytes on x86-64, and corosync reads up to 50
@@ -177,8 +178,10 @@ impl<R: Ring> Rings<R> {
         Ok(Some(chunk.len))
     }
 
-    /// Copies the announced events, except the last, into `buf`, and opens an offer for them.
-    /// Returns `None` if no event was copied. See [`super::Connection::offer_events`].
+    /// Copies the events whose notification byte was seen, except the last, into `buf`, and lets
+    /// threads claim the copies without the lock. Stops at an event that does not fit or that
+    /// `accept` rejects. Returns `None` if no event was copied. See
+    /// [`super::Connection::offer_events`].
     pub(super) fn offer<'a>(
         &self,
         state: &SharedState,
@@ -189,6 +192,7 @@ impl<R: Ring> Rings<R> {
         let announced = state.announced_events().min(self.event.count().ok()?);
         let mut at = get(&state.event_index) as usize;
         let mut count = 0;
+        // The last announced event is not offered: taking it removes the bytes from the socket.
         while u32::from(count) + 1 < announced {
             let copy = &mut RecvBuf::from(&mut *buf).without_truncation();
             let Ok(chunk) = self.event.read(at, self.max_msg_size, copy) else {
@@ -215,7 +219,8 @@ impl<R: Ring> Rings<R> {
         Some(claims::offer(&state.claims, count))
     }
 
-    /// Withdraws the current offer, and removes its claimed events from the ring.
+    /// Stops threads from claiming the events that `offer` has copied, and removes those that were
+    /// claimed from the ring. The ring then starts with the first event that no thread has taken.
     #[inline(always)]
     fn end_offer(&self, state: &SharedState) -> Result<(), Error> {
         if !claims::is_settled(&state.claims) {
@@ -226,8 +231,9 @@ impl<R: Ring> Rings<R> {
         Ok(())
     }
 
-    /// Removes the events that have been claimed so far from the event ring. If the process is
-    /// killed meanwhile, the next call of this function continues the work.
+    /// Removes the events from the ring whose copies threads have claimed for delivery since the
+    /// last `offer`. If the process is killed meanwhile, the next call of this function continues
+    /// the work.
     #[inline(always)]
     pub(super) fn remove_claimed(&self, state: &SharedState) -> Result<(), Error> {
         let removed = get(&state.removed_events).wrapping_sub(get(&state.removed_before_offer));
@@ -237,15 +243,16 @@ impl<R: Ring> Rings<R> {
         Ok(())
     }
 
-    /// Returns whether a killed process had already decremented the semaphore for the chunk at
-    /// `at`, which may still be in the ring. If so, the semaphore is lower than the number of
-    /// committed chunks, or the ring is empty.
+    /// Returns whether a process that was killed while it took the chunk (message) at index `at`
+    /// had already decremented the ring's semaphore. The chunk may still be in the ring. After a
+    /// decrement, the semaphore is lower than the number of committed chunks, or the ring is empty.
     fn was_decremented(&self, ring: &R, at: usize) -> Result<bool, Error> {
         // Retry after a mismatch, because the daemon posts just after it has written a chunk.
         for _ in 0..10 {
             // Read the semaphore first. Otherwise the post for a chunk that is added meanwhile
             // would hide the decrement.
             let count = ring.count()?;
+            // Count the committed chunks from `at` on. The bound guards against a damaged ring.
             let (mut at, mut chunks) = (at, 0);
             while let Ok(chunk) = ring.read(at, self.max_msg_size, &mut RecvBuf::none()) {
                 (at, chunks) = (chunk.next, chunks + 1);
@@ -262,8 +269,9 @@ impl<R: Ring> Rings<R> {
     }
 }
 
-/// Looks for a notification byte whose event was not taken yet, and leaves the bytes in the socket.
-/// Returns whether there is such a byte, or `None` at the end of the stream.
+/// Looks in the socket for a notification byte, which the daemon sends for each event, whose event
+/// was not taken yet. Leaves the bytes in the socket. Returns whether there is such a byte, or
+/// `None` at the end of the stream.
 fn peek_notifications(state: &SharedState, socket: BorrowedFd<'_>) -> Result<Option<bool>, Error> {
     if state.announced_events() > 0 {
         return Ok(Some(true));
@@ -298,8 +306,8 @@ fn remove_notifications(state: &SharedState, socket: BorrowedFd<'_>) -> Result<(
     }
 }
 
-/// Sends `count` notification bytes for requests that are in the ring. If the socket is full,
-/// enlarges its buffer and tries once more.
+/// Wakes the daemon by `count` notification bytes, one for each new request in the ring. If the
+/// socket is full, enlarges its buffer and tries once more.
 #[inline(always)]
 fn send_notifications(socket: BorrowedFd<'_>, count: usize) -> Result<Transfer, Error> {
     let bytes = &[0; MAX_NOTIFY_BYTES][..count];
@@ -349,6 +357,7 @@ impl<R: Ring> Transport for Rings<R> {
         if status.backlog >= MAX_BACKLOG && !sys::is_writable(socket)? {
             return Ok(false);
         }
+        // Threads that were cancelled or killed in an earlier wait are still counted as waiters.
         self.response.forget_waiters();
         let next = ring::next(at, len, self.request.size());
         let operation = if has_reply {
@@ -371,6 +380,7 @@ impl<R: Ring> Transport for Rings<R> {
         let counts_first = self.forks.is_unforked();
         while let (announced, due @ 1..) = state.unannounced() {
             let due = due.min(MAX_NOTIFY_BYTES as u32);
+            // `announce` reserves the bytes for this thread, and fails if another was faster.
             if counts_first && !state.announce(announced, due) {
                 continue;
             }
@@ -460,6 +470,7 @@ impl<R: Ring> Transport for Rings<R> {
         R::IS_MAPPED && self.event.has_chunk().unwrap_or(true)
     }
 
+    /// Returns whether an event can be taken, after `poll` has reported `ready` for the socket.
     /// Also removes notification bytes that have no event, which would keep the socket readable
     /// forever.
     fn find_event(
@@ -493,6 +504,7 @@ impl<R: Ring> Transport for Rings<R> {
                 }
             }
             RingOp::Reply | RingOp::Event => {
+                // Taking a message is always finished, never undone.
                 let (ring, at) = match operation {
                     RingOp::Reply => (&self.response, get(&state.reply_index) as usize),
                     _ => (&self.event, get(&state.event_index) as usize),

@@ -7,7 +7,8 @@ use crate::ring::Parts;
 use crate::sys::{Ready, RecvBuf, Until};
 use std::os::fd::BorrowedFd;
 
-/// The level of flow control at which the daemon accepts no requests.
+/// The level of flow control at which the daemon accepts no requests. The daemon publishes its
+/// level in shared memory to throttle the client, and 0 means no throttling.
 pub(super) const FLOW_STOP: u32 = 1;
 
 /// Carries a connection's messages without blocking, through rings or datagram sockets.
@@ -28,7 +29,8 @@ pub(super) trait Transport {
     /// Returns the level at which the daemon throttles requests, or 0 if flow control is off.
     fn flow_control(&self) -> Result<u32, Error>;
 
-    /// Sends a request. Returns false, and sends nothing, if the socket is full.
+    /// Sends a request, and counts it in `state.sent` if it `has_reply`. Returns false, and sends
+    /// nothing, if the socket is full. Call `notify` next, to wake the daemon.
     fn send(
         &self,
         state: &SharedState,
@@ -42,6 +44,8 @@ pub(super) trait Transport {
     fn notify(&self, state: &SharedState, setup: BorrowedFd<'_>) -> Result<bool, Error>;
 
     /// Returns whether the daemon will wait for a byte that [`Self::notify`] could not send.
+    /// Corosync expects one byte for each request that it has read, and serves nobody until that
+    /// has arrived.
     fn can_block_daemon(&self, _: &SharedState) -> bool {
         false
     }
@@ -59,11 +63,12 @@ pub(super) trait Transport {
     /// Returns whether a reply has arrived and was not taken yet.
     fn has_reply(&self) -> Result<bool, Error>;
 
-    /// Copies the reply, if it has arrived, without dequeuing it. Returns the reply's length.
+    /// Copies the daemon's next reply, if it has arrived, without dequeuing it. Returns the reply's
+    /// length.
     fn peek(&self, state: &SharedState, reply: &mut [u8]) -> Result<Option<usize>, Error>;
 
-    /// Takes the reply, if it has arrived, and increments `state.received`. Returns the reply's
-    /// length.
+    /// Takes the daemon's next reply, if it has arrived, and increments `state.received`. Returns
+    /// the reply's length.
     fn receive(&self, state: &SharedState, buf: &mut RecvBuf<'_>) -> Result<Option<usize>, Error>;
 
     /// Prepares a wait for a reply and returns what to wait for, or `None` if the reply has

@@ -15,7 +15,8 @@ use std::os::unix::net::UnixStream;
 
 impl Server {
     /// Accepts up to [`MAX_ACCEPTS`] clients, round-robin from the listening sockets whose ids are
-    /// in `ready`.
+    /// in `ready`. Making room for them may complete an older client's handshake, which `authorize`
+    /// then decides and `events` reports.
     pub(super) fn accept_clients(
         &mut self,
         mut ready: BTreeSet<u64>,
@@ -24,6 +25,7 @@ impl Server {
     ) {
         let mut accepted = 0;
         while !ready.is_empty() {
+            // Start after the socket that has accepted last, and wrap around.
             let mut before = std::mem::take(&mut ready);
             let after = before.split_off(&(self.accept_cursor + 1));
             for id in after.into_iter().chain(before) {
@@ -70,9 +72,9 @@ impl Server {
         self.pending.insert(id, pending);
     }
 
-    /// Makes room for a pending connection: closes the oldest pending connection of the process
-    /// that has the most. If the handshake of that connection has arrived meanwhile, the handshake
-    /// is answered instead.
+    /// Makes room for another pending connection (one whose handshake is not complete): closes the
+    /// oldest pending connection of the process that has the most. If the handshake of that
+    /// connection has arrived meanwhile, the handshake is answered instead.
     fn evict_pending(
         &mut self,
         authorize: &mut impl FnMut(&ClientInfo) -> Result<(), i32>,
@@ -86,8 +88,9 @@ impl Server {
         }
     }
 
-    /// Reads what has arrived of a pending connection's handshake. Once the handshake is complete,
-    /// accepts or refuses the client.
+    /// Reads what has arrived of the handshake of the accepted client `id`. Once the handshake is
+    /// complete, admits the client and adds it to `events`, or refuses it, for example with an
+    /// errno from `authorize`.
     pub(super) fn read_handshake(
         &mut self,
         id: u64,

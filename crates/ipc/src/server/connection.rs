@@ -19,8 +19,8 @@ use std::collections::VecDeque;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixStream;
 
-/// The most reads in a row, of up to 4 KiB each, that discard a client's notification bytes. The
-/// limit keeps a client that sends without pause from stalling the server.
+/// The most reads in a row, of up to 4 KiB each, that discard the bytes by which a client signals
+/// its requests. The limit keeps a client that sends without pause from stalling the server.
 const MAX_READS: usize = 16;
 /// Once the requests taken from one connection in a row reach this size in bytes, the server turns
 /// to the next connection.
@@ -39,14 +39,17 @@ pub(super) struct Connection {
     client: ClientInfo,
     stream: UnixStream,
     rings: RingSet,
-    /// The replies that are not in their ring yet, because the ring is full or replies are held.
+    /// The replies that are not in their ring yet, because the ring is full or
+    /// `Server::hold_replies` keeps them back.
     replies: VecDeque<Vec<u8>>,
-    /// The events that are not in their ring yet, because the ring is full or events are held.
+    /// The events that are not in their ring yet, because the ring is full or `Server::hold_events`
+    /// keeps them back.
     events: VecDeque<Vec<u8>>,
     /// The total size of `replies` and `events`, which must not exceed `queue_limit`.
     queued_bytes: usize,
     queue_limit: usize,
-    /// The number of events in the ring whose notification byte did not fit into the socket.
+    /// The number of events in the ring whose notification byte, which wakes the client's `poll`,
+    /// did not fit into the socket.
     unsent_notifications: usize,
     /// The number of requests that were taken from the ring and have not been replied to.
     unanswered: usize,
@@ -56,8 +59,8 @@ pub(super) struct Connection {
     events_held: bool,
 }
 
-/// An action of the server on a connection that can wake the client. In lockstep, such actions are
-/// deferred.
+/// An action of the server on a connection that can wake the client. In lockstep, the mode for
+/// reproducible runs, such an action is deferred until `Server::release`.
 #[derive(Debug)]
 pub(super) enum Output {
     Reply(Vec<u8>),
@@ -69,7 +72,8 @@ pub(super) enum Output {
     Close,
 }
 
-/// Requests taken from a connection's ring.
+/// The requests that the server takes from one connection's ring in a row, before it serves the
+/// next connection.
 #[derive(Debug, Default)]
 pub(super) struct Batch {
     pub(super) requests: Vec<Vec<u8>>,
@@ -200,7 +204,9 @@ impl Connection {
         Ok(())
     }
 
-    /// Moves queued messages into the rings as far as they fit, and sends notification bytes.
+    /// Moves the queued replies and events into their rings as far as they fit, unless the server's
+    /// owner keeps them back. Then sends a byte on the socket for each new event, to wake the
+    /// client.
     pub(super) fn flush(&mut self) -> Result<(), Error> {
         let (mut reply_bytes, mut events, mut event_bytes) = (0, 0, 0);
         if !self.replies_held {
@@ -330,16 +336,18 @@ impl Server {
         self.output(conn, Output::Reply(bytes));
     }
 
-    /// Marks a request that has no reply, such as cpg's multicast, as answered.
+    /// Marks a request that has no reply, such as cpg's multicast, as answered. Otherwise
+    /// `is_drained` would count the request as in flight for ever.
     pub fn skip_reply(&mut self, conn: ConnId) {
         if let Some(connection) = self.connections.get_mut(&conn.0) {
             connection.skip_reply();
         }
     }
 
-    /// Sends an event. The initial events of a tracking request must precede the request's reply.
-    /// An event larger than the connection's message size disconnects the client, which would
-    /// otherwise miss the event unnoticed.
+    /// Sends an event to a client. If a request subscribes to events and asks for the current
+    /// state, the events with that state must precede the request's reply. An event larger than the
+    /// connection's message size disconnects the client, which would otherwise miss the event
+    /// unnoticed.
     pub fn event(&mut self, conn: ConnId, bytes: impl Into<Vec<u8>>) {
         let bytes = bytes.into();
         self.record(conn, true, &bytes);
@@ -356,15 +364,15 @@ impl Server {
         }
     }
 
-    /// With `hold`, keeps a connection's replies queued instead of sending them. Without `hold`,
-    /// sends the queued replies. A connection with a held reply can still count as
-    /// [drained](Self::is_drained).
+    /// With `hold`, keeps a connection's replies queued instead of sending them, which simulates a
+    /// slow daemon. Without `hold`, sends the queued replies. A connection with such a queued reply
+    /// can still count as [drained](Self::is_drained).
     pub fn hold_replies(&mut self, conn: ConnId, hold: bool) {
         self.output(conn, Output::HoldReplies(hold));
     }
 
-    /// With `hold`, keeps a connection's events queued instead of sending them. Without `hold`,
-    /// sends the queued events.
+    /// With `hold`, keeps a connection's events queued instead of sending them, which simulates a
+    /// slow daemon. Without `hold`, sends the queued events.
     pub fn hold_events(&mut self, conn: ConnId, hold: bool) {
         self.output(conn, Output::HoldEvents(hold));
     }
@@ -384,7 +392,8 @@ impl Server {
         sent + self.held_events(conn.0)
     }
 
-    /// Records all messages sent from now on, for [`Self::take_sent`].
+    /// Makes the server keep a copy of every reply and event that it sends from now on, for
+    /// [`Self::take_sent`].
     pub fn record_sent(&mut self) {
         self.sent.get_or_insert_default();
     }
@@ -405,8 +414,8 @@ impl Server {
     }
 
     /// Returns whether nothing is in flight on a connection: all requests are replied to, and the
-    /// client has received all replies, events and notification bytes that are not held. A
-    /// connection that has ended is drained.
+    /// client has received all replies, events and notification bytes. Messages that `hold_replies`
+    /// or `hold_events` keeps back do not count. A connection that has ended is drained.
     pub fn is_drained(&mut self, conn: ConnId) -> bool {
         let Some(connection) = self.connections.get_mut(&conn.0) else {
             return true;
@@ -420,8 +429,8 @@ impl Server {
         }
     }
 
-    /// Returns whether all connections are [drained](Self::is_drained), and no handshake is in
-    /// progress.
+    /// Returns whether no message is in flight on any connection (all are
+    /// [drained](Self::is_drained)), and no handshake is in progress.
     pub fn all_drained(&mut self) -> bool {
         let mut conns = self.connections().into_iter();
         self.pending.is_empty() && conns.all(|conn| self.is_drained(conn))

@@ -10,7 +10,8 @@ use crate::error::Error;
 use std::os::fd::AsFd;
 use std::time::Instant;
 
-/// The most requests that are taken from one connection in a row.
+/// The most requests that the server takes from one connection in a row, so that a busy client does
+/// not delay the others.
 const MAX_BATCH: usize = 16;
 /// Once a [`Server::poll`] has taken this many requests, it serves no further connection.
 const MAX_REQUESTS: usize = 64;
@@ -49,6 +50,7 @@ impl Server {
     /// readable, the fewer requests are taken from each in a row, so that a client's wait stays
     /// bounded.
     pub(super) fn poll_requests(&mut self, events: &mut Vec<ServerEvent>) {
+        // Start after the connection that was served last, and wrap around.
         let mut before = std::mem::take(&mut self.readable);
         let after = before.split_off(&(self.request_cursor + 1));
         let batch = (MAX_REQUESTS / (after.len() + before.len()).max(1)).clamp(1, MAX_BATCH);
@@ -63,6 +65,7 @@ impl Server {
             requests += count;
             bytes += size;
         }
+        // The connections that were not reached wait for the next `poll`.
         self.readable.extend(waiting);
     }
 
@@ -134,6 +137,7 @@ impl Server {
             self.blocked.remove(&id);
         }
         let writable = unsent && !in_lockstep;
+        // Tell epoll only of a change. A paused connection is not polled until it resumes.
         let changed = if writable {
             self.want_writable.insert(id)
         } else {
@@ -192,7 +196,8 @@ impl Server {
         Some(connection)
     }
 
-    /// Drops pending connections whose handshake has timed out.
+    /// Closes the sockets of clients that have not completed their handshake in time, at most
+    /// `MAX_ACCEPTS` per call.
     pub(super) fn expire_pending(&mut self) {
         self.pending.expire(self.limits.half_open_time, MAX_ACCEPTS);
     }

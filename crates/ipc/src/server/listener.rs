@@ -154,9 +154,9 @@ fn remove_stale(path: &Path) -> Result<(), Error> {
 }
 
 impl Server {
-    /// Pauses or resumes a listening socket and its connections. Clients of a paused socket can
-    /// connect and send requests, which the server reads after it resumes. Replies and events are
-    /// still sent.
+    /// Pauses or resumes a listening socket and its connections, to simulate a hung daemon. Clients
+    /// of a paused socket can connect and send requests, which the server reads after it resumes.
+    /// Replies and events are still sent.
     ///
     /// # Errors
     ///

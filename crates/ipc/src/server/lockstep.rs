@@ -28,19 +28,22 @@ use super::connection::{Connection, Output};
 use super::{ClientInfo, ConnId, SIDE_CHANNEL, Server, ServerEvent, UNREPORTED, WATCHED};
 use crate::error::Error;
 
-/// The input that a server in lockstep has collected for [`Server::poll`], and the outputs that
-/// wait for [`Server::release`].
+/// The state of a server in lockstep, the mode in which its owner decides when each client is
+/// served and woken: the clients' input that waits for [`Server::poll`], and the replies, events
+/// and closes that wait for [`Server::release`].
 #[derive(Debug, Default)]
 pub(super) struct Lockstep {
     /// The accepted clients whose handshake has not been read.
     arrived: Vec<AcceptedClient>,
     /// The requests that clients have left in their rings when they disconnected.
     last_requests: Vec<ServerEvent>,
-    /// The outputs that wait for [`Server::release`], by connection id and oldest first.
+    /// The replies, events and other outputs that wait for [`Server::release`], by connection id
+    /// and oldest first.
     held: BTreeMap<u64, VecDeque<Output>>,
     /// The outputs that were added to `held` since the last [`Server::take_held`].
     new: Vec<Held>,
-    /// The id of the process that the last [`Server::poll`] has woken.
+    /// The id of the client process that the last [`Server::poll`] has woken, by answering its
+    /// handshake or sending what did not fit before.
     woken: Option<u32>,
 }
 
@@ -55,18 +58,19 @@ struct AcceptedClient {
 }
 
 /// Describes a reply, event or other output that a server in lockstep has deferred until
-/// [`Server::release`].
+/// [`Server::release`], so that the server's owner can choose when the client wakes up.
 #[derive(Clone, Copy, Debug)]
 pub struct Held {
     /// The connection that the output is for.
     pub conn: ConnId,
     /// The id of the client's process, which the output may wake.
     pub process: u32,
-    /// What releasing the output does.
+    /// What `Server::release` will do for this output, such as sending a reply.
     pub kind: HeldKind,
 }
 
-/// What a deferred output of a server in lockstep does when it is released.
+/// The kind of action that a server in lockstep has deferred, and that `Server::release` carries
+/// out.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum HeldKind {
     /// Sends a reply to the client.
@@ -94,8 +98,8 @@ impl Server {
         self.lockstep.is_some()
     }
 
-    /// Returns the outputs that lockstep has deferred since the last call, in order. Each needs one
-    /// call of [`Self::release`].
+    /// Describes the replies, events and other outputs that lockstep has deferred since the last
+    /// call, in order. Each reaches its client only by one call of [`Self::release`].
     pub fn take_held(&mut self) -> Vec<Held> {
         let new = self.lockstep.as_mut().map(|lockstep| &mut lockstep.new);
         new.map(std::mem::take).unwrap_or_default()
@@ -111,8 +115,8 @@ impl Server {
         }
     }
 
-    /// Carries out the oldest output that lockstep has deferred for a connection, unless the
-    /// connection has ended.
+    /// Carries out the oldest reply, event or other output that lockstep has deferred for a
+    /// connection, which may wake the client. Does nothing if the connection has ended.
     pub fn release(&mut self, conn: ConnId) {
         let lockstep = self.lockstep.as_mut();
         let held = lockstep.and_then(|lockstep| lockstep.held.get_mut(&conn.0));
@@ -202,8 +206,9 @@ impl Server {
         }
     }
 
-    /// Repeats [`Self::collect_input`] until no client's socket is ready. Returns whether a
-    /// descriptor that the owner watches is readable.
+    /// In lockstep, notes new clients, requests and disconnects by [`Self::collect_input`], until
+    /// no client's socket is ready. Returns whether a descriptor is readable that was passed to
+    /// `watch`, `watch_unreported` or `watch_side_channel`.
     pub(super) fn collect_all_input(&mut self) -> Result<bool, Error> {
         loop {
             self.ready = self.poller.wait(Some(Duration::ZERO))?;
@@ -247,8 +252,10 @@ impl Server {
         self.ready.len() < reported.len()
     }
 
-    /// Returns all collected requests and disconnects, ordered by connection. If there are none,
-    /// wakes at most one client instead, by answering its handshake or refilling its ring.
+    /// Does the work of `Server::poll` in lockstep: returns all requests and disconnects that
+    /// `collect_input` has noted, ordered by connection. If there are none, wakes at most one
+    /// client instead, by answering its handshake or refilling its ring. `authorize` admits or
+    /// refuses a new client.
     pub(super) fn poll_in_lockstep(
         &mut self,
         authorize: &mut impl FnMut(&ClientInfo) -> Result<(), i32>,
@@ -302,6 +309,7 @@ impl Server {
         let client = self.lockstep.as_mut()?.arrived.remove(first);
         if self.listeners.contains_key(&client.listener) {
             self.add_pending(client.stream, client.listener, authorize, events);
+            // `last_id` is the id that `add_pending` has just given to the client.
             self.read_handshake(self.last_id, authorize, events);
         }
         Some(client.pid)
@@ -314,6 +322,7 @@ impl Server {
     /// Finds the first client that has made room in its full ring or socket, and sends it what did
     /// not fit before. Returns the id of that client's process.
     pub(super) fn refill_ring(&mut self) -> Option<u32> {
+        // Flush one connection after another, and stop at the first where something was sent.
         self.blocked.clone().into_iter().find_map(|id| {
             let state = |server: &Self| server.connections.get(&id).map(Connection::unsent);
             let (process, before) = (self.connections.get(&id)?.process(), state(self));

@@ -29,6 +29,18 @@
 //! than the default. When descriptors run out, the server refuses new clients.
 //!
 //! The code that creates a server and calls its methods is the server's *owner*.
+//!
+//! The modules follow a connection from its start:
+//!
+//! * `listener.rs` binds the sockets. `accept.rs` admits clients, and `pending.rs` keeps them until
+//!   their handshake is complete.
+//! * `runtime_dir.rs` creates a connection's files, and `ring.rs` reads and writes them.
+//! * `event_loop.rs` takes requests from all clients fairly, and reports them by the types in
+//!   `event.rs`. `connection.rs` queues and sends replies and events.
+//! * `lockstep.rs` is the mode for reproducible runs, in which the owner decides when each client
+//!   is served and woken.
+//! * `limits.rs` bounds what clients may use, and `shortage.rs` recognizes that the machine has run
+//!   out of a resource. `sys.rs` and `proc_file.rs` wrap system calls.
 
 mod accept;
 mod connection;
@@ -77,12 +89,14 @@ const MAX_HANDSHAKES: usize = 4;
 /// requests.
 const MAX_DISCONNECTS: usize = 8;
 
-/// The epoll token of descriptors that were passed to [`Server::watch`]. The server's own sockets
-/// use their ids as tokens, which start at 1.
+/// The token (the number by which epoll reports a descriptor) of descriptors that were passed to
+/// [`Server::watch`]. The server's own sockets use their ids as tokens, which start at 1.
 const WATCHED: u64 = 0;
-/// The epoll token of descriptors that were passed to [`Server::watch_unreported`].
+/// The number by which epoll reports descriptors that were passed to [`Server::watch_unreported`].
+/// These end a `Server::wait` without affecting its result.
 const UNREPORTED: u64 = u64::MAX;
-/// The epoll token of the descriptor that was passed to [`Server::watch_side_channel`].
+/// The number by which epoll reports the descriptor that was passed to
+/// [`Server::watch_side_channel`], on which clients send reports outside of libqb's protocol.
 const SIDE_CHANNEL: u64 = u64::MAX - 1;
 
 /// The interval between attempts to write into a full ring. The server must retry, because a client
@@ -147,7 +161,8 @@ impl Server {
         Self::in_runtime_dir(RuntimeDir::create(ring_base)?, limits)
     }
 
-    /// Creates a server whose directory in `ring_base` is named `quorate-{name}`.
+    /// Creates a server like `new`, but its directory in `ring_base` is named `quorate-{name}`, so
+    /// that other processes can find the server by that name.
     ///
     /// # Errors
     ///
@@ -227,9 +242,10 @@ impl Server {
         self.runtime_dir.open()
     }
 
-    /// Listens for a service in `run_dir`. The directory must belong to the server's user and have
-    /// mode 0700, so that only this user and root can connect; or 0711 if
-    /// [other users](Self::allow_other_users) may connect.
+    /// Listens for the clients of a service on a socket in `run_dir`, the directory that these
+    /// clients have in `QUORATE_RUN_DIR`. The directory must belong to the server's user and have
+    /// mode 0700, so that only this user and root can connect; or 0711 if [other
+    /// users](Self::allow_other_users) may connect.
     ///
     /// # Errors
     ///
@@ -250,9 +266,9 @@ impl Server {
         self.pending.remove_listener(listener.0);
     }
 
-    /// Returns the server's directory, which only the server's user can enter. The directory is
-    /// removed when the server is dropped. If the server is killed, the next server in the same
-    /// place removes the directory.
+    /// Returns the directory that contains the ring files of the server's connections, which only
+    /// the server's user can enter. The directory is removed when the server is dropped. If the
+    /// server is killed, the next server in the same place removes the directory.
     pub fn runtime_dir(&self) -> &Path {
         self.runtime_dir.path()
     }

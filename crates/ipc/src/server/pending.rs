@@ -140,7 +140,8 @@ fn set_path(field: &mut [u8; PATH_LEN], path: &Path) -> Result<(), Error> {
     Ok(())
 }
 
-/// All pending connections of a server, indexed for eviction and expiry.
+/// All of a server's clients whose handshake is not complete. They are indexed by process, to
+/// choose one to close when there are too many, and by age, to time them out.
 #[derive(Debug, Default)]
 pub(super) struct PendingConnections {
     pending: BTreeMap<u64, PendingConnection>,
@@ -189,8 +190,9 @@ impl PendingConnections {
         self.pending.is_empty()
     }
 
-    /// Returns the oldest pending connection of the process that has the most. If several processes
-    /// have equally many, the oldest connection among them is returned.
+    /// Returns the id of the connection to close when too many handshakes are incomplete: the
+    /// oldest pending connection of the process that has the most. If several processes have
+    /// equally many, the oldest connection among them is returned.
     pub(super) fn eviction_candidate(&self) -> Option<u64> {
         let oldest = self.by_process.values().filter_map(|ids| {
             let oldest = ids.first()?;

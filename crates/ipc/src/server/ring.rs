@@ -34,15 +34,17 @@ const PROCESS_SHARED: u32 = 0x80;
 /// The endings that turn a ring's base path into the paths of its two files.
 pub(super) const SUFFIXES: [&str; 2] = ["-header", "-data"];
 
-/// The most requests that the server takes before it publishes its read index.
+/// The most requests that the server takes before it publishes its read index, which returns their
+/// space in the ring to the client. Publishing late saves system calls.
 const MAX_LAG: u32 = 16;
-/// How many bytes of a chunk the server reads before it knows the chunk's length. Most requests fit
-/// into that one read, and every ring is longer.
+/// How many bytes of a chunk (a message in a ring) the server reads before it knows the chunk's
+/// length. Most requests fit into that one read, and every ring is longer.
 const FIRST_READ: usize = 512;
 
 const MISCOUNTED: Error = Error::Protocol("the count of chunks in the ring is impossible");
 
-/// The two files of a ring.
+/// The two shared files of a ring: the header file with the indexes and the semaphore, and the data
+/// file with the messages.
 #[derive(Debug)]
 struct RingFiles {
     header: Header,
@@ -170,6 +172,7 @@ impl Consumer {
         self.at = advance(self.at, words, self.files.data.words());
         self.lag_chunks += 1;
         self.lag_words += words;
+        // To the client, the chunks taken since the last `publish` still occupy the ring.
         let room = self.capacity() - self.lag_words * 4;
         if self.lag_chunks == MAX_LAG || room < self.largest + CHUNK_HEADER + CHUNK_MARGIN {
             self.publish()?;
@@ -197,7 +200,8 @@ impl Consumer {
     }
 }
 
-/// The server's end of the reply ring or the event ring.
+/// The server's end of a connection's reply ring or event ring. Appends messages as chunks, and
+/// keeps track of which chunks the client has taken.
 #[derive(Debug)]
 pub(super) struct Producer {
     files: RingFiles,
@@ -221,7 +225,8 @@ impl Producer {
         })
     }
 
-    /// Appends a chunk. Returns false if the ring is full.
+    /// Appends a reply or event to the ring as one chunk, and wakes the client if it waits for the
+    /// ring's semaphore. Returns false if the ring is full.
     pub(super) fn put(&mut self, payload: &[u8]) -> Result<bool, Error> {
         if payload.len() > self.files.max {
             return Err(Error::TooBig {

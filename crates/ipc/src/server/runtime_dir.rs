@@ -30,8 +30,9 @@ const PREFIX: &str = "quorate-";
 /// to `rmdir`.
 const STICKY_BIT: u32 = 0o1000;
 
-/// The name of the control socket. Releases before 0.1.4 do not set [`STICKY_BIT`], so their
-/// directories are recognized by this socket.
+/// The name of the socket in a server's directory by which commands control a simulated cluster.
+/// Releases before 0.1.4 do not set [`STICKY_BIT`], so their directories are recognized by this
+/// socket.
 const CONTROL_SOCKET: &str = "control";
 
 /// The server's directory, with one subdirectory per connection. Dropping the value removes the
@@ -100,7 +101,8 @@ impl RuntimeDir {
         &self.path
     }
 
-    /// Lets other users traverse the directory.
+    /// Lets other users traverse the server's directory, so that their clients can reach the ring
+    /// files. The files of later connections belong to their clients.
     pub(super) fn open(&mut self) -> Result<(), Error> {
         make_traversable(&self.path)?;
         self.open = true;

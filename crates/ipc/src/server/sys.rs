@@ -9,7 +9,7 @@ use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::ptr;
 use std::time::Duration;
 
-/// An epoll instance.
+/// An epoll instance, by which the server waits for all its sockets at once.
 #[derive(Debug)]
 pub(super) struct Poller(OwnedFd);
 

@@ -28,13 +28,15 @@ const CAPACITY: usize = 64;
 
 /// The sockets that a forked child must close. A zeroed table is empty.
 struct SocketTable {
-    /// The number of children that have begun to read `sockets`.
+    /// The number of forked children that have begun to read `sockets`. If it changes while the
+    /// parent lists a new socket, a child may have missed the entry.
     children: AtomicU64,
     /// Each element is a [`SocketId`], or 0. An element whose socket has been closed is free.
     sockets: [AtomicU64; CAPACITY],
 }
 
-/// This process's table, which is never unmapped; NULL until a thread needs it.
+/// This process's table of the sockets that a forked child must close. It is NULL until a thread
+/// needs it, and this process never unmaps it.
 static TABLE: AtomicPtr<SocketTable> = AtomicPtr::new(ptr::null_mut());
 
 thread_local! {
@@ -121,7 +123,8 @@ pub(super) fn socket(create: impl Fn() -> Result<OwnedFd, Error>) -> Result<Owne
     }
 }
 
-/// Returns whether the calling thread has enabled close-on-fork.
+/// Returns whether the calling thread has called `enable_in_this_thread`, so that forked children
+/// must not keep the connections that it opens.
 pub(super) fn is_enabled() -> bool {
     table_of_this_thread().is_some()
 }

@@ -50,8 +50,9 @@ pub(crate) const END: i16 = libc::POLLRDHUP;
 /// The `poll` events for a wait until a socket is writable.
 pub(crate) const WRITE: i16 = libc::POLLOUT;
 
-/// The timeout of a [brief](Pause::is_brief) wait. It exceeds a kernel tick, because a shorter
-/// timeout would make the kernel reprogram the CPU's timer.
+/// The timeout of a [brief](Pause::is_brief) wait, during which a caller may keep signals blocked.
+/// It exceeds a kernel tick, because a shorter timeout would make the kernel reprogram the CPU's
+/// timer.
 const BRIEF_TIMEOUT: Duration = Duration::from_millis(5);
 
 /// Describes what a non-blocking call is waiting for. Pass the time with [`Pause::wait`], and then
@@ -95,7 +96,8 @@ impl Pause {
         }
     }
 
-    /// Marks the wait as [brief](Self::is_brief), and shortens its timeout accordingly.
+    /// Marks the wait as [brief](Self::is_brief), so that the caller may keep signals blocked
+    /// during it, and limits it to `BRIEF_TIMEOUT`.
     pub(crate) fn brief(self) -> Self {
         Self {
             limit: self.limit.min(BRIEF_TIMEOUT),
@@ -170,12 +172,14 @@ impl EventWait {
         }
     }
 
-    /// Encodes the wait as a nonzero number, for storage in an atomic.
+    /// Packs the two descriptors into a nonzero number. A C library stores that number in an
+    /// atomic, so that its dispatch can wait for events without holding on to the connection.
     pub fn to_bits(self) -> u64 {
         !((self.event as u64) << 32 | self.setup as u64)
     }
 
-    /// Decodes a result of [`Self::to_bits`]. Returns `None` for 0.
+    /// Unpacks the descriptors of a wait for events from a result of [`Self::to_bits`]. Returns
+    /// `None` for 0, which stands for no wait.
     pub fn from_bits(bits: u64) -> Option<Self> {
         (bits != 0).then_some(Self {
             event: (!bits >> 32) as RawFd,
@@ -199,8 +203,9 @@ impl EventWait {
     }
 }
 
-/// Sleeps for `time` in [`poll_nothing`], which is given `hint`. Continues after a signal, but not
-/// after another error. A thread can leave this function by exit, cancellation or `longjmp`.
+/// Sleeps for `time` in [`poll_nothing`], which shows the number `hint` to the simulator's preload
+/// library. Continues after a signal, but not after another error. A thread can leave this function
+/// by exit, cancellation or `longjmp`.
 pub(crate) fn sleep(time: Duration, hint: usize) {
     let end = now().saturating_add(time);
     let mut left = time;

@@ -4,7 +4,8 @@
 
 use std::mem::{self, MaybeUninit};
 
-/// A buffer that a message is appended to. It borrows a byte slice or a [`RecvArray`].
+/// The destination of a received reply or event: a cursor that appends the message's bytes to a
+/// borrowed byte slice or [`RecvArray`].
 #[derive(Debug)]
 pub struct RecvBuf<'a> {
     /// The part of the buffer that has not been filled yet.
@@ -76,7 +77,8 @@ impl<'a> RecvBuf<'a> {
         Ok(read)
     }
 
-    /// Returns the next `len` unused bytes, or all unused bytes if there are fewer.
+    /// Returns the next `len` unused bytes, or all unused bytes if there are fewer, for the caller
+    /// to fill. Call `advance` afterwards.
     ///
     /// # Safety
     ///

@@ -20,6 +20,7 @@ const OPERAND_BITS: u32 = 12;
 /// Whether the kernel sign-extends the 12-bit operand of `FUTEX_WAKE_OP`. gVisor does not, so there
 /// the upper bits of a negative operand are added one by one.
 static EXTENDS_SIGN: LazyLock<bool> = LazyLock::new(|| {
+    // Add -1 to 1. Without sign extension the operand is 4095, and the sum is 4096.
     let mut word = 1;
     // SAFETY: `word` is a writable local variable.
     unsafe { change_and_wake(&raw mut word, add(-1)) };
@@ -76,6 +77,7 @@ impl SharedFutex {
         } else {
             0..0
         };
+        // Without sign extension, first add each upper bit that the operand lacks.
         let mut operations = missing_bits
             .map(|bit| ADD_BIT | bit << OPERAND_BITS)
             .chain([add(delta)]);
