@@ -7,8 +7,8 @@ use quorate_scenario::{DaemonState, Operation, ProgramAction, Situation};
 use crate::cluster::{Cluster, OperationError};
 
 impl Cluster {
-    /// Returns the facts that decide which operations are possible now: the states of the nodes,
-    /// the configuration, and the injected faults.
+    /// Returns a snapshot from which a caller can tell which operations of a scenario are possible
+    /// now: the states of the nodes, the configuration, and the injected faults.
     #[must_use]
     pub fn situation(&self) -> Situation {
         // A node that is stopping is about to be down, so no operation may rely on it.
@@ -45,6 +45,7 @@ impl Cluster {
             Operation::PacketLoss(_) => {
                 return Err(OperationError::NotSimulated("packet loss".to_owned()));
             }
+            // A reload has added the quorum device, so its server now starts for the first time.
             Operation::QnetdUp if self.lacks_devices() => self.set_qnetd_reachable(true),
             Operation::QnetdDown | Operation::QnetdUp if !self.has_qnetd() => {
                 return Err(OperationError::NoQnetd);
@@ -71,6 +72,7 @@ impl Cluster {
                 }
             }
             Operation::SetKey(key) => {
+                // The scenario has the value as text, which is converted to the key's cmap type.
                 let (node, key, value) = key
                     .typed()
                     .map_err(|error| OperationError::Invalid(error.to_string()))?;

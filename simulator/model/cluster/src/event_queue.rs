@@ -13,7 +13,8 @@ use quorate_scenario::log::{LogEvent, Record};
 
 use crate::node::Node;
 
-/// Something that is scheduled to happen at a virtual time.
+/// Something that the simulated cluster has scheduled for a virtual time, such as the expiry of a
+/// timer or the forming of a ring.
 ///
 /// An event is never cancelled. Instead, many events carry a [unique
 /// number](EventQueue::new_number), and their handler ignores an event whose number it no longer
@@ -32,9 +33,11 @@ pub(crate) enum Event {
     Timer(Node, Timer, u64),
     /// The timer with this number expires, which a service other than votequorum has started.
     ServiceTimer(Node, u64),
-    /// A node's clean stop with this number is complete, and its corosync exits.
+    /// A node's clean stop is complete, and its corosync exits. The number identifies the stop, so
+    /// that the event is ignored if the node has been killed meanwhile.
     Stop(Node, u64),
-    /// A node's simulated quorum device makes the poll with this number.
+    /// A node's simulated quorum device tells votequorum its vote. The number identifies the poll,
+    /// so that the event is ignored if another poll has been scheduled since.
     Poll(Node, u64),
     /// A timeout between a node's quorum device and `corosync-qnetd` may expire, or the device
     /// tries to connect.

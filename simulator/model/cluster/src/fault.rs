@@ -11,7 +11,8 @@ use quorate_ipc::Service;
 use quorate_random::Rng;
 use quorate_scenario::fault::{Action, Call, CallFilter, Fault};
 
-/// The injected faults of a cluster, with the state that decides which calls they apply to.
+/// A scenario's injected faults, which make chosen calls of programs fail, wait or vanish. It
+/// tracks which faults are active and how many calls each has counted, to decide which call is hit.
 #[derive(Clone, Debug)]
 pub struct Faults {
     /// Each fault, with the number of matching calls since it was last switched on.
@@ -36,7 +37,8 @@ impl Faults {
         }
     }
 
-    /// Switches all faults with this name on or off, and resets their counts.
+    /// Activates (`on`) or deactivates all faults with this name, and restarts their counts of
+    /// matching calls.
     pub(crate) fn switch(&mut self, name: &str, on: bool) {
         self.changes += 1;
         for (fault, count) in &mut self.list {
@@ -77,13 +79,14 @@ impl Faults {
         unused.map(|number| &self.list[number].0)
     }
 
-    /// Returns a copy of all faults, which shows whether each is on at present.
+    /// Returns a copy of all faults, in which the field `on` shows whether each is active at
+    /// present.
     pub(crate) fn list(&self) -> Vec<Fault> {
         self.list.iter().map(|(fault, _)| fault.clone()).collect()
     }
 
-    /// Returns whether the fault with the index `number`, as [`apply`](Self::apply) returns it, is
-    /// switched on.
+    /// Returns whether a fault is still active, or a step of the scenario has switched it off.
+    /// `number` is the fault's index, as [`apply`](Self::apply) returns it.
     pub fn is_on(&self, number: usize) -> bool {
         self.list[number].0.on
     }

@@ -1,4 +1,5 @@
-//! Models knet's links, which notice a change of the network only through their pings.
+//! Models the links of knet, corosync's network layer, which notice a change of the network only
+//! through their pings.
 //!
 //! Each node pings all others at its own moments. It marks a link down when no pong has come for
 //! the timeout, and up again with the pong that follows `knet_pong_count` others. A link carries
@@ -8,6 +9,18 @@
 //! A *side* is a set of nodes between which packets pass. When sides merge, real links come up one
 //! by one, and totem may form rings from any of them. The model is simpler: it [holds](Hold) each
 //! former side apart as a whole, until the last of its nodes has a link up.
+//!
+//! The pings are not simulated as events. When an outage ends, the model computes when they were
+//! sent. For example, with a ping at every full second, a timeout of 2 s and a pong count of 2:
+//!
+//! ```text
+//! 10.0 s  the last ping is answered
+//! 10.5 s  the network is cut       the `Outage` begins (`lost_at`)
+//! 12.0 s  the link is marked down  the `Downtime` begins
+//! 14.5 s  the network heals        the `Outage` ends (`answered_from`), and a `Hold` applies
+//! 15.0 s  a ping is answered
+//! 17.0 s  the link is marked up    the `Downtime` ends, and the `Hold` at about that time
+//! ```
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -24,7 +37,8 @@ const TICK: Duration = Duration::from_millis(200);
 /// The time from the start of corosync to knet's first ping, as measured on real nodes.
 const STARTUP: Duration = Duration::from_millis(600);
 
-/// What the network tells knet about a node on which corosync runs.
+/// The facts about a running node from which the model of knet computes when the node's links go
+/// down and come up.
 #[derive(Clone, Copy)]
 pub(crate) struct RunningNode<'a> {
     pub(crate) state: DaemonState,
@@ -37,10 +51,13 @@ pub(crate) struct RunningNode<'a> {
 
 type RunningNodes<'a> = BTreeMap<Node, RunningNode<'a>>;
 
-/// What knet remembers of a running node from one change of the network to the next.
+/// What the model of knet remembers of a running node from one change of the network to the next:
+/// whom it reached, when it lost a peer, and when it sends pings. The times at which its links go
+/// down and come up follow from that.
 #[derive(Clone, Copy, Debug)]
 struct Pinger {
-    /// The node's side, or `None` while the node answers no pings.
+    /// The number of the set of nodes with which this node exchanges packets, or `None` while the
+    /// node answers no pings.
     side: Option<usize>,
     is_paused: bool,
     started_at: Duration,
@@ -87,7 +104,8 @@ impl Downtime {
     }
 }
 
-/// A period in which some nodes exchange no data with the others, although packets pass.
+/// A period in which some nodes exchange no data with the others although packets pass, because
+/// knet has not yet marked their links up or has not yet switched to another link.
 #[derive(Clone, Debug)]
 struct Hold {
     nodes: BTreeSet<Node>,
@@ -95,7 +113,8 @@ struct Hold {
     until: Duration,
 }
 
-/// The moment at which packets begin to pass between several sides, and the reason for that.
+/// The moment at which packets begin to pass between sets of nodes (sides) that were apart, and
+/// whether a node's start or resumption is the cause.
 #[derive(Clone, Copy)]
 struct SideMerge {
     now: Duration,
@@ -103,7 +122,8 @@ struct SideMerge {
     has_node_resumed: bool,
 }
 
-/// The set of nodes to which a node belonged before several sides merged.
+/// Where a node was before separated sets of nodes (sides) merged. Nodes of the same origin keep
+/// their links to each other, and wait together for their links to the rest.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Origin {
     Side(usize),
@@ -129,7 +149,8 @@ pub(crate) struct Knet {
 }
 
 impl RunningNode<'_> {
-    /// Returns the node's side, or `None` if the node answers no pings because it is paused.
+    /// Returns the number of the set of nodes (side) whose pings this node answers, or `None` if it
+    /// answers none because it is paused.
     fn answering_side(&self) -> Option<usize> {
         self.state.is_reachable().then_some(self.side)
     }
@@ -161,8 +182,9 @@ impl Knet {
         std::mem::take(&mut self.changes)
     }
 
-    /// Returns the indices of the holds that apply to a node. Two nodes exchange data only if they
-    /// are in the same holds.
+    /// Returns the indices of the *holds* that apply to a node now: the periods in which it is kept
+    /// from other nodes until knet has its links up. Two nodes exchange data only if they are in
+    /// the same holds.
     pub(crate) fn holds_of(&self, node: Node, now: Duration) -> Vec<usize> {
         let applies =
             |hold: &Hold| (hold.from..hold.until).contains(&now) && hold.nodes.contains(&node);
@@ -171,12 +193,14 @@ impl Knet {
             .collect()
     }
 
-    /// Updates the links after a change of the network, or of the set of running nodes. Sides that
-    /// have merged are held apart until their links are up.
+    /// Updates the links after a change of the network, or of the set of running nodes. Nodes
+    /// between which packets have begun to pass are kept apart until pings have brought their links
+    /// up.
     pub(crate) fn update(&mut self, now: Duration, nodes: &RunningNodes<'_>) {
         if self.is_instant {
             return;
         }
+        // A hold that has ended is kept for as long as it raises the timeout of its links.
         self.holds
             .retain(|hold| now < hold.until.max(hold.from + KNET_BACKOFF));
         for parts in self.merging_sides(nodes) {
@@ -189,8 +213,9 @@ impl Knet {
             .collect();
     }
 
-    /// Returns, for each side that has just been formed by a merge, the former sides that it
-    /// consists of.
+    /// Finds the *sides*, the sets of nodes between which packets pass, that have merged since the
+    /// last update. Returns the former sides of each merged side: `[[{1, 2}, {3}]]` if node 3 has
+    /// rejoined nodes 1 and 2.
     fn merging_sides(&self, nodes: &RunningNodes<'_>) -> Vec<Vec<BTreeSet<Node>>> {
         let mut sides: BTreeMap<usize, BTreeMap<Origin, BTreeSet<Node>>> = BTreeMap::new();
         for (&node, running) in nodes {
@@ -209,7 +234,8 @@ impl Knet {
         merging.map(|parts| parts.into_values().collect()).collect()
     }
 
-    /// Returns the former sides whose nodes have not all stayed together.
+    /// Returns the numbers of the sets of connected nodes (sides) that have fallen apart since the
+    /// last update, so that their nodes have lost a peer.
     fn split_sides(&self, nodes: &RunningNodes<'_>) -> BTreeSet<usize> {
         let mut destinations: BTreeMap<usize, BTreeSet<Option<usize>>> = BTreeMap::new();
         for (node, pinger) in &self.pingers {
@@ -222,7 +248,9 @@ impl Knet {
         destinations.into_keys().collect()
     }
 
-    /// Returns what knet remembers of a node after a change in which these sides have `split`.
+    /// Returns a node's updated record after a change of the network: whom it reaches, when it last
+    /// lost a peer, and when it pings. `split` numbers the sets of connected nodes that have just
+    /// fallen apart.
     fn next_pinger(
         &self,
         now: Duration,
@@ -253,13 +281,15 @@ impl Knet {
         if has_lost_peer && self.holds_of(node, now).is_empty() {
             pinger.lost_at = now;
         }
+        // A resumed node sends its overdue pings at once.
         if before.is_paused && side.is_some() {
             pinger.pinged_at = Some(now);
         }
         pinger
     }
 
-    /// Keeps the former sides (`parts`) of a merged side apart until their links are up again.
+    /// Keeps `parts`, sets of nodes between which packets have just begun to pass, from exchanging
+    /// data until knet has marked their links up again.
     fn hold_parts(&mut self, now: Duration, parts: &[BTreeSet<Node>], nodes: &RunningNodes<'_>) {
         let pingers = || parts.iter().flatten().map(|node| self.pingers.get(node));
         // Nodes that start together are the beginning of a test, which need not wait for links.
@@ -286,8 +316,9 @@ impl Knet {
         }
     }
 
-    /// Returns the period for which one former side (`part`) stays apart after a merge, or `None`
-    /// if no node of that side notices the outage.
+    /// Returns the period for which the nodes in `part` stay cut off although packets reach the
+    /// other nodes again, because their links are down. Returns `None` if no node of `part` notices
+    /// the outage.
     fn hold_for(
         &self,
         part: &BTreeSet<Node>,
@@ -322,8 +353,9 @@ impl Knet {
         })
     }
 
-    /// Returns the period in which all working links of a node are down around a merge, or `None`
-    /// if any of these links stays up.
+    /// Returns the period for which knet marks all of a node's working links down, because of the
+    /// outage that ends with `merge`. Returns `None` if any of these links stays up. `backoff_from`
+    /// is when they last went down, which raises their timeout for some seconds.
     fn node_downtime(
         &self,
         node: Node,
@@ -338,8 +370,9 @@ impl Knet {
         of_links?.into_iter().reduce(Downtime::overlap)
     }
 
-    /// Returns the period in which one link of a node is down around a merge, or `None` if it stays
-    /// up.
+    /// Returns the period for which knet marks one link of a node down, because of the outage that
+    /// ends with `merge`. Returns `None` if the link stays up. `pings` are the link's settings, and
+    /// `backoff_from` is when it last went down, which raises its timeout for some seconds.
     fn link_downtime(
         &self,
         node: Node,
@@ -348,6 +381,7 @@ impl Knet {
         backoff_from: Option<Duration>,
     ) -> Option<Downtime> {
         let now = merge.now;
+        // A node without a record has just started, and its links start down.
         let Some(pinger) = self.pingers.get(&node) else {
             return Some(Downtime {
                 down: now,
@@ -374,11 +408,13 @@ impl Knet {
             self.next_ping(node, pings, answered_from)
         };
         let up = first_ping + time_to_come_up(pings);
+        // The link stays up if a pong comes before its timeout.
         (down <= first_ping.max(now)).then_some(Downtime { down, up })
     }
 
-    /// Holds a node apart that has lost the link which carries its traffic. Its peers switch to
-    /// another link only when their pings have timed out.
+    /// Cuts a node off for the time that knet needs to switch to another link, after the link that
+    /// carries the node's traffic has failed. Its peers switch only when their pings have timed
+    /// out.
     pub(crate) fn fail_over(&mut self, node: Node, pings: Pings, now: Duration) {
         let outage = Outage {
             lost_at: now,
@@ -397,7 +433,8 @@ impl Knet {
         });
     }
 
-    /// Records that a link of a node has failed or works again, which its status shows only later.
+    /// Notes that a link with these ping settings has failed or works again. knet's status shows
+    /// that only after some pings, so the cluster does not count as idle until then.
     pub(crate) fn link_changed(&mut self, pings: Pings, now: Duration) {
         let longest = ticks(pings.timeout).max(ticks(pings.interval) * (pings.pongs + 1));
         self.change_at(now + longest);
@@ -411,7 +448,8 @@ impl Knet {
         }
     }
 
-    /// Records that the status of some link changes at `time`.
+    /// Notes that some link goes down or comes up at `time`, so that the cluster schedules an event
+    /// for then and does not count as idle before.
     fn change_at(&mut self, time: Duration) {
         if !self.is_instant {
             self.changes.push(time);
@@ -433,7 +471,8 @@ impl Knet {
         (down <= first_ping).then_some(Downtime { down, up })
     }
 
-    /// Returns when a node marks a link down, unless a pong comes before.
+    /// Returns when a node marks a link down during an `outage`, unless a pong comes before. The
+    /// timeout runs from the last ping that was answered.
     fn down_at(&self, node: Node, pings: Pings, outage: Outage) -> Duration {
         let last_pong = self
             .next_ping(node, pings, outage.lost_at)
@@ -457,6 +496,8 @@ impl Knet {
     fn next_ping(&self, node: Node, pings: Pings, time: Duration) -> Duration {
         let interval = ticks(pings.interval);
         let known = self.pingers.get(&node).and_then(|pinger| pinger.pinged_at);
+        // `phase` is the time of any one ping, and the others are whole intervals away from it.
+        // Unless it is known, it is derived from the seed and the node's id, and so never changes.
         let phase = known
             .unwrap_or_else(|| Rng::new(self.seed ^ u64::from(node.id().0) << 32).below(interval));
         let wait = (phase.as_micros() as i128 - time.as_micros() as i128)
@@ -470,7 +511,8 @@ fn time_to_come_up(pings: Pings) -> Duration {
     ticks(pings.interval) * pings.pongs
 }
 
-/// Rounds a time up to whole ticks, because knet notices only at a tick that the time has passed.
+/// Rounds a time up to a multiple of 200 ms, because knet examines its timers only at that
+/// interval.
 fn ticks(time: Duration) -> Duration {
     TICK * (time.as_micros().div_ceil(TICK.as_micros()) as u32).max(1)
 }

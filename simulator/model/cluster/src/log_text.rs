@@ -145,7 +145,8 @@ pub(crate) fn ring_number(ring: &str) -> Option<u64> {
     u64::from_str_radix(ring.split_once('.')?.1, 16).ok()
 }
 
-/// Parses the text that [`notification`] writes. Returns `None` for any other text.
+/// Parses the text that [`notification`] writes for a notification of votequorum, such as
+/// `nodelist 1.10: 1 2 3`, `quorum 1: 2/1 3/2` or `expected 4`. Returns `None` for any other text.
 pub(crate) fn parse_notification(text: &str) -> Option<ParsedNotification> {
     if let Some(votes) = text.strip_prefix("expected ") {
         return votes.parse().ok().map(ParsedNotification::ExpectedVotes);

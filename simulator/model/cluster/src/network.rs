@@ -19,6 +19,12 @@
 //! | island | are not separated by any `cut` |
 //! | side | share a partition and an island, and packets pass between them |
 //! | group | share a side, and [knet](crate::knet) has their links up, so they can form a ring |
+//!
+//! For example, after `partition` has separated node 3 from nodes 1 and 2, there are two sides and
+//! two groups. After `heal` there is one side at once, but {1, 2} and {3} stay two groups until
+//! knet's pings have brought the links up.
+//!
+//! A node has up to eight links, so a set of links is a `u8` in which bit N stands for link N.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -46,19 +52,21 @@ struct Endpoint {
     config: Arc<ClusterConfig>,
     /// Bit N is set if the node's configuration has link N.
     links: u8,
-    /// Bit N is set if a step has taken the node's link N down.
+    /// Bit N is set if the operation `link_down` has taken the node's link N down.
     cut_links: u8,
     /// The nodes to which this node has configured links.
     known: Arc<BTreeSet<NodeId>>,
 }
 
 impl Endpoint {
-    /// Returns a bit for each of the node's links that no step has taken down.
+    /// Returns a mask in which bit N is set if the node has link N, and the scenario has not taken
+    /// that link down.
     fn links_up(&self) -> u8 {
         self.links & !self.cut_links
     }
 
-    /// Returns whether two states of an endpoint are equal in all that affects the status of links.
+    /// Returns whether two snapshots of one node are equal in all that affects the status of its
+    /// links, so that the node's history needs no new entry.
     fn is_like(&self, other: &Endpoint) -> bool {
         let parts = |of: &Endpoint| {
             (
@@ -73,8 +81,8 @@ impl Endpoint {
         parts(self) == parts(other)
     }
 
-    /// Returns whether this node's end of `link` works towards the node `id`, whose endpoint is
-    /// `other`.
+    /// Returns whether this node's end of `link` works towards the node `id`, whose state and
+    /// configuration are `other`. The link is up only if that holds in both directions.
     fn reaches(&self, (id, other): (NodeId, &Endpoint), link: usize) -> bool {
         (self.partition, self.island) == (other.partition, other.island)
             && self.links_up() & 1 << link != 0
@@ -84,8 +92,9 @@ impl Endpoint {
     }
 }
 
-/// Running nodes of one partition that have the same configuration, island and working links. They
-/// all reach the same nodes, so connections are computed once for the class.
+/// Running nodes that are alike to the network: they have the same configuration and working links,
+/// and no partition or cut separates them. They all reach the same nodes, so connections are
+/// computed once for the class instead of for each node.
 #[derive(Debug)]
 struct Class {
     island: usize,
@@ -173,19 +182,20 @@ impl Network {
         self.endpoints[node].state = state;
     }
 
-    /// Returns the number of a node's group. Only the nodes of one group can form a ring.
+    /// Returns the number of a node's *group*, the set of nodes with which it exchanges messages at
+    /// present. Only the nodes of one group can form a ring.
     pub(crate) fn group(&self, node: Node) -> usize {
         self.endpoints[node].group
     }
 
-    /// Returns the number of a node's side. Packets pass within a side, even if knet has not yet
-    /// brought the links up.
+    /// Returns the number of a node's *side*, the set of nodes that its packets reach, even if knet
+    /// has not yet brought the links up.
     pub(crate) fn side(&self, node: Node) -> usize {
         self.endpoints[node].side
     }
 
-    /// Returns whether `node` answers the nodes of `group`: it belongs to that group, and is
-    /// neither down nor paused.
+    /// Returns whether `node` answers the set of connected nodes with the number `group`: it
+    /// belongs to that set, and is neither down nor paused.
     pub(crate) fn reaches(&self, group: usize, node: Node) -> bool {
         self.group(node) == group && self.state(node).is_reachable()
     }
@@ -226,9 +236,9 @@ impl Network {
             .any(|cut| runs_from(cut, &one, &other) || runs_from(cut, &other, &one))
     }
 
-    /// Divides all nodes into islands, so that cuts run only between islands. If one of the
-    /// `running` nodes reaches both ends of a cut, changes nothing and returns that node as the
-    /// error.
+    /// Divides all nodes into *islands*, sets of nodes that no `cut` separates, so that cuts run
+    /// only between islands. If one of the `running` nodes reaches both ends of a cut, changes
+    /// nothing and returns that node as the error.
     pub(crate) fn divide_into_islands(&mut self, running: &[Node]) -> Result<(), Node> {
         let mut islands: Vec<Vec<Node>> = Vec::new();
         // The running nodes are placed first, because only their conflicts are errors.
@@ -310,6 +320,8 @@ impl Network {
             // In passive mode only the common link with the highest priority carries traffic. If
             // that link fails and another remains, no data passes until knet has switched over.
             let is_in_use = |other: &Endpoint| {
+                // The links are listed backwards, so that the lowest number wins among equal
+                // priorities.
                 let common = (0..8)
                     .rev()
                     .filter(|it| own.links_up() & other.links_up() & 1 << it != 0);
@@ -319,6 +331,7 @@ impl Network {
             let others = self
                 .nodes()
                 .filter(|other| *other != node && self.reaches(own.group, *other));
+            // The braces move the iterator, which `any` must borrow mutably.
             let carries_traffic = { others }.any(|other| is_in_use(&self.endpoints[other]));
             if !up && own.config.is_passive() && carries_traffic {
                 self.knet.fail_over(node, pings, now);
@@ -326,6 +339,7 @@ impl Network {
             self.knet.link_changed(pings, now);
         }
         let cut = &mut self.endpoints[node].cut_links;
+        // Set the link's bit if it goes down, and otherwise clear it.
         *cut = *cut & !(1 << link) | u8::from(!up) << link;
     }
 
@@ -354,8 +368,8 @@ impl Network {
             .map(|(_, node)| *node)
     }
 
-    /// Discards all but the latest state of each endpoint, so that the counts of
-    /// [`link_status`](Self::link_status) start again.
+    /// Discards all but the latest network state of each node, to keep clones of the cluster small.
+    /// The counts of ups and downs in [`link_status`](Self::link_status) then start again.
     pub(crate) fn forget_history(&mut self) {
         for node in self.nodes.values() {
             let history = &mut self.history[*node];
@@ -373,6 +387,8 @@ impl Network {
         now: Duration,
     ) -> (bool, u32, u32) {
         let histories = nodes.map(|node| &self.history[node]);
+        // `start` is when the first node's corosync last started, and `changes` are the times since
+        // then at which either node's state has changed.
         let running = histories[0]
             .rsplit(|(_, end)| end.state == DaemonState::Down)
             .next();
@@ -382,6 +398,7 @@ impl Network {
             .copied()
             .flatten()
             .map(|(at, _)| start.max(*at));
+        // Whether packets passed at `time`, judged by the states that both nodes had then.
         let is_up = |time: Duration| {
             let [one, other] = histories
                 .map(|history| history[..history.partition_point(|(at, _)| *at <= time)].last());
@@ -423,11 +440,14 @@ impl Network {
         let has_stopped = self.state(nodes[1]) == DaemonState::Down;
         let goes_down = |at| downtime(ups, at, now).is_some_and(|it| it.down <= now);
         is_down |= lost_at.is_some_and(|at| has_stopped || goes_down(at));
+        // The link has gone down once before each time that it came up, and once more if it is
+        // down.
         (!is_down, ups + u32::from(is_down), ups)
     }
 
-    /// Recomputes the sides and groups. `config_of` returns the configuration that a node runs
-    /// with. Returns whether any running node has changed its group.
+    /// Recomputes between which nodes packets pass (the sides), and which nodes also have their
+    /// links up and so can form a ring (the groups). `config_of` returns the configuration that a
+    /// node runs with. Returns whether any running node has changed its group.
     pub(crate) fn regroup<'a>(
         &mut self,
         now: Duration,
@@ -452,6 +472,7 @@ impl Network {
             }
             let classes = partitions.entry(endpoint.partition).or_default();
             let (list, links) = (&endpoint.known, endpoint.links_up());
+            // A node without a working link reaches nobody, so it gets a class of its own.
             let is_same = |class: &&mut Class| {
                 let same_list = Arc::ptr_eq(&class.known, list) || class.known == *list;
                 same_list
@@ -475,7 +496,9 @@ impl Network {
         self.hold_apart(now, first_unused)
     }
 
-    /// Divides the classes of each partition into sides. Returns the first number that no side has.
+    /// Divides each partition into *sides*, sets of nodes between all of which packets pass, and
+    /// stores each node's side. `partitions` has each partition's running nodes, in classes of
+    /// nodes that are alike. Returns the first number that no side has.
     fn assign_sides(&mut self, partitions: BTreeMap<usize, Vec<Class>>) -> usize {
         let mut unused = self.last_partition + 1;
         for (partition, classes) in partitions {
@@ -501,9 +524,10 @@ impl Network {
         unused
     }
 
-    /// Divides each side into groups, by which of its nodes knet still holds apart. A node that is
-    /// not held has its side's number as its group, and further groups are numbered from `first`.
-    /// Returns whether any running node has changed its group.
+    /// Divides each set of nodes between which packets pass (a side) into the groups that can form
+    /// a ring, by which nodes still wait for knet's links to come up. A node that does not wait has
+    /// its side's number as its group, and further groups are numbered from `first`. Returns
+    /// whether any running node has changed its group.
     fn hold_apart(&mut self, now: Duration, first: usize) -> bool {
         let mut facts = BTreeMap::new();
         for node in self.running() {

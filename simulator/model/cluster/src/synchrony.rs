@@ -9,6 +9,20 @@
 //! The rules allow the sides of a ring that breaks to receive different messages. After a message
 //! is lost, a side may even go on to receive the messages of its own members
 //! (`messages_deliver_to_app` in `totemsrp.c`).
+//!
+//! A *side* is a set of members that still reach each other, and a *transition* is a set of nodes
+//! that move together from one ring to the next. For example, the ring {1, 2, 3} splits into {1, 2}
+//! and {3}:
+//!
+//! ```text
+//! node 1 has received  a b c
+//! node 2 has received  a b c   must equal node 1, which makes the same transition
+//! node 3 has received  a c     may lack b, but may not have c before a
+//! ```
+//!
+//! To save memory, the checker stores one order of messages for each ring, and how far each member
+//! has got in it. Only a member that has *diverged* from that order, like node 3, gets its own
+//! list.
 
 use std::collections::BTreeMap;
 
@@ -67,7 +81,8 @@ pub struct Checker {
     rings: BTreeMap<SortableRingId, RingHistory>,
 }
 
-/// What the checker remembers of one running node as a receiver.
+/// What the checker of virtual synchrony remembers of one running node: its present ring, and the
+/// last message from each sender, which reveals repeated and missing messages.
 #[derive(Clone, Debug, Default)]
 struct NodeHistory {
     ring: Option<SortableRingId>,
@@ -76,7 +91,8 @@ struct NodeHistory {
     last: BTreeMap<u32, (u64, bool)>,
 }
 
-/// What the members of one ring have reported about that ring.
+/// What the members of one ring have reported to the checker of virtual synchrony: with whom they
+/// entered the ring, and which messages they have received in it.
 #[derive(Clone, Debug, Default)]
 struct RingHistory {
     members: Vec<u32>,
@@ -128,6 +144,8 @@ impl Checker {
         for (sender, (_, has_stayed)) in &mut receiver.last {
             *has_stayed &= contains(stayed, *sender);
         }
+        // Take the ring's history out of the map, so that it can change while the old ring's is
+        // read.
         let mut new = self.rings.remove(&key).unwrap_or_else(|| RingHistory {
             members: members.to_vec(),
             ..RingHistory::default()
@@ -179,6 +197,8 @@ impl Checker {
             number,
         };
         let key = receiver.ring.ok_or(wrong_ring.clone())?;
+        // The message is in the wrong ring if another ring has carried it, or if its sender is not
+        // a member of this one.
         let has_it = |ring: &RingHistory| {
             ring.numbers
                 .get(&sender)
@@ -243,6 +263,8 @@ impl RingHistory {
             from,
             nodes: nodes.to_vec(),
         });
+        // Each of `nodes` must be in both rings, and in no other transition. The test also assigns
+        // the node to this transition.
         let is_possible = |&other: &u32| {
             contains(old_members, other)
                 && contains(&self.members, other)
@@ -267,6 +289,8 @@ impl RingHistory {
         let range = self.numbers.entry(sender).or_insert((number, number));
         *range = (range.0.min(number), range.1.max(number));
         let count = self.counts.entry(node).or_default();
+        // The node has diverged already, or diverges with this message, or follows the common order
+        // and extends it if it is the first to get this far.
         if let Some(messages) = self.diverged.get_mut(&node) {
             messages.push(message);
         } else if self.order.get(*count).is_some_and(|next| *next != message) {

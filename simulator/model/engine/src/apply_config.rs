@@ -17,7 +17,8 @@ use crate::message::Reconfigure;
 use crate::tie_breaker::TieBreaker;
 use quorate_proto::CsError;
 
-/// The occasion on which a configuration is applied.
+/// Whether votequorum applies its configuration at the daemon's start or at a reload. That decides
+/// which options are read, and whether a conflict between options is fatal.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum ConfigSource {
     /// The daemon is starting. `restored_barrier` is the value that `expected_votes_tracking`
@@ -62,6 +63,8 @@ impl Engine {
         });
     }
 
+    /// Multicasts a change of votes or of `wait_for_all` that no client has requested. A failure to
+    /// send is logged, because there is no client to tell.
     fn reconfigure_or_log(&mut self, change: Reconfigure) {
         if self.reconfigure(change) != CsError::CS_OK {
             self.log(
@@ -83,6 +86,7 @@ impl Engine {
             // since.
             self.set_tie_breaker(self.configured_tie_breaker.clone());
         }
+        // `listed` sums up the node list's votes, and is `None` if the list lacks the local node.
         let listed = config.nodelist_votes(self.nodes.local.id, self.compat);
         let device = config.configured_device();
         if let Some(device) = device {
@@ -193,9 +197,9 @@ impl Engine {
         }
     }
 
-    /// Resolves the conflicts of `auto_tie_breaker`. The tie breaker disables `two_node`. With an
-    /// odd sum of votes and without `wait_for_all`, the tie breaker itself is disabled, or is an
-    /// error if `last_man_standing` is on.
+    /// Resolves the conflicts of `auto_tie_breaker` with other options. The tie breaker disables
+    /// `two_node`. If the node list's votes (`listed`) have an odd sum and `wait_for_all` is off,
+    /// the tie breaker itself is disabled, or is an error if `last_man_standing` is on.
     fn check_tie_breaker(&mut self, listed: Option<NodelistVotes>) -> Result<(), ConfigError> {
         if !self.tie_breaker.is_on() {
             return Ok(());
@@ -253,7 +257,8 @@ impl Engine {
     }
 
     /// Sets the local node's votes, the quorum device's votes and the expected votes from the
-    /// configuration.
+    /// configuration. `listed` sums up the node list, and is `None` if the list lacks the local
+    /// node.
     fn apply_votes(
         &mut self,
         config: &QuorumConfig,
@@ -262,6 +267,8 @@ impl Engine {
     ) {
         let explicit = config.explicit_expected_votes();
         let configured = device.and_then(|device| device.votes);
+        // If neither the device's votes nor the expected votes are configured, and the nodes have
+        // one vote each, the device gets one vote less than the nodes together.
         let needs_default = device.is_some() && configured.is_none() && explicit.is_none();
         let default_votes = listed
             .filter(|votes| needs_default && votes.count == votes.sum)

@@ -30,13 +30,13 @@ pub enum Effect {
         members: Vec<NodeId>,
         quorate: bool,
     },
-    /// This node has completed the process phase of the synchronization, and is ready for
-    /// [`SyncActivate`](crate::Input::SyncActivate).
+    /// This node has multicast its votes for the new ring, and is ready for
+    /// [`SyncActivate`](crate::Input::SyncActivate), which ends the ring's synchronization.
     SyncDone,
     /// The synchronization cannot complete on this node until the quorum device polls or times out.
     SyncWait,
-    /// The wait for the quorum device is over. Pass [`SyncProcess`](crate::Input::SyncProcess)
-    /// again.
+    /// The new ring's synchronization no longer waits for a poll of the quorum device. Pass
+    /// [`SyncProcess`](crate::Input::SyncProcess) again.
     SyncReleased,
     /// Start a timer, or restart the timer if it is running. When it expires, pass
     /// [`TimerExpired`](crate::Input::TimerExpired).

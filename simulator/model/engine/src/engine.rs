@@ -224,8 +224,8 @@ impl Engine {
         &self.runtime_keys
     }
 
-    /// Sends a message to all members of the ring. Returns false, and drops the message, while
-    /// multicasting is impossible.
+    /// Asks the caller to send a message to all members of the ring. Returns false, and drops the
+    /// message, while `Input::MulticastPossible(false)` simulates a full send queue.
     pub(crate) fn multicast(&mut self, message: Message) -> bool {
         if self.multicast_possible {
             self.effects.push(Effect::Multicast(message));

@@ -125,6 +125,7 @@ impl Engine {
             NodeState::Member
         };
         let received = (flags, votes, state, recorded_expected);
+        // Store the announcement in the sender's record, and note whether it differs.
         let changed = self.nodes.update_or_insert(id, |node| {
             let before = (node.flags, node.votes, node.state, node.expected_votes);
             (node.flags, node.votes, node.state, node.expected_votes) = received;
@@ -137,6 +138,9 @@ impl Engine {
             self.warn(ConfigWarning::LastManStandingOff);
             self.disable_last_man_standing();
         }
+        // A message that only repeats another node's record needs no recalculation, unless that
+        // node has just started (`FIRST`). The local record is changed before its message is sent,
+        // so an own message always counts.
         if is_local || is_new || changed == Some(true) || flags.contains(NodeFlags::FIRST) {
             self.recalculate(if leaving {
                 QuorumChange::ExpectMembersOnly
@@ -188,9 +192,9 @@ impl Engine {
         }
     }
 
-    /// Handles the delivered registration of a quorum device. The first name that is delivered
-    /// becomes the device's name. If the registration is the local node's own, it succeeds only
-    /// with that name, and the waiting client gets its reply.
+    /// Handles the message by which the node `from` registers a quorum device. The first name that
+    /// is delivered becomes the device's name. If the registration is the local node's own, it
+    /// succeeds only with that name, and the client that has asked to register gets its reply.
     fn on_qdevice_register(&mut self, from: NodeId, name: &[u8]) {
         let is_local = from == self.nodes.local.id;
         if !is_local {

@@ -146,9 +146,9 @@ impl NodeTable {
         self.others = self.compute_totals();
     }
 
-    /// Makes room for the ids of a new ring's members, which must be in ascending order, without
-    /// creating their records. Inserting the ids one by one would be quadratic in the size of the
-    /// ring.
+    /// Adds the ids of a new ring's `members` to the table in one go, because inserting them one by
+    /// one would be quadratic in the size of the ring. Their records are created only when their
+    /// votes arrive. `members` must be in ascending order.
     pub(crate) fn reserve(&mut self, members: &[NodeId]) {
         let is_new = |id: &&NodeId| {
             **id != self.local.id && **id != NodeId::QDEVICE && self.index(**id).is_err()
@@ -217,7 +217,8 @@ impl NodeTable {
     }
 }
 
-/// The fields of a node's record on which [`MemberTotals`] depend.
+/// What one node adds to the running totals of a partition, [`MemberTotals`]. Comparing it before
+/// and after a change of the node's record shows how to adjust the totals.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Contribution {
     member: bool,

@@ -43,7 +43,8 @@ impl Engine {
         CsError::CS_OK
     }
 
-    /// Ends a client's subscription, if the client has a subscription.
+    /// Stops sending notifications to a client that has closed its connection or called
+    /// `votequorum_trackstop`. Does nothing if the client has not subscribed.
     pub(crate) fn disconnect(&mut self, client: ClientId) {
         self.trackers.retain(|tracker| tracker.client != client);
     }

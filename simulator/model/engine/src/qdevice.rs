@@ -160,8 +160,9 @@ impl Engine {
         Ok(())
     }
 
-    /// Records that the quorum device is alive and whether it votes. Restarts the device's timeout,
-    /// and releases a synchronization that waits for this poll.
+    /// Implements `votequorum_qdevice_poll`: records that the quorum device is alive and whether it
+    /// votes, and restarts its timeout. A membership change that waits for this poll then
+    /// continues. Fails if `ring`, for which the device has decided, is not the current ring.
     pub(crate) fn qdevice_poll(
         &mut self,
         name: &[u8],
@@ -256,8 +257,8 @@ impl Engine {
         self.release_sync(was_waiting);
     }
 
-    /// Lets a synchronization continue if it was waiting for the quorum device before the current
-    /// input (`was_waiting`) and need not wait any longer.
+    /// Tells the caller that a new ring's synchronization can continue, if it was waiting for the
+    /// quorum device's poll before the current input (`was_waiting`) and need not wait any longer.
     fn release_sync(&mut self, was_waiting: bool) {
         if was_waiting && !self.is_waiting_for_qdevice() {
             self.effects.push(Effect::SyncReleased);

@@ -71,7 +71,7 @@ pub(crate) struct VoteCount {
 }
 
 impl VoteCount {
-    /// Counts the members' votes without the quorum device.
+    /// Adds up the votes of the local partition's members, without the quorum device's votes.
     pub(crate) fn members(nodes: &NodeTable, compat: Compat) -> Self {
         let members = nodes.member_totals();
         VoteCount {
@@ -81,7 +81,8 @@ impl VoteCount {
         }
     }
 
-    /// Adds the quorum device's votes to the count if `counted` is set.
+    /// Returns this count with the quorum device as one more voter if `counted` is set, and
+    /// otherwise unchanged.
     fn with_qdevice_if(self, counted: bool, nodes: &NodeTable, compat: Compat) -> Self {
         if !counted {
             return self;
@@ -93,22 +94,23 @@ impl VoteCount {
         }
     }
 
-    /// Counts the members' votes and the quorum device's votes, even if the device does not cast
-    /// them.
+    /// Counts the most votes that the partition could have: those of its members and of the quorum
+    /// device, even if the device does not cast them. The expected votes are raised to this count.
     pub(crate) fn possible(nodes: &NodeTable, compat: Compat) -> Self {
         let has_votes = nodes.qdevice.votes > 0;
         VoteCount::members(nodes, compat).with_qdevice_if(has_votes, nodes, compat)
     }
 
-    /// Counts the members' votes, and adds the quorum device's votes only if the device votes for
-    /// the local node.
+    /// Counts the votes that decide whether the partition is quorate: those of its members, and the
+    /// quorum device's votes only if the device votes for the local node.
     pub(crate) fn cast(nodes: &NodeTable, compat: Compat) -> Self {
         let casts = nodes.local.flags.contains(NodeFlags::QDEVICE_CAST_VOTE);
         VoteCount::members(nodes, compat).with_qdevice_if(casts, nodes, compat)
     }
 }
 
-/// The inputs of the quorum formula besides the counted votes.
+/// The settings with which the function `quorum` turns a count of votes into the number of votes
+/// that a partition needs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct QuorumRules {
     /// The lowest quorum that the formula may return, unless `two_node` applies. It keeps quorum
@@ -147,8 +149,8 @@ pub(crate) enum QuorumChange {
 }
 
 impl Engine {
-    /// Recalculates the expected votes and quorum from the node table, and decides whether the
-    /// partition is quorate.
+    /// Recalculates the expected votes and quorum from the known nodes' votes, and decides whether
+    /// the partition is quorate. `change` says whether quorum and the expected votes may fall.
     pub(crate) fn recalculate(&mut self, change: QuorumChange) {
         // A cluster has at least the votes that are present, so the expected votes grow with them.
         let possible = VoteCount::possible(&self.nodes, self.compat);
@@ -158,6 +160,8 @@ impl Engine {
         }
         self.raise_tracking_barrier();
 
+        // `members_only` is the new, lower number of expected votes, if absent nodes are no longer
+        // to be expected.
         let lowers_expected = change == QuorumChange::ExpectMembersOnly && possible.voters > 0;
         let members_only = lowers_expected.then_some(possible.voters);
         let cast = VoteCount::cast(&self.nodes, self.compat);

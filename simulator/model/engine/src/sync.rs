@@ -91,8 +91,9 @@ impl Engine {
         }
     }
 
-    /// Runs the process phase: multicasts the local state on the first call, and reports whether
-    /// the phase is done or must wait for the quorum device.
+    /// Runs the second phase of a new ring's synchronization. Multicasts the local node's votes and
+    /// flags on the first call, and reports whether the phase is done or must wait for the quorum
+    /// device's poll.
     pub(crate) fn sync_process(&mut self) {
         if !std::mem::replace(&mut self.sync.announced, true) {
             self.announce_local_state();
@@ -127,8 +128,8 @@ impl Engine {
         self.sync.awaits_qdevice && self.is_qdevice_registered()
     }
 
-    /// Ends the synchronization: recalculates quorum, and notifies the clients even if nothing has
-    /// changed.
+    /// Ends a new ring's synchronization, once all members' votes have arrived: recalculates
+    /// quorum, and notifies the clients even if nothing has changed.
     pub(crate) fn sync_activate(&mut self) {
         self.recalculate(QuorumChange::RaiseOnly);
         self.notify_quorum();

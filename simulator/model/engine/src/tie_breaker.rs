@@ -84,8 +84,9 @@ pub(crate) struct NodeIdRange {
 }
 
 impl Engine {
-    /// Returns whether the tie breaker makes this partition quorate. The partition must have half
-    /// of the expected votes, rounded down, and must contain the deciding node.
+    /// Returns whether `auto_tie_breaker` makes the local partition quorate with its `votes`. The
+    /// partition must have half of the expected votes, rounded down, and must contain the node that
+    /// `auto_tie_breaker_node` selects.
     pub(crate) fn wins_tie_break(&self, votes: u32) -> bool {
         // `lost` is negative if more nodes have joined than left.
         let count = |nodes: &[_]| i64::try_from(nodes.len()).unwrap_or(i64::MAX);

@@ -22,7 +22,8 @@ pub trait Limit {
     fn reduce(self, bits: u64) -> Self;
 }
 
-/// Implements [`Limit`] for integer types, as the remainder of the random bits.
+/// Implements [`Limit`] for each listed integer type, so that `Rng::below` can draw numbers of that
+/// type. The number is the remainder of dividing the random bits by the limit.
 macro_rules! limits {
     ($($integer:ty),*) => {$(
         impl Limit for $integer {

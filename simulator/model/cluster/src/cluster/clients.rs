@@ -1,8 +1,9 @@
 //! The interface through which `quorate-daemon` serves programs from a simulated cluster.
 //!
-//! The model does no I/O. Its owner opens a connection for each client, passes the client's
-//! requests in, and takes the replies and events out as [`Output`]s. The owner also takes the
-//! actions on programs and machines that operations have caused, since only it can carry them out.
+//! The model does no I/O. Its *owner*, the code that holds the `Cluster` and has the real sockets
+//! and processes, opens a connection for each client, passes the client's requests in, and takes
+//! the replies and events out as [`Output`]s. The owner also takes the actions on programs and
+//! machines that operations have caused, since only it can carry them out.
 
 use std::time::Duration;
 
@@ -23,16 +24,17 @@ use crate::node::Node;
 use crate::services::Progress;
 use crate::services::cpg::CpgReply;
 
-/// The work that a cluster has left for its owner to take, and the wakeups that the owner has asked
-/// for.
+/// The work that a cluster has left for its caller, such as serving new nodes or signalling
+/// programs, and the empty events that the caller has scheduled to get control at certain times.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Pending {
     pub(super) new_nodes: Vec<NodeId>,
     pub(super) program_actions: Vec<(Target, ProgramAction)>,
     pub(super) machine_operations: Vec<Operation>,
-    /// The number of [`Event::Wakeup`]s that are scheduled.
+    /// The number of [`Event::Wakeup`]s that are scheduled. The cluster is not idle until they have
+    /// run.
     pub(super) wakeups: usize,
-    /// Whether an [`Event::Tick`] is scheduled.
+    /// Whether an [`Event::Tick`] is scheduled, the empty event for the caller's periodic work.
     pub(super) has_tick: bool,
 }
 
@@ -82,6 +84,7 @@ impl Cluster {
             request: log_text::request(&request),
         };
         self.events.record(node, event);
+        // A program's registration of a quorum device waits until the simulated devices have gone.
         let is_held = self.with_devices(|devices, cx| devices.hold_back(client, &request, cx));
         if !is_held {
             self.on(node, |corosync| {
@@ -93,7 +96,7 @@ impl Cluster {
     }
 
     /// Passes a client's request to cpg, and returns the reply at once. A message that the request
-    /// multicasts is delivered later, when the token has come.
+    /// multicasts is delivered later, when the ring's token reaches the client's node.
     ///
     /// # Errors
     ///
@@ -167,8 +170,8 @@ impl Cluster {
         self.pending.program_actions.push((target, action));
     }
 
-    /// Returns the number of votequorum's messages that wait for the token on a node, or 0 if the
-    /// node is unknown.
+    /// Returns how many of votequorum's messages a node has queued but not yet sent to its ring, or
+    /// 0 if the node is unknown.
     #[must_use]
     pub fn backlog(&self, node: NodeId) -> usize {
         self.known(node)
@@ -217,7 +220,8 @@ impl Cluster {
         progress.unwrap_or_default()
     }
 
-    /// Counts that a program on `node` begins a file sync or a stall, which a step may wait for.
+    /// Counts that a program on `node` begins a file sync, or that the scheduler begins to delay
+    /// one of its threads (a stall). A scenario's step can wait for either with `on_event`.
     ///
     /// # Panics
     ///
@@ -260,8 +264,8 @@ impl Cluster {
         self.faults = Faults::new(faults, self.seed);
     }
 
-    /// Switches all injected faults with this name on or off, and logs that. A fault counts calls
-    /// from the moment at which it is switched on.
+    /// Activates or deactivates all injected faults with this name, and logs that. A fault affects
+    /// programs' calls only while it is active (`on`), and counts them from its activation.
     pub fn switch_fault(&mut self, name: &str, on: bool) {
         let action = if on { "switched on" } else { "switched off" };
         let text = format!("{name}: {action}");
@@ -299,14 +303,15 @@ impl Cluster {
         self.events.logs_notifications = false;
     }
 
-    /// Returns a number that no client, ring or timer of this cluster has. The caller can use it to
-    /// identify a connection to one of its own services.
+    /// Allocates a number that no client, ring or timer of this cluster has. The caller can use it
+    /// to identify a connection to a service that it implements itself, such as cmap.
     pub fn number(&mut self) -> u64 {
         self.events.new_number()
     }
 
-    /// Returns a node's own entry in the node list that it runs with. Returns `None` if the node is
-    /// unknown or not in that list.
+    /// Returns the section `node`, with name and addresses, that describes a node in the
+    /// configuration that this node runs with. Returns `None` if the node is unknown or not in that
+    /// node list.
     pub fn own_entry(&self, node: NodeId) -> Option<&NodeConfig> {
         self.services.config(self.network.node(node)?).entry()
     }

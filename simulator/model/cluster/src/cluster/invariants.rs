@@ -84,7 +84,8 @@ pub(super) struct Invariants {
     pub(super) violations: Vec<Violation>,
     /// Whether the cluster has changed since the last check.
     is_check_due: bool,
-    /// Whether votequorum's rules guarantee agreement on quorum and expected votes.
+    /// Whether the members of a ring must agree on quorum and expected votes. Some options, and any
+    /// change of votes at runtime, allow them to differ.
     must_agree: bool,
     /// Whether the configuration sets `wait_for_all`.
     waits_for_all: bool,
@@ -130,8 +131,9 @@ impl Invariants {
         self.is_check_due = true;
     }
 
-    /// Stops requiring agreement on quorum and expected votes for the rest of the run, because an
-    /// operation may affect some nodes and not others.
+    /// Stops requiring that a ring's members agree on quorum and expected votes, for the rest of
+    /// the run. Called when votes or configurations change, which may affect some nodes and not
+    /// others.
     pub(super) fn suspend(&mut self) {
         self.is_check_due = true;
         self.must_agree = false;
@@ -147,8 +149,8 @@ impl Invariants {
         }
     }
 
-    /// Checks that a new ring's sequence number is higher than the number that each member had
-    /// stored.
+    /// Reports a violation for each member of a new ring that had already stored the ring's
+    /// sequence number, or a higher one, on its disk.
     pub(super) fn check_sequence(&mut self, new: &NewRing, events: &mut EventQueue) {
         for (member, old) in new.ring.members.iter().zip(&new.before) {
             let (node, before, after) = (member.id(), old.stored_seq, new.ring.id.seq);
@@ -163,8 +165,9 @@ impl Invariants {
         }
     }
 
-    /// Checks, if the cluster has changed, that at most one synchronized ring is quorate, and that
-    /// the members of each idle ring agree.
+    /// Checks, if the cluster has changed since the last check, that at most one ring is quorate,
+    /// and that the members of each ring agree on its id, quorum and expected votes. Rings that are
+    /// still synchronizing are skipped, and so is agreement while a ring has messages to deliver.
     pub(super) fn check(
         &mut self,
         membership: &Membership,
@@ -193,6 +196,8 @@ impl Invariants {
             !(devices.has_qnetd() && is_passing)
         };
         if quorate.len() > 1 {
+            // The violation is an *overlap* while at most one of the rings will stay quorate. Once
+            // it has been found to last, `&=` keeps it marked so.
             let is_overlap = quorate.iter().filter(is_lasting).count() < 2;
             if let Some(violation) = self.last_exclusion() {
                 violation.is_device_overlap &= is_overlap;
@@ -205,8 +210,8 @@ impl Invariants {
         }
     }
 
-    /// Logs and stores a new violation. Two quorate partitions count as a temporary overlap until
-    /// [`Self::check`] finds that both stay quorate.
+    /// Logs and stores a new violation. Two quorate partitions are at first put down to an outdated
+    /// vote of a quorum device, until [`Self::check`] finds that both stay quorate.
     pub(super) fn violated(&mut self, kind: ViolationKind, events: &mut EventQueue) {
         let text = kind.to_string();
         events.record(None, LogEvent::Violation { text });
@@ -239,6 +244,7 @@ impl Invariants {
         }
         let rings = quorate.iter().map(|ring| (ring.id, ring.member_ids()));
         let kind = ViolationKind::TwoQuorate(rings.collect());
+        // Remember the quorate rings. If some were remembered before, their violation still lasts.
         let continues = !std::mem::replace(&mut self.two_quorate, keys).is_empty();
         match self.last_exclusion() {
             // Partitions complete their membership changes microseconds apart, so a further quorate
@@ -262,6 +268,7 @@ impl Invariants {
         // up.
         let has_all = ring.members.len() == services.file().ids.len();
         let quorum_guaranteed = self.must_agree && (!self.waits_for_all || has_all);
+        // What a member reports, with `None` for the values in which members may differ.
         let view = |member: Node| {
             let engine = services.engine(member)?;
             let quorate = quorum_guaranteed.then(|| engine.is_quorate());

@@ -44,7 +44,9 @@ use crate::services::{ConfigFile, Corosync, Exit, Services};
 use clients::Pending;
 use invariants::Invariants;
 
-/// A cluster of simulated nodes. See the [crate's documentation](crate) for the model.
+/// A simulated corosync cluster in virtual time: its network, its rings, and votequorum, cpg and
+/// the quorum device on each node. The caller applies operations such as `kill` or `partition`, and
+/// then advances time. See the [crate's documentation](crate) for an example.
 #[derive(Clone, Debug)]
 pub struct Cluster {
     seed: u64,
@@ -89,7 +91,8 @@ impl Cluster {
         cluster
     }
 
-    /// Turns *ring races* on or off, as the seeded schedule does.
+    /// Turns *ring races* on or off: random outcomes of a ring's break, which a scenario gets with
+    /// `schedule = "seeded"`.
     ///
     /// With ring races, the seed decides what corosync leaves to chance when a ring breaks: which
     /// side receives the last messages, when each side notices, and whether intermediate rings
@@ -297,24 +300,28 @@ impl Cluster {
         self.events.advance_to(until);
     }
 
-    /// Runs events until the cluster [is idle](Self::is_idle).
+    /// Advances virtual time until the cluster [is idle](Self::is_idle), which means that nothing
+    /// changes without a further operation or request.
     pub fn run_until_idle(&mut self) {
         while !self.is_idle() && self.run_event() {}
     }
 
-    /// Runs events until the cluster [is quiescent](Self::is_quiescent).
+    /// Advances virtual time until the cluster [is quiescent](Self::is_quiescent): rings have
+    /// formed and messages are delivered, but a `last_man_standing_window` may still be running.
     pub fn run_until_quiescent(&mut self) {
         while !self.is_quiescent() && self.run_event() {}
     }
 
-    /// Returns whether the cluster can't change without a further operation or request: it is
+    /// Returns whether the cluster can't change without a further operation or request: rings have
+    /// formed, messages are delivered, and no timeout is pending. That is, the cluster is
     /// [quiescent](Self::is_quiescent), and no `last_man_standing_window` is running.
     #[must_use]
     pub fn is_idle(&self) -> bool {
         self.is_quiescent() && !self.services.awaits_last_man_standing()
     }
 
-    /// Returns whether the cluster is idle, apart from a running `last_man_standing_window`.
+    /// Returns whether nothing changes without a further operation or request, except that a
+    /// running `last_man_standing_window` may still lower the expected votes.
     ///
     /// All rings have then formed and synchronized, all messages are delivered, and no node is
     /// stopping. No timeout of a disconnected quorum device or of a shutdown request is running,
@@ -324,16 +331,17 @@ impl Cluster {
         self.pending.wakeups == 0 && self.is_delivered() && self.has_formed()
     }
 
-    /// Returns whether the cluster [is idle](Self::is_idle), apart from messages in flight and
-    /// requests that faults delay.
+    /// Returns whether all rings have formed and synchronized, and no timeout is about to change a
+    /// node. Unlike [`is_idle`](Self::is_idle), this permits messages in flight, and requests that
+    /// injected faults delay.
     #[must_use]
     pub fn is_stable(&self) -> bool {
         self.has_formed() && !self.services.awaits_last_man_standing()
     }
 
-    /// Returns whether the cluster's membership and votes have settled: links and rings are not
-    /// going to change, all working rings have synchronized, and no flow control, stop, timeout or
-    /// quorum device is about to change a node.
+    /// Returns whether the cluster has finished reacting to the last operation: links and rings are
+    /// not going to change, all unbroken rings have synchronized, and no flow control, stop,
+    /// timeout or quorum device is about to change a node.
     fn has_formed(&self) -> bool {
         let mut rings = self.membership.working_rings();
         self.membership.is_stable()
@@ -349,8 +357,8 @@ impl Cluster {
                 .all(|node| self.network.state(node) != DaemonState::Up)
     }
 
-    /// Returns whether every working ring has synchronized and has delivered all its messages.
-    /// Messages that wait in a broken ring do not count.
+    /// Returns whether no messages are in flight: every unbroken ring has completed its membership
+    /// change and has delivered all its messages. Messages that wait in a broken ring do not count.
     pub fn is_delivered(&self) -> bool {
         self.membership
             .working_rings()
@@ -373,7 +381,8 @@ impl Cluster {
         self.recording = Some(Recording::schedule(rings, &mut self.events));
     }
 
-    /// Calls `call` with the corosync of one node, and then passes on what its services have sent.
+    /// Calls `call` with the corosync of one node, and then passes what that node's services have
+    /// sent on to the quorum devices and to the node's send queue.
     fn on<R>(&mut self, node: Node, call: impl FnOnce(&mut Corosync<'_>) -> R) -> R {
         self.with_devices(|_, cx| call(&mut cx.services.on(node, cx.events)))
     }
@@ -386,12 +395,14 @@ impl Cluster {
     ) -> R {
         let (services, events) = (&mut self.services, &mut self.events);
         let result = call(&mut self.devices, &mut DeviceContext { services, events });
+        // The empty call only passes on what the services have sent.
         self.with_delivery(|_, _| ());
         result
     }
 
-    /// Calls `call` with the delivery of messages. Then the quorum devices handle what votequorum
-    /// has sent them, and all new messages are queued for the token.
+    /// Calls `call` with `Delivery`, which carries messages around the rings, and with the parts
+    /// that it borrows. Then the quorum devices handle what votequorum has sent them, and all new
+    /// messages go into their nodes' send queues.
     fn with_delivery(&mut self, call: impl FnOnce(&mut Delivery, &mut DeliveryContext<'_>)) {
         let mut cx = DeliveryContext {
             network: &self.network,
@@ -416,8 +427,9 @@ impl Cluster {
         self.with_delivery(|delivery, cx| delivery.install(&new, recorded, cx));
     }
 
-    /// Handles an [`Event::Recorded`]: forms that recorded ring from its reachable members, or
-    /// postpones it while a member's present ring is still synchronizing or has a stopping node.
+    /// Handles an [`Event::Recorded`] while a real cluster's rings are replayed. Forms the ring
+    /// with this `number` from its reachable members, or postpones it while a member's present ring
+    /// is still synchronizing or has a stopping node.
     fn form_recorded(&mut self, number: u64) {
         let (network, membership) = (&self.network, &self.membership);
         let reachable = |id| {
@@ -439,6 +451,7 @@ impl Cluster {
         };
         let mut members: Vec<Node> = ring.members.iter().copied().filter_map(reachable).collect();
         members.sort_unstable();
+        // First deliver what the real nodes still sent on their previous ring after a reload.
         for &sender in &ring.senders_before {
             if let Some(sender) = self.network.node(sender) {
                 self.with_delivery(|delivery, cx| delivery.send_before(sender, &members, cx));
@@ -450,8 +463,9 @@ impl Cluster {
         self.update_rings();
     }
 
-    /// Carries out the exits and the reload that a round's messages have requested. They change the
-    /// network, so they must wait until all members have received those messages.
+    /// Stops the nodes that delivered messages have told to exit, and adapts the network to a
+    /// delivered reload of corosync.conf. Both can break the ring, so they must wait until all
+    /// members have received those messages.
     fn run_delivered_commands(&mut self) {
         for (node, exit) in std::mem::take(&mut self.services.outbox.exits) {
             // The node may already be down or leaving.
@@ -461,6 +475,7 @@ impl Cluster {
             });
         }
         if let Some(from) = self.services.outbox.reloaded_by.take() {
+            // If the new node list has separated nodes, the token still makes part of a round.
             if self.regroup() && self.recording.is_none() {
                 self.with_delivery(|delivery, cx| delivery.send_after_reload(from, cx));
             }
@@ -478,15 +493,16 @@ impl Cluster {
         self.network_changed();
     }
 
-    /// Updates the groups and the rings after a change of partitions, links, node lists or a node's
-    /// state.
+    /// Works out again which nodes reach each other, and which rings break or form as a result.
+    /// Called after a change of partitions, links, node lists or a node's state.
     fn network_changed(&mut self) {
         self.regroup();
         self.update_rings();
     }
 
-    /// Recomputes which nodes reach each other, and schedules the coming changes of knet's links.
-    /// Returns whether any node has changed its group, which also cancels the planned rings.
+    /// Recomputes the *groups*, the sets of nodes that reach each other, and schedules the coming
+    /// changes of knet's links. Returns whether any node has changed its group, which also cancels
+    /// the rings that were going to form.
     fn regroup(&mut self) -> bool {
         let now = self.events.now();
         let has_changed = self.network.regroup(now, |node| self.services.config(node));
@@ -501,7 +517,8 @@ impl Cluster {
         has_changed
     }
 
-    /// Marks the rings as broken or whole according to the network, and plans the next rings.
+    /// Marks each ring as broken or whole, by whether all its members still reach each other, and
+    /// schedules the rings that are to form next.
     fn update_rings(&mut self) {
         let timing = |node| self.services.timing(node);
         self.membership

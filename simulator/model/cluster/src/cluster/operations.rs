@@ -122,8 +122,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Assigns a starting node to its side of the network's cuts. Fails if the node would reach two
-    /// nodes that do not reach each other, which the model does not cover.
+    /// Decides on which side of the operation `cut` a starting node is. Fails if the node would
+    /// reach two nodes that cuts or failed links separate, which the model does not cover.
     fn connect_to_network(&mut self, node: Node) -> Result<(), OperationError> {
         if !self.network.has_cuts() && !self.network.has_stopped_bridge {
             return Ok(());
@@ -352,8 +352,8 @@ impl Cluster {
         self.repartitioned(LogEvent::Healed);
     }
 
-    /// Logs a change of the partitions or cuts, and lets the quorum devices and the rings follow
-    /// it.
+    /// Logs `event`, a new partition, cut or heal, and then updates which quorum devices reach
+    /// their server and which rings break or form.
     fn repartitioned(&mut self, event: LogEvent) {
         self.events.record(None, event);
         self.membership.cancel_next_rings();
@@ -371,10 +371,12 @@ impl Cluster {
         up: bool,
     ) -> Result<(), OperationError> {
         let all = Vec::from_iter(self.listed_or_running());
+        // `% 8` keeps the number within the mask of links. `set_link` rejects a higher number.
         let change = Some((self.known(node)?, link % 8, up));
         if let Some(bridge) = self.network.bridge(change, &self.network.running()) {
             return Err(bridged_links(bridge));
         }
+        // A node that is down may be such a bridge too, and its start must then be refused.
         self.network.has_stopped_bridge = self.network.bridge(change, &all).is_some();
         self.set_link(node, link, up)
     }

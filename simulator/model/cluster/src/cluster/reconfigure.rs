@@ -39,8 +39,8 @@ impl Cluster {
         self.request_once(at, Request::SetExpected { expected_votes })
     }
 
-    /// Sends a request over a connection of its own, as `corosync-quorumtool` does, and returns
-    /// votequorum's result.
+    /// Connects to votequorum on `node`, sends one request and disconnects, as
+    /// `corosync-quorumtool` does. Returns votequorum's result.
     fn request_once(&mut self, node: NodeId, request: Request) -> Result<CsError, OperationError> {
         self.active(node)?;
         let client = self.connect(node)?;

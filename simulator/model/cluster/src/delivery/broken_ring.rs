@@ -74,8 +74,9 @@ impl LastToken {
     }
 }
 
-/// Returns the members that a token visits before it would have to leave `side`, in ring order. The
-/// token starts at `holder`, or at the next member if `holder` is not in the ring.
+/// Returns the members that the token of a broken ring still visits, in ring order. It stops before
+/// the first member outside `side`, a set of members that still reach each other. The token starts
+/// at `holder`, or at the next member if `holder` is not in the ring.
 fn path(ring: &Ring, side: &[Node], holder: Node) -> Vec<Node> {
     let start = ring.members.partition_point(|&member| member < holder);
     let (before, after) = ring.members.split_at(start);
@@ -86,7 +87,9 @@ fn path(ring: &Ring, side: &[Node], holder: Node) -> Vec<Node> {
 }
 
 impl Delivery {
-    /// Handles an [`Event::Rotate`](super::Event::Rotate) of a ring that is broken.
+    /// Delivers the last messages of a broken ring when its [`Event::Rotate`](super::Event::Rotate)
+    /// is due. Each *side*, a set of members that still reach each other, may get different
+    /// messages.
     ///
     /// If the last round's messages are due (`is_arriving`), each side receives all, some or none
     /// of those that it lacks. Then the side that has the last token sends once more.
@@ -142,8 +145,8 @@ impl Delivery {
         self.send_within(ring, &path(ring, &side, next), &side, cx);
     }
 
-    /// Passes the token along `path`. Each member on the path sends its queued messages, and only
-    /// the members of `side` receive them.
+    /// Passes a broken ring's token along the members in `path`. Each of them sends its queued
+    /// messages, which reach only `side`, the members that are still connected to them.
     fn send_within(
         &mut self,
         ring: &Ring,
@@ -191,7 +194,8 @@ impl Delivery {
         self.deliver(&entries, to, cx);
     }
 
-    /// Forgets the messages that [`Self::send_before`] has kept, because another recording begins.
+    /// Forgets the messages that [`Self::send_before`] has kept from one recorded ring for the
+    /// next, because the replay of another recording begins.
     pub(crate) fn forget_sent_before(&mut self) {
         self.sent_before.clear();
     }

@@ -1,12 +1,16 @@
 //! Delivers the messages of cpg, votequorum and cfg to all members of a ring, in one total order.
 //!
-//! A message waits in its node's [`SendQueue`] until the token arrives. It then gets its place in
-//! the ring's [`TotalOrder`], and is delivered to the [`Services`] of all members before the token
-//! returns. Any reply to the message is sent in the next round. A round is an [`Event::Rotate`],
-//! which is scheduled only while there is something to send, so an idle ring costs nothing.
+//! Only the member that has the ring's *token* may send, and a *round* is one trip of the token
+//! past all members. A message waits in its node's [`SendQueue`] until the token arrives. It then
+//! gets its place in the ring's [`TotalOrder`], and is delivered to the [`Services`] of all members
+//! before the token returns. Any reply to the message is sent in the next round. A round is an
+//! [`Event::Rotate`], which is scheduled only while there is something to send, so an idle ring
+//! costs nothing.
 //!
-//! With ring races, a message reaches its sender first, and is in [`Transit`] to the other members
-//! for a while. If the ring breaks meanwhile, [`broken_ring`] decides who receives the message.
+//! A ring is *stalled* while its token does not circulate, usually because it has lost a member,
+//! and *working* otherwise. With *ring races*, the seed decides what real clusters leave to chance.
+//! A message then reaches its sender first, and is in [`Transit`] to the other members for a while.
+//! If the ring breaks meanwhile, [`broken_ring`] decides who receives the message.
 
 mod broken_ring;
 mod counters;
@@ -32,15 +36,17 @@ use order::{OrderEntry, TotalOrder};
 use send_queue::SendQueue;
 use transit::Transit;
 
-/// The minimum duration of a token round. Each round takes a random time of up to twice as long.
+/// The least time that the token takes to go once around a ring. Each such round takes a random
+/// time of up to twice as long.
 const TOKEN_ROTATION: Duration = Duration::from_micros(100);
 
-/// With ring races, one token round in this many is slow, as after a retransmission. The messages
-/// of such a round take up to [`slow_round`] to reach all members.
+/// One in this many trips of the token around a ring is slow, as after a retransmission, if the
+/// seed varies the timing (ring races). The messages of such a round take up to [`slow_round`] to
+/// reach all members.
 const SLOW_ROUND_ODDS: u64 = 8;
 
-/// Returns the longest delay of a slow token round: 10 ms, or a hundredth of the token timeout if
-/// that is less.
+/// Returns the longest time that a ring's messages take to arrive if a retransmission delays them:
+/// 10 ms, or a hundredth of the token timeout if that is less.
 fn slow_round(ring: &Ring, cx: &DeliveryContext<'_>) -> Duration {
     Duration::from_millis(10).min(cx.services.timing(ring.members[0]).token / 100)
 }
@@ -53,7 +59,8 @@ pub(crate) struct DeliveryContext<'a> {
     pub(crate) events: &'a mut EventQueue,
 }
 
-/// The state of message delivery on one ring.
+/// The state of message delivery on one ring: whose turn it is to send, which messages are under
+/// way, and what the ring's next scheduled event does.
 #[derive(Clone, Debug)]
 struct Traffic {
     order: TotalOrder,
@@ -63,13 +70,15 @@ struct Traffic {
     /// Whether the scheduled event is the arrival of the last round's messages, and not a new
     /// round.
     is_arriving: bool,
-    /// Whether the ring was stalled at the last call of [`Delivery::rings_changed`].
+    /// Whether the ring's token had stopped circulating at the last call of
+    /// [`Delivery::rings_changed`].
     is_stalled: bool,
     /// The token that may still carry messages after the ring has broken.
     last_token: Option<LastToken>,
 }
 
-/// totem's multicast for a whole cluster: each node's send queue, and each ring's messages.
+/// Simulates the ordered multicast of totem, corosync's ring protocol, for a whole cluster. It
+/// holds each node's send queue, and the messages that are under way in each ring.
 #[derive(Clone, Debug)]
 pub(crate) struct Delivery {
     queues: PerNode<SendQueue>,
@@ -128,19 +137,21 @@ impl Delivery {
         *full_until = until.max(*full_until);
     }
 
-    /// Returns whether [`Self::fill_queue`] still makes any node's send queue count as full.
+    /// Returns whether injected flow control ([`Self::fill_queue`]) still makes any node's send
+    /// queue count as full.
     pub(crate) fn has_filled_queue(&self, now: Duration) -> bool {
         self.queues.values().any(|queue| now < queue.full_until)
     }
 
-    /// Returns whether all members of a ring have completed the ring's synchronization.
+    /// Returns whether all members of a ring have completed its synchronization, the exchange of
+    /// their services' state with which every ring begins.
     pub(crate) fn is_synchronized(&self, ring: &Ring) -> bool {
         let traffic = &self.rings[&ring.key];
         traffic.order.is_synchronized() && !traffic.transit.ends_phase()
     }
 
-    /// Returns whether a working ring is still synchronizing, and the recording says that the real
-    /// ring completed its synchronization.
+    /// Returns whether a replayed ring is unbroken and still synchronizing, although the real ring
+    /// completed its synchronization. The next recorded ring must then wait.
     pub(crate) fn will_synchronize(&self, ring: &Ring) -> bool {
         !ring.is_stalled() && self.rings[&ring.key].order.will_synchronize()
     }
@@ -192,14 +203,15 @@ impl Delivery {
         self.collect(cx);
     }
 
-    /// Catches up with the membership: forgets the rings that have ended, and adjusts the token of
-    /// each ring that has broken or has become whole again.
+    /// Adapts delivery to the present rings. Forgets the rings that have ended, decides where the
+    /// token of a newly broken ring is, and resumes sending on a ring that has become whole again.
     pub(crate) fn rings_changed(&mut self, cx: &mut DeliveryContext<'_>) {
         let mut changed = Vec::new();
         self.rings.retain(|key, traffic| {
             let Some(ring) = cx.membership.ring(*key) else {
                 return false;
             };
+            // Store the ring's state, and act only if it has just stalled or recovered.
             if std::mem::replace(&mut traffic.is_stalled, ring.is_stalled()) != ring.is_stalled() {
                 let has_last_token = ring.is_stalled() && cx.events.has_ring_races;
                 traffic.last_token =
@@ -256,6 +268,7 @@ impl Delivery {
         if ring.is_stalled() {
             return self.rotate_broken(ring, is_arriving, cx);
         }
+        // The previous round's messages must reach all members before the next round begins.
         match traffic.transit.len() {
             0 => self.round(ring, cx),
             count => self.catch_up(ring, &ring.members, count, cx),
@@ -263,8 +276,9 @@ impl Delivery {
         self.wake(ring, cx.events);
     }
 
-    /// Passes the token once around a working ring. The messages that the members send are
-    /// delivered at once, or with ring races are put in transit.
+    /// Passes the token once around an unbroken ring, so that each member sends its queued
+    /// messages. They reach all members at once, or, if the seed varies the timing (ring races),
+    /// the sender at once and the others after a random delay.
     fn round(&mut self, ring: &Ring, cx: &mut DeliveryContext<'_>) {
         let Some(traffic) = self.rings.get_mut(&ring.key) else {
             return;
@@ -287,6 +301,7 @@ impl Delivery {
         if !cx.events.has_ring_races || has_command || has_nothing_to_race {
             return self.deliver(&entries, &ring.members, cx);
         }
+        // The messages arrive at a later event, and the ring may break before that.
         traffic.transit.extend(entries);
         (traffic.is_rotating, traffic.is_arriving) = (true, true);
         let limit = if self.rng.one_in(SLOW_ROUND_ODDS) {
@@ -302,8 +317,8 @@ impl Delivery {
         }
     }
 
-    /// Delivers the first `count` of a ring's entries in transit to some members. Each member gets
-    /// only the entries that it has not received yet.
+    /// Delivers the first `count` of the messages and synchronization steps that are under way in a
+    /// ring to the members `to`. Each member gets only those that it has not received yet.
     fn catch_up(&mut self, ring: &Ring, to: &[Node], count: usize, cx: &mut DeliveryContext<'_>) {
         let Some(Traffic { transit, .. }) = self.rings.get_mut(&ring.key) else {
             return;
@@ -316,13 +331,15 @@ impl Delivery {
         }
     }
 
-    /// Passes entries of a ring's total order to the services of `members`.
+    /// Passes messages, and the starts and ends of synchronization phases, to the services of
+    /// `members`, in the order of `entries`.
     ///
     /// A run of consecutive messages goes to one member after another, and not message by message.
     /// That is much faster in a large cluster, and the result is the same, because a member's
     /// reaction cannot reach another member within the same round.
     fn deliver(&mut self, entries: &[OrderEntry], members: &[Node], cx: &mut DeliveryContext<'_>) {
         let is_message = |entry: &OrderEntry| matches!(entry, OrderEntry::Message(..));
+        // A batch is a run of messages, or a single start or end of a phase.
         for batch in entries.chunk_by(|one, next| is_message(one) && is_message(next)) {
             let messages = batch.iter().filter_map(|entry| match entry {
                 OrderEntry::Message(from, message) => Some((*from, message)),

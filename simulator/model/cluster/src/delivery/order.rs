@@ -7,6 +7,18 @@
 //!
 //! [`TotalOrder`] counts the barriers. It replaces them by entries that tell the members when to
 //! start and to end each phase.
+//!
+//! For example, cpg's phase in the ring {1, 2} gives these entries:
+//!
+//! ```text
+//! the token is at  which sends             entries
+//!                                          Start(Cpg, 1), Start(Cpg, 2)
+//! node 1           its processes, barrier  Message(1, ..)
+//! node 2           its processes, barrier  Message(2, ..), End(Cpg, 2), Start(VoteQuorum, 2), ..
+//! ```
+//!
+//! The order of senders is random, unless a real cluster's ring is replayed. Its *recording* then
+//! says in which order the members started votequorum's phase and sent their votes.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -23,9 +35,11 @@ use crate::services::{Phase, TotemMessage};
 pub(super) enum OrderEntry {
     /// Every member receives this message from this sender.
     Message(Node, TotemMessage),
-    /// This one member starts the phase, and sends its state for the phase's service.
+    /// This one member starts a phase of the ring's synchronization, and sends the state of the
+    /// phase's service.
     Start(Phase, Node),
-    /// The phase ends, and every member activates its service. The node has sent the last barrier.
+    /// A phase of the synchronization ends, and every member applies the state that it has
+    /// received. The node is the member that was last to finish sending.
     End(Phase, Node),
 }
 
@@ -35,7 +49,8 @@ pub(super) struct TotalOrder {
     token: Token,
     /// The current phase of the synchronization, or `None` once the synchronization is complete.
     phase: Option<Phase>,
-    /// The number of members that have not yet sent their barrier for the current phase.
+    /// The number of members that have not yet sent their barrier, the message that ends their part
+    /// of the current phase.
     awaited: usize,
     /// The members that have yet to start the current phase, by round. The first list starts when
     /// the token reaches its members in the next round, the second list a round later, and so on.
@@ -60,29 +75,31 @@ impl TotalOrder {
         self.phase.is_none()
     }
 
-    /// Returns whether the ring is still synchronizing, and the recording says that the real ring
-    /// completed its synchronization.
+    /// Returns whether this ring replays a real ring that completed its synchronization, and has
+    /// not got that far yet.
     pub(super) fn will_synchronize(&self) -> bool {
         let mut recorded = self.recorded.iter();
         self.phase.is_some() && recorded.any(|(ring, _)| ring.synchronized)
     }
 
-    /// Returns whether another round is needed even if no message is queued, because a member has
-    /// yet to start the current phase, or a recorded sender has yet to get the token.
+    /// Returns whether the token must go around again even if no message is queued, because a
+    /// member has yet to start the current synchronization phase, or a replayed order of senders is
+    /// not finished.
     pub(super) fn awaits_token(&self) -> bool {
         !self.late.is_empty() || self.recorded_sender().is_some()
     }
 
-    /// Prepares for a new round. The token of a synchronized ring has kept circling while the ring
-    /// was idle, so it gets a random position.
+    /// Decides which member sends first when a ring has something to send again. The token of a
+    /// synchronized ring has kept circling while the ring was idle, so it gets a random position.
     pub(super) fn wake(&mut self, now: Duration, rng: &mut Rng) {
         if self.is_synchronized() {
             self.token.place(now, rng);
         }
     }
 
-    /// Passes the token around once, and returns the new entries of the order. `take` removes and
-    /// returns the messages that a member sends when it gets the token.
+    /// Passes the token once around the ring, and returns the messages and synchronization steps
+    /// that result, in the order in which members process them. `take` removes and returns the
+    /// messages that a member sends when it gets the token.
     pub(super) fn round(
         &mut self,
         now: Duration,
@@ -95,8 +112,10 @@ impl TotalOrder {
         let mut entries = Vec::new();
         for from in recorded.map_or_else(|| self.token.round(), |sender| vec![sender]) {
             entries.extend(self.send(from, take(from), now, rng));
+            // A late member starts the phase only now, after the token has passed it.
             entries.extend(self.starts(late.contains(&from).then_some(from)));
         }
+        // Count the recorded sender, and start the members that really started after its messages.
         if let (Some(_), Some((_, sent))) = (recorded, &mut self.recorded) {
             *sent += 1;
             entries.extend(self.starts(self.recorded_starters()));
@@ -104,7 +123,9 @@ impl TotalOrder {
         entries
     }
 
-    /// Returns the entries that result when the member `from` has the token and sends `messages`.
+    /// Gives the `messages` that the member `from` sends with the token their places in the ring's
+    /// order, and returns these entries. A barrier, which ends a member's part of a synchronization
+    /// phase, is only counted, and the last one ends that phase.
     pub(super) fn send(
         &mut self,
         from: Node,
@@ -125,8 +146,9 @@ impl TotalOrder {
         entries
     }
 
-    /// Counts a barrier that `from` has sent. The last barrier of a phase appends the end of that
-    /// phase to `entries`, and starts the next phase.
+    /// Counts the barrier by which `from` says that it has sent all its state for the current
+    /// synchronization phase. The last member's barrier appends the end of that phase to `entries`,
+    /// and starts the next phase.
     fn count_barrier(
         &mut self,
         from: Node,
@@ -160,15 +182,16 @@ impl TotalOrder {
         entries.extend(self.starts(at_once));
     }
 
-    /// Returns the entries that make `nodes` start the current phase, or none if the ring has
-    /// synchronized.
+    /// Returns the entries that make `nodes` start the current synchronization phase, or none if
+    /// the ring has synchronized.
     fn starts(&self, nodes: impl IntoIterator<Item = Node>) -> impl Iterator<Item = OrderEntry> {
         let nodes = nodes.into_iter();
         nodes.filter_map(|node| Some(OrderEntry::Start(self.phase?, node)))
     }
 
-    /// Returns the recorded ring and the number of its senders that have sent, but only during
-    /// votequorum's phase. The order of other phases is not recorded.
+    /// Returns the real ring that is being replayed, and how many of its recorded senders have
+    /// sent. Returns `None` except while votequorum synchronizes, because only that order is
+    /// recorded.
     fn recorded_phase(&self) -> Option<&(RecordedRing, usize)> {
         match self.phase {
             Some(Phase::VoteQuorum) => self.recorded.as_ref(),
@@ -176,7 +199,8 @@ impl TotalOrder {
         }
     }
 
-    /// Returns the member that sends next in votequorum's phase, if a recording prescribes one.
+    /// Returns the member that must send its votes next, to repeat the order in which a real ring's
+    /// votequorum synchronized. Returns `None` if no recording prescribes a sender.
     fn recorded_sender(&self) -> Option<Node> {
         let (ring, sent) = self.recorded_phase()?;
         let member = |id| self.token.members().iter().find(|member| member.id() == id);
@@ -184,8 +208,8 @@ impl TotalOrder {
         senders.nth(*sent).copied()
     }
 
-    /// Returns the members that, in the recording, started votequorum's phase after exactly the
-    /// senders that have sent so far.
+    /// Returns the members that must start votequorum's synchronization now to repeat a real ring.
+    /// On that ring they started after hearing exactly as many senders as have sent so far.
     fn recorded_starters(&self) -> Vec<Node> {
         let Some((ring, sent)) = self.recorded_phase() else {
             return Vec::new();

@@ -77,6 +77,8 @@ impl SendQueue {
     /// Removes and returns the messages that fit into one visit of the token.
     pub(super) fn take(&mut self) -> Vec<TotemMessage> {
         let mut size = 0;
+        // `fits` also adds each accepted message to `size`. The first cpg message always fits,
+        // however large it is.
         let fits = |message: &&TotemMessage| {
             let fits = size == 0 || size + bytes(message) <= MAX_BYTES_PER_TOKEN;
             size += if fits { bytes(message) } else { 0 };
@@ -92,9 +94,9 @@ impl SendQueue {
         taken
     }
 
-    /// Drops the barriers and cpg's process lists, which belong to the broken ring's
-    /// synchronization. Keeps all other messages, and defers them unless that ring was still
-    /// synchronizing.
+    /// Prepares the queue for the node's move to a new ring. Drops the barriers and cpg's process
+    /// lists, which belong to the old ring's synchronization. All other messages wait until the new
+    /// ring has synchronized, unless the old ring was still synchronizing.
     pub(super) fn on_ring_broken(&mut self) {
         for message in std::mem::take(&mut self.ready) {
             match message {

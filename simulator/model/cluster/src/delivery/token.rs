@@ -31,7 +31,8 @@ use crate::node::Node;
 /// passed, and so starts the next phase a round late.
 const LATE_ODDS: u64 = 16;
 
-/// The position of a ring's token.
+/// The position of a ring's token, the permission to send that passes from member to member. It
+/// decides who sends first in the next round.
 #[derive(Clone, Debug)]
 pub(super) struct Token {
     members: Arc<[Node]>,
@@ -59,8 +60,9 @@ impl Token {
         [after, before].concat()
     }
 
-    /// Draws the round in which each member starts a synchronization phase. Returns the members
-    /// that start in the first round, those that start in the second, and so on.
+    /// Draws in which trip of the token (round) each member starts a synchronization phase, since a
+    /// member may learn late that the previous phase has ended. Returns the members that start in
+    /// the first round, those that start in the second, and so on.
     pub(super) fn rounds_by_delay(&self, rng: &mut Rng) -> VecDeque<Vec<Node>> {
         let mut rounds = VecDeque::from([Vec::new()]);
         for (place, member) in self.round().into_iter().enumerate() {
@@ -89,8 +91,9 @@ impl Token {
         self.first = (self.first + 1) % self.members.len();
     }
 
-    /// Moves the token as a synchronization phase would that the model leaves out. Those are the
-    /// phase of cmap or cfg before cpg's, and the phase of the quorum service before votequorum's.
+    /// Moves the token to where a synchronization phase that the model leaves out would have left
+    /// it, so that the next phase has corosync's order of senders. The omitted phases are that of
+    /// cmap or cfg before cpg's, and that of the quorum service before votequorum's.
     pub(super) fn skip_phase(&mut self, rng: &mut Rng) {
         if let Some(&last) = self.rounds_by_delay(rng).iter().flatten().next_back() {
             self.hold(last, self.at);
@@ -99,6 +102,7 @@ impl Token {
 
     /// Puts the token of an idle ring at a random member, unless its position at `now` is known.
     pub(super) fn place(&mut self, now: Duration, rng: &mut Rng) {
+        // Either way, the position counts as known at `now` from here on.
         if std::mem::replace(&mut self.at, now) != now {
             self.first = rng.below(self.members.len());
         }

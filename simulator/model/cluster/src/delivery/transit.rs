@@ -10,7 +10,8 @@ use std::collections::BTreeMap;
 use super::order::OrderEntry;
 use crate::node::Node;
 
-/// The latest entries of a ring's total order, which are kept until all members have received them.
+/// The messages and synchronization steps (*entries*) that are under way in a ring, in their total
+/// order. They are kept until all members have received them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Transit {
     entries: Vec<OrderEntry>,
@@ -27,8 +28,8 @@ impl Transit {
         self.entries.extend(entries);
     }
 
-    /// Returns each node that has sent an entry, with the number of entries up to and including
-    /// that node's last entry.
+    /// Returns each node that has sent a message which is under way, with the number of entries up
+    /// to and including its last one. A sender receives that many entries at once.
     pub(super) fn senders(&self) -> BTreeMap<Node, usize> {
         let sender = |(entry, count): (&OrderEntry, usize)| match entry {
             OrderEntry::Message(from, _) | OrderEntry::End(_, from) => Some((*from, count)),
@@ -44,7 +45,8 @@ impl Transit {
             .any(|entry| matches!(entry, OrderEntry::End(..)))
     }
 
-    /// Returns the largest number of entries that any of `members` has received.
+    /// Returns how many of the messages and synchronization steps under way have reached the one of
+    /// `members` that has received the most.
     pub(super) fn most_received(&self, members: &[Node]) -> usize {
         let counts = members
             .iter()
@@ -52,7 +54,8 @@ impl Transit {
         counts.copied().max().unwrap_or(0)
     }
 
-    /// Marks the first `count` entries as received by `member`, and returns those that it lacked.
+    /// Marks the first `count` of the messages and synchronization steps under way as received by
+    /// `member`. Returns those that it lacked, for the caller to deliver.
     pub(super) fn receive(&mut self, member: Node, count: usize) -> Vec<OrderEntry> {
         let received = self.received.entry(member).or_default();
         let missing = self.entries[*received..count.max(*received)].to_vec();
@@ -60,7 +63,8 @@ impl Transit {
         missing
     }
 
-    /// Discards the entries if each of the ring's `members` has received all of them.
+    /// Discards the messages and synchronization steps that were under way, if each of the ring's
+    /// `members` has received all of them.
     pub(super) fn forget_if_complete(&mut self, members: &[Node]) {
         if members
             .iter()

@@ -15,14 +15,18 @@
 //!
 //! If nodes 1 and 2 hear from another ring at 1.0 s, they gather from then on, and the merged ring
 //! forms at 4.6 s.
+//!
+//! A *group* is a set of nodes that reach each other. Its nodes may still be in several rings, and
+//! those of one ring are a *part*. Above, {1, 2} is one part, and the other ring is a second part.
 
 use std::time::Duration;
 
 use super::ring::{Outlook, Ring, RingKey};
 use crate::event_queue::EventQueue;
 
-/// Those members of an existing ring that are in one group of the network, given as the ring and
-/// what these members would do on their own.
+/// Those members of an existing ring that still reach each other, as the input for planning their
+/// next ring. It consists of the ring, and of what these members would do if they met no other
+/// ring.
 pub(super) type RingPart<'a> = (&'a Ring, Outlook);
 
 /// A ring that is going to form, unless the network changes first.
@@ -33,7 +37,8 @@ pub(super) struct PlannedRing {
     pub(super) from: Vec<RingKey>,
 }
 
-/// The random choices for a merge of several rings whose members reach each other.
+/// When and in which order several rings merge whose members reach each other. Both are drawn at
+/// random once, and kept while the merge lasts.
 #[derive(Clone, Debug)]
 pub(super) struct RingMerge {
     /// The time at which the rings first hear from each other.
@@ -44,8 +49,9 @@ pub(super) struct RingMerge {
 }
 
 impl RingMerge {
-    /// Draws the time and the course of a merge of `parts`. `interval` is `totem.merge`, the
-    /// interval at which a ring announces itself to other rings.
+    /// Draws when the rings in `parts` hear from each other, and whether some of them merge before
+    /// the others. `interval` is `totem.merge`, the interval at which a ring announces itself to
+    /// other rings.
     pub(super) fn new(parts: &[RingPart<'_>], interval: Duration, events: &mut EventQueue) -> Self {
         let at = events.now() + events.rng.below(interval);
         // With ring races, three courses are equally likely: a random subset merges first, the part
@@ -67,8 +73,9 @@ impl RingMerge {
     }
 }
 
-/// Plans the next ring of a group of connected nodes, which consists of `parts`. `merge` is given
-/// if there are several parts. Returns `None` if the group needs no new ring.
+/// Decides when a set of connected nodes forms its next ring, and from which present rings. `parts`
+/// has an entry for each of their present rings, and `merge` is given if there are several. Returns
+/// `None` if the nodes need no new ring.
 pub(super) fn plan(parts: &[RingPart<'_>], merge: Option<&RingMerge>) -> Option<PlannedRing> {
     let Some(merge) = merge else {
         return plan_for(parts, None);
@@ -85,8 +92,9 @@ pub(super) fn plan(parts: &[RingPart<'_>], merge: Option<&RingMerge>) -> Option<
     }
 }
 
-/// Plans one ring of all `parts`, which hear from other rings at `heard_at`. Returns `None` if the
-/// parts have no reason to form a ring.
+/// Computes from totem's timeouts when the nodes of all `parts`, each from one present ring, form a
+/// single new ring. `heard_at` is when they first hear from another ring, if ever. Returns `None`
+/// if they have no reason to form a ring.
 fn plan_for(parts: &[RingPart<'_>], heard_at: Option<Duration>) -> Option<PlannedRing> {
     // If any part has lost a member, the ring forms after the last consensus timeout (`with_loss`).
     // Otherwise it forms at the earliest occasion (`without_loss`).

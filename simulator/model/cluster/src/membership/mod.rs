@@ -27,7 +27,8 @@ use crate::node::{Node, PerNode};
 use detection::{PlannedRing, RingMerge, RingPart};
 use ring::{Outlook, Presence};
 
-/// A ring that has just formed, with what its members knew before.
+/// A ring that has just formed, with each member's previous ring and sequence number. These show
+/// which members have come from the same ring, and whether the number has risen.
 #[derive(Debug)]
 pub(crate) struct NewRing {
     pub(crate) ring: Ring,
@@ -82,7 +83,8 @@ impl Membership {
         self.plans.is_empty()
     }
 
-    /// Raises the ring sequence number on a node's disk to at least `number`.
+    /// Raises the ring sequence number on a node's disk to at least `number`, so that the node's
+    /// next ring gets a higher number.
     pub(crate) fn raise_seq(&mut self, node: Node, number: u64) {
         let stored = &mut self.members[node].stored_seq;
         *stored = number.max(*stored);
@@ -130,8 +132,9 @@ impl Membership {
         self.members[node]
     }
 
-    /// Discards all planned rings and merges. They are stored by group number, so this is necessary
-    /// whenever the network has renumbered its groups.
+    /// Discards all rings and merges that were going to happen. They are stored by the number of
+    /// their group of connected nodes, so this is necessary whenever the network has renumbered its
+    /// groups.
     pub(crate) fn cancel_next_rings(&mut self) {
         self.merges.clear();
         self.plans.clear();
@@ -159,6 +162,7 @@ impl Membership {
         timing: Timings<'_>,
         events: &mut EventQueue,
     ) {
+        // Collect the rings that the reachable nodes of each group are in.
         let mut groups: BTreeMap<usize, BTreeSet<RingKey>> = BTreeMap::new();
         for node in network.nodes().filter(|&n| network.state(n).is_reachable()) {
             let rings = groups.entry(network.group(node)).or_default();
@@ -190,8 +194,9 @@ impl Membership {
         }
     }
 
-    /// Removes the plan for a group's next ring if that ring is due `now`, counts the timeouts that
-    /// led to it, and returns its members. Returns `None` if the plan was cancelled or moved.
+    /// Returns the members of the ring that a `group` of connected nodes is due to form `now`, and
+    /// removes its plan. Adds the timeouts that led to the ring to the members' statistics. Returns
+    /// `None` if the plan was cancelled or moved to another time.
     pub(crate) fn take_due(
         &mut self,
         group: usize,
@@ -199,6 +204,7 @@ impl Membership {
         timing: Timings<'_>,
         now: Duration,
     ) -> Option<Vec<Node>> {
+        // Events are never cancelled, so return here if this one belongs to an outdated plan.
         self.plans.get(&group).filter(|plan| plan.at == now)?;
         self.merges.remove(&group);
         let mut members = Vec::new();

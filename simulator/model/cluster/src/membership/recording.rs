@@ -35,14 +35,15 @@ pub struct RecordedRing {
     pub senders_before: Vec<NodeId>,
 }
 
-/// The longest time for which a recorded ring is postponed because a member is still busy in its
-/// previous ring.
+/// The longest time for which a replayed ring of a real cluster is postponed, because a member's
+/// previous ring is still synchronizing or has a stopping node.
 const MAX_WAIT: Duration = Duration::from_secs(600);
-/// The interval at which a postponed ring tries to form.
+/// The interval at which a replayed ring tries again to form, while a member is still busy in its
+/// previous ring.
 const RETRY: Duration = Duration::from_micros(100);
 
-/// The recorded rings that have not formed yet, by the number of their [`Event::Recorded`]. Each is
-/// stored with the time beyond which it is not postponed.
+/// The rings of a real cluster that the simulation has yet to form in a replay, by the number of
+/// their [`Event::Recorded`]. Each is stored with the time beyond which it is not postponed.
 #[derive(Clone, Debug)]
 pub(crate) struct Recording(BTreeMap<u64, (RecordedRing, Duration)>);
 

@@ -3,6 +3,17 @@
 //! A ring does not end when it breaks. Its members stay in it until their timeouts have expired,
 //! and a short outage may end before that. [`Ring::update`] records each loss of contact, and
 //! [`Ring::outlook`] derives from that record what a set of members is going to do.
+//!
+//! A *side* is a set of members that still reach each other, and a *group* is such a set in the
+//! whole network. A side that has lost a member normally forms its next ring after the token
+//! timeout and the consensus timeout. With *ring races*, the seed shifts that moment by a *lead* or
+//! a *lag*:
+//!
+//! ```text
+//!         last token        break           token timeout            new ring
+//!             |<--- lead --->|                    |                      |
+//!             |<------------- token ------------->|<- consensus + lag -->|
+//! ```
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -41,7 +52,8 @@ pub(crate) struct Ring {
     left_cleanly: BTreeMap<Node, Vec<Node>>,
 }
 
-/// The times that count for a ring which has lost a member.
+/// When a ring lost a member, and when the remaining members will notice that by their token
+/// timeout.
 #[derive(Clone, Copy, Debug)]
 struct Breakage {
     /// The time at which the ring broke.
@@ -50,7 +62,8 @@ struct Breakage {
     token_timeout: Duration,
 }
 
-/// The contact of one member with the rest of its ring.
+/// Whom one member of a ring still reaches, and when it last lost another member. That decides when
+/// the member's timeouts expire.
 #[derive(Clone, Copy, Debug)]
 struct Contact {
     /// A number that is equal for the members that reach each other, or `None` if this member is
@@ -86,8 +99,8 @@ impl Contact {
 /// timeouts, and then the shortest expires first.
 pub(crate) type Timings<'a> = &'a dyn Fn(Node) -> Timing;
 
-/// What those members of a ring that are in one group of the network are going to do, if no other
-/// ring interferes.
+/// What those members of a ring that still reach each other are going to do if no other ring
+/// interferes: stay in the ring, wait for a merge, or form a new ring at some time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Outlook {
     /// The ring is intact, and its members stay in it.
@@ -95,7 +108,7 @@ pub(super) enum Outlook {
     /// All members are reachable, but some have restarted and so have left the ring. The remaining
     /// members wait for the merge with those nodes.
     AwaitsMerge,
-    /// All members are reachable, but the other members have formed a ring without this part.
+    /// All members are reachable, but some have meanwhile formed a ring without the rest.
     IsDropped,
     /// The members form a new ring at this time, without waiting for any lost member.
     Reforms(Duration),
@@ -238,8 +251,11 @@ impl Ring {
         let mut drawn = BTreeMap::new();
         for (&member, contact) in self.members.iter().zip(&mut self.contacts) {
             let before = std::mem::replace(&mut contact.side, side_of(member));
+            // This member has been resumed, or its side has split.
             if contact.side.is_some() && (before.is_none() || parts[&before].len() > 1) {
                 contact.lost_at = now;
+                // The loss that breaks the ring draws the member's lead, and a further loss its
+                // lag. `own` is the field to set, and `draw` the function for it.
                 let (own, draw): (_, fn(Timing, &mut EventQueue) -> Duration) = if was_stalled {
                     (&mut contact.lag, lag)
                 } else {
@@ -252,7 +268,8 @@ impl Ring {
         }
     }
 
-    /// Returns what those members of this ring that are in the network's `group` are going to do.
+    /// Predicts whether and when those members of this ring that are in `group`, a set of nodes
+    /// that reach each other, will form a new ring.
     pub(super) fn outlook(
         &self,
         group: usize,
@@ -267,6 +284,7 @@ impl Ring {
         };
         let is_here = |member: &Node| network.reaches(group, *member);
         let mut absent = self.members.iter().filter(|member| !is_here(member));
+        // A member's absence is announced if some member here has received its leave message.
         let is_announced = |member| {
             self.left_cleanly
                 .get(member)
@@ -303,8 +321,9 @@ impl Ring {
     }
 }
 
-/// Draws how long before a failure a node last saw the token, or returns zero without ring races.
-/// The token timeout runs from the last token, which an idle ring may have held for some time.
+/// Draws how long before a failure a node last saw the token. The token timeout runs from the last
+/// token, which an idle ring may have held for some time. Returns zero unless the seed varies the
+/// timing of failures (ring races).
 fn lead(timing: Timing, events: &mut EventQueue) -> Duration {
     if !events.has_ring_races {
         return Duration::ZERO;
@@ -312,14 +331,15 @@ fn lead(timing: Timing, events: &mut EventQueue) -> Duration {
     events.rng.below(timing.hold.min(timing.token))
 }
 
-/// Draws the extra time that the nodes of an already broken ring take to notice a further loss, or
-/// returns zero without ring races. The delay is up to one consensus timeout, if a join message
-/// from the other side has restarted that timer.
+/// Draws the extra time that the nodes of an already broken ring take to notice a further loss. The
+/// delay is up to one consensus timeout, if a join message from the lost nodes has restarted that
+/// timer. Returns zero unless the seed varies the timing of failures (ring races).
 fn lag(timing: Timing, events: &mut EventQueue) -> Duration {
     if !events.has_ring_races {
         return Duration::ZERO;
     }
     let hold = timing.hold.min(timing.token);
+    // In two of three cases the delay is short, below `totem.hold`.
     let limit = events.rng.pick(&[hold, hold, timing.consensus]);
     events.rng.below(limit)
 }

@@ -26,6 +26,7 @@ pub(super) fn differences(
     let state = cluster.daemon_state(node).unwrap_or(DaemonState::Down);
     let mut differences = Vec::from_iter(differ("state", expectation.state, state));
     // A node that is down has no votequorum, which matters only if more than its state is expected.
+    // That is so if the expectation is not empty without its line, its nodes and its state.
     let expects_more = Expectation {
         line: 0,
         nodes: Vec::new(),

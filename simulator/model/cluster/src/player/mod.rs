@@ -1,5 +1,11 @@
 //! Plays the steps of a scenario on simulated or real nodes, and checks its expectations.
 //!
+//! A *step* is one `[[step]]` of the scenario's file: a moment, and an operation or expectations
+//! for that moment. The module `steps` decides when each step is due and runs it, and `compare`
+//! checks the nodes against its expectations. `trigger` counts the calls or events that a step
+//! waits for. `points` notes where a search could add a step, and `split_brain` judges whether
+//! programs have fenced in a split of two nodes.
+//!
 //! [`run`] shows how a [`ScenarioPlayer`] is used. The loop of `quorate-event-loop` drives a player
 //! in the same way while programs run.
 
@@ -30,11 +36,13 @@ pub fn new_cluster(scenario: &Scenario) -> Cluster {
     cluster
 }
 
-/// A function that changes the simulated cluster, for example by starting its nodes.
+/// One action of a scenario's setup, which `set_up` hands to its caller to run on the simulated
+/// cluster: starting the nodes, applying an operation, or advancing time until nothing changes.
 pub type Change<'a> = &'a dyn Fn(&mut Cluster) -> Result<(), OperationError>;
 
-/// Starts the nodes of a [new cluster](new_cluster) and runs the scenario's setup. Each change is
-/// passed to `apply`, so that the simulated daemons can react before the next change.
+/// Starts the nodes of a [new cluster](new_cluster) and runs the operations of the scenario's
+/// setup, each until the cluster is idle. Each of these actions is passed to `apply`, which must
+/// run it on the cluster, and can let the simulated daemons react before the next action.
 pub fn set_up<E>(
     scenario: &Scenario,
     mut apply: impl FnMut(Change<'_>) -> Result<(), E>,

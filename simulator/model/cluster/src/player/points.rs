@@ -24,19 +24,24 @@ use quorate_engine::NodeId;
 use quorate_scenario::fault::Call;
 use quorate_scenario::{ClusterEvent, Point, PointKind};
 
-/// Calls and events belong to one round of messages until there is a gap of this length.
+/// The pause in programs' calls and the cluster's events that separates one burst of traffic,
+/// called a round, from the next.
 const ROUND_GAP: Duration = Duration::from_millis(20);
 
-/// The last round of messages after a change in which points are recorded. Later rounds are
-/// ordinary traffic, where a failure is less interesting.
+/// The last burst of traffic (round) in which a search may insert a failure, counted from 0 after a
+/// scenario's step, a new ring or a new connection. Later rounds are ordinary traffic, where a
+/// failure is less interesting.
 const LAST_ROUND: u32 = 3;
-/// The number of calls or events of one kind that are recorded for each node after a change.
+/// How many calls or events of one kind on one node are offered to a search as moments for a
+/// failure, after each step of the scenario, new ring or new connection.
 const LAST_RANK: u64 = 24;
 
-/// The most points that one run records.
+/// The most calls and events that one run records as moments at which a search can insert a
+/// failure.
 const MAX_POINTS: usize = 4000;
 
-/// The progress of a scenario at a moment when it waits for its next step.
+/// The place in a scenario at which a search would insert a new step: how many steps have run, and
+/// when the last of them ran.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Position {
     /// The number of steps that have run.
@@ -56,7 +61,8 @@ pub(super) struct Points {
     /// How often each kind of call or event has happened on each node since the last change: a
     /// step, a new ring, or a program that connects.
     since_change: BTreeMap<(NodeId, PointKind), u64>,
-    /// The number of quiet gaps since the last change, which numbers the rounds of messages.
+    /// The number of pauses in the traffic since the last step, new ring or new connection, which
+    /// numbers the rounds of messages.
     round: u32,
     /// The time of the latest call or event since the cluster last changed.
     last: Option<Duration>,
@@ -68,13 +74,15 @@ pub(super) struct Points {
 }
 
 impl Points {
-    /// Restarts all counts, because a step has run.
+    /// Restarts the counts of calls and events because a step of the scenario has run, since an
+    /// inserted step would count its trigger from there.
     pub(super) fn step(&mut self) {
         self.since_step.clear();
         self.change();
     }
 
-    /// Restarts the rounds and the counts since the last change, because the cluster has changed.
+    /// Notes that programs have something new to react to: a scenario's step, a new ring or a new
+    /// connection. The calls and events that follow count as early again, and so are recorded.
     fn change(&mut self) {
         self.since_change.clear();
         self.round = 0;
@@ -82,8 +90,9 @@ impl Points {
         self.has_reacted = false;
     }
 
-    /// Counts a program's call, and records it as a point if `position` says that a step could run
-    /// now.
+    /// Counts a program's call, and records it as a moment for a failure if it comes early in a
+    /// reaction. `position` is where a step for that failure would go, or `None` if no step could
+    /// run now.
     pub(super) fn call(&mut self, now: Duration, call: &Call, position: Option<Position>) {
         self.pass_time(now);
         if call.function.connects() {
@@ -96,8 +105,9 @@ impl Points {
         self.count(now, (call.node, kind), is_setup, position);
     }
 
-    /// Counts the cluster's new events, and records them as points. The events are ignored if
-    /// `position` is `None`, which means that no step could run now.
+    /// Counts the deliveries, rings and other events that the nodes have had since the last call,
+    /// and records the early ones as moments for a failure. The events are ignored if `position` is
+    /// `None`, which means that no step of the scenario could run now.
     pub(super) fn observe(&mut self, cluster: &Cluster, position: Option<Position>) {
         for node in cluster.nodes() {
             let progress = cluster.progress(node);
@@ -123,7 +133,8 @@ impl Points {
         }
     }
 
-    /// Notes the time of a call or event, and begins a new round of messages after a quiet gap.
+    /// Notes the time of a call or event. After a pause of more than 20 ms, a new burst of traffic
+    /// (round) begins.
     fn pass_time(&mut self, now: Duration) {
         let last = self.last.replace(now);
         if last.is_some_and(|last| now > last + ROUND_GAP) {
@@ -132,8 +143,10 @@ impl Points {
         }
     }
 
-    /// Counts one call or event on a node, and records it as a point if it comes soon enough after
-    /// a change. `is_setup` marks a call by which a program sets up its connection.
+    /// Counts one call or event on a node, and records it as a moment for a failure if it comes
+    /// soon after a scenario's step, a new ring or a new connection. `is_setup` marks a call by
+    /// which a program sets up its connection. `position` is `None` if no step could be inserted
+    /// now.
     fn count(
         &mut self,
         now: Duration,

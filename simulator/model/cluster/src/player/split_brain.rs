@@ -7,15 +7,16 @@ use std::ops::Range;
 
 use quorate_scenario::{Allowed, DaemonState, NodeId, Nodes, Scenario};
 
-/// What the programs have done about a split of a two-node cluster. A later variant overrides an
-/// earlier variant.
+/// Whether the programs have fenced a node while both nodes of a `two_node` cluster were quorate
+/// alone. If several variants are noted for one split, the one that is declared last counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Reaction {
-    /// The programs have not had their time to fence, or a step has kept them from it.
+    /// The programs have not had their time to fence, or a step of the scenario has kept them from
+    /// it.
     Pending,
-    /// The programs have settled without fencing.
+    /// The programs have finished reacting to the split, and have not fenced.
     Ignored,
-    /// Something other than a step has powered a node off.
+    /// A node was powered off, and not by a step of the scenario.
     Fenced,
 }
 
@@ -27,7 +28,8 @@ struct Split {
     reaction: Reaction,
 }
 
-/// The periods in which each of two nodes was quorate alone.
+/// Tracks the periods in which both nodes of a `two_node` cluster were quorate alone, and whether
+/// the programs fenced. That decides whether such a split fails the run.
 #[derive(Clone, Debug, Default)]
 pub struct Splits {
     ended: Vec<Split>,
@@ -38,7 +40,9 @@ pub struct Splits {
 }
 
 impl Splits {
-    /// Notices the beginning and the end of a split. Call it after each change of the cluster.
+    /// Notices when both nodes become quorate alone and when that ends, and notes which of the
+    /// cluster's violations belong to that split. Call it after each event or operation of the
+    /// cluster.
     pub fn follow(&mut self, cluster: &dyn Nodes) {
         let is_quorate_alone = |node: &NodeId| {
             let status = cluster.votequorum(*node);
@@ -77,8 +81,9 @@ impl Splits {
         }
     }
 
-    /// Returns whether the cluster's violation with this index does not fail the run: it belongs to
-    /// a split that ended by fencing, or to a brief split that the scenario allows.
+    /// Returns whether the cluster's violation with this index does not fail the run. That is so if
+    /// it belongs to a split of two nodes that the programs ended by fencing, or that ended before
+    /// they could fence and the scenario allows that.
     pub(crate) fn excuses(&self, violation: usize, scenario: &Scenario) -> bool {
         let split = self.all().find(|it| it.violations.contains(&violation));
         match split.map(|it| it.reaction) {

@@ -1,4 +1,9 @@
-//! Counts the calls or events that a step waits for.
+//! Counts the calls or events that a scenario's step waits for, which are the step's *trigger*.
+//!
+//! A step with `on_call` runs at the `nth` call of a function by a program, and a step with
+//! `on_event` at the `nth` event of a kind, such as a delivery or a new ring. Both count from the
+//! previous step. With `since`, calls count only after a `cpg_join` or a new ring. With `or_after`,
+//! the step runs after that time even if its trigger has not come.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,7 +14,8 @@ use quorate_scenario::{
     ClusterEvent, EVENT_TIMEOUT, EventTrigger, NodeId, Nodes, Since, Trigger, When,
 };
 
-/// Counts, since the previous step, the calls or events that trigger the next step.
+/// Counts the programs' calls or the cluster's events that a scenario's next step waits for with
+/// `on_call` or `on_event`. The count begins at the previous step.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TriggerCounter {
     count: u64,
@@ -28,8 +34,8 @@ impl TriggerCounter {
         self.count
     }
 
-    /// Counts a program's call if it matches the trigger, and returns whether the step's number of
-    /// calls has been reached.
+    /// Counts a program's call if it is one that a step's `on_call` (`trigger`) waits for. Returns
+    /// whether the awaited number of calls has been reached with it, so that the step is due.
     pub(super) fn call(&mut self, trigger: &Trigger, call: &Call, cluster: &Cluster) -> bool {
         let counts = match trigger.since {
             None => true,
@@ -42,8 +48,8 @@ impl TriggerCounter {
         matches && self.count >= trigger.nth
     }
 
-    /// Records how many rings each node has entered, once for each step, so that a new membership
-    /// can be recognized.
+    /// Records how many rings each node has entered, unless that has been done since the previous
+    /// step. An `on_call` with `since = "membership"` recognizes a new ring by these numbers.
     pub(super) fn remember_rings(&mut self, cluster: &Cluster) {
         let all = || {
             cluster
@@ -58,12 +64,13 @@ impl TriggerCounter {
     /// its present ring.
     fn has_new_peers(&mut self, node: NodeId, cluster: &Cluster) -> bool {
         self.remember_rings(cluster);
+        // A node without a remembered count has `None`, which is less than any count.
         self.rings.as_ref().and_then(|all| all.get(&node)) < Some(&rings(node, cluster))
             && Nodes::votequorum(cluster, node).is_some_and(|status| status.members.len() > 1)
     }
 
-    /// Updates the number of events that match the trigger, and records when the awaited number is
-    /// reached.
+    /// Counts the cluster's events that a step's `on_event` (`trigger`) waits for, and records the
+    /// time at which the awaited number is reached.
     pub(super) fn observe(&mut self, trigger: &EventTrigger, cluster: &Cluster) {
         let counts = |node: &_| trigger.nodes.is_empty() || trigger.nodes.contains(node);
         // A node that a reload has removed stays in the sum, so that the sum never falls.
@@ -71,21 +78,22 @@ impl TriggerCounter {
         let total: u64 = nodes
             .map(|node| cluster.progress(node).count(trigger.event))
             .sum();
+        // The nodes count over the whole run, so the first call stores its total as the baseline.
         self.count = total - *self.start.get_or_insert(total);
         if self.count >= trigger.nth {
             self.came_at.get_or_insert(cluster.now());
         }
     }
 
-    /// Returns when a step with `on_call` runs if its call never comes. Returns `None` if only a
-    /// call can make the step due.
+    /// Returns when a step with `on_call` runs if its call never comes: `or_after` past `previous`,
+    /// the time of the previous step. Returns `None` if only a call can make the step due.
     pub(super) fn call_due(&self, trigger: &Trigger, previous: Duration) -> Option<Duration> {
         let wait = trigger.or_after.filter(|_| self.count < trigger.nth)?;
         Some(previous + wait)
     }
 
-    /// Returns when a step with `on_event` is due: its delay after the event, or its timeout while
-    /// the event has not come.
+    /// Returns when a step with `on_event` is due: its delay after the event, or, while the event
+    /// has not come, its timeout after `previous`, the time of the previous step.
     pub(super) fn event_due(&self, trigger: &EventTrigger, previous: Duration) -> Duration {
         match self.came_at {
             Some(at) => at + trigger.delay,

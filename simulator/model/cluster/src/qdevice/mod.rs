@@ -33,8 +33,8 @@ pub const DEVICE_NAME: &[u8] = b"Qdevice";
 /// The time from a membership change to the quorum device's next poll, if its server answers.
 const DECISION_TIME: Duration = Duration::from_millis(10);
 
-/// The interval at which a program's registration of a quorum device is tried again, while the
-/// simulated devices are still unregistering.
+/// How often to check whether the simulated quorum devices have unregistered, so that a program can
+/// register a quorum device of its own.
 const RETRY: Duration = Duration::from_millis(1);
 
 /// The simulated `corosync-qdevice` process of one node.
@@ -55,7 +55,8 @@ struct Device {
     /// The members of `ring`. The list is empty until the first node list has come.
     members: Vec<NodeId>,
     quorate: bool,
-    /// The number of the [`Event::Poll`] that is valid. Events with other numbers are outdated.
+    /// The number of the [`Event::Poll`] at which the device next tells votequorum its vote. Events
+    /// with other numbers are outdated.
     next_poll: u64,
     /// The time for which the latest poll was scheduled.
     poll_at: Duration,
@@ -63,7 +64,8 @@ struct Device {
     /// The time of the device's last or next attempt to connect to `corosync-qnetd`, or `None`
     /// before the first attempt.
     attempt_at: Option<Duration>,
-    /// Whether a future attempt is scheduled, and will succeed unless something changes.
+    /// Whether an attempt to connect to `corosync-qnetd` is scheduled, and will succeed unless
+    /// something changes.
     is_connecting: bool,
     /// Whether the device has a new vote or a new ring that it has not yet sent in a poll.
     vote_pending: bool,
@@ -95,7 +97,8 @@ impl DeviceContext<'_> {
     }
 }
 
-/// The simulated quorum devices of all nodes, with their server and their connections to it.
+/// The simulated `corosync-qdevice` processes of all nodes, with the `corosync-qnetd` server that
+/// decides their votes, and their connections to that server.
 #[derive(Clone, Debug)]
 pub(crate) struct Devices {
     devices: BTreeMap<Node, Device>,
@@ -185,6 +188,7 @@ impl Devices {
         };
         self.disabled.remove(&node);
         self.awaits_configuration = false;
+        // A first server starts now, but a server that the scenario has killed stays down.
         self.is_qnetd_running |= self.qnetd.is_none();
         // The server takes the cluster's algorithm and tie-breaker from the first device that
         // connects.
@@ -212,8 +216,9 @@ impl Devices {
         self.track(node, cx);
     }
 
-    /// Returns whether the devices will change nothing by themselves: no device is about to send a
-    /// new vote, to connect or to lose its connection, and no program waits to replace a device.
+    /// Returns whether the simulated quorum devices will change nothing by themselves: none is
+    /// about to send a new vote, to connect to `corosync-qnetd` or to lose that connection, and no
+    /// program waits to register a device of its own.
     pub(crate) fn is_idle(&self) -> bool {
         let is_busy = |device: &Device| device.vote_pending || device.is_connecting;
         self.registrations.is_empty()
@@ -237,8 +242,8 @@ impl Devices {
         self.devices.remove(&node);
     }
 
-    /// Holds a program's request back if it registers a quorum device while the simulated devices
-    /// are in its way. Returns whether the request was held back.
+    /// Delays a program's request to register a quorum device of its own, if the simulated devices
+    /// must first unregister to make room. Returns whether the request was delayed.
     ///
     /// The first such request ends the simulated server and all devices that follow it.
     /// [`Self::register_programs`] passes the requests on once those devices have unregistered on
@@ -252,6 +257,7 @@ impl Devices {
         if !matches!(request, Request::QdeviceRegister { .. }) {
             return false;
         }
+        // `take` removes the server, so only the first registration gets into this branch.
         if self.qnetd.take().is_some() {
             for node in self.nodes_with(|device| device.follows_qnetd) {
                 self.unregister(node, cx);
@@ -264,8 +270,9 @@ impl Devices {
         true
     }
 
-    /// Handles an [`Event::Register`]: passes the programs' held registrations to votequorum. If
-    /// the rings have not yet delivered all messages (`is_delivered`), tries again later.
+    /// Handles an [`Event::Register`]: passes on to votequorum the requests by which programs
+    /// register their own quorum devices, which have waited for the simulated devices to
+    /// unregister. Tries again later unless the rings have delivered all messages (`is_delivered`).
     pub(crate) fn register_programs(&mut self, is_delivered: bool, cx: &mut DeviceContext<'_>) {
         if !is_delivered {
             return cx.events.schedule_in(RETRY, Event::Register);
@@ -279,8 +286,8 @@ impl Devices {
         }
     }
 
-    /// Lets the devices handle the reloads of their nodes, and the replies and notifications that
-    /// votequorum has sent them, until none is left.
+    /// Lets the simulated quorum devices handle the configuration reloads of their nodes, and the
+    /// replies and notifications that votequorum has sent them, until none is left.
     pub(crate) fn dispatch(&mut self, cx: &mut DeviceContext<'_>) {
         for node in std::mem::take(&mut cx.services.outbox.reconfigured) {
             self.on_reload(node, cx);
@@ -327,8 +334,9 @@ impl Devices {
         wanted.map(|(node, _)| *node).collect()
     }
 
-    /// Sets the vote of a node's device, and schedules a poll after `wait`. A device that follows
-    /// the server ignores a vote that it already has.
+    /// Sets whether a node's quorum device casts its vote, and schedules the poll that tells
+    /// votequorum after `wait`. A device whose vote comes from `corosync-qnetd` ignores a vote that
+    /// it already has.
     fn change_vote(&mut self, node: Node, vote: bool, wait: Duration, cx: &mut DeviceContext<'_>) {
         let device = self.devices.get_mut(&node);
         if let Some(device) =
@@ -378,7 +386,8 @@ impl Devices {
         self.remove(node, cx);
     }
 
-    /// Ends a node's device without unregistering it, which closes its connections.
+    /// Ends a node's quorum device as a crash would: its connections to votequorum and
+    /// `corosync-qnetd` close, but it stays registered.
     fn remove(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         self.leave_qnetd(node, cx);
         if let Some(device) = self.devices.remove(&node) {
@@ -418,8 +427,9 @@ impl Devices {
         }
     }
 
-    /// Reports a new ring or a change of quorum to the server. A device that follows the server but
-    /// has no connection gives up its vote instead.
+    /// Handles a notification of votequorum to a node's quorum device, which reports the new ring
+    /// or quorum to `corosync-qnetd`. A device that depends on that server but has no connection to
+    /// it gives up its vote instead.
     fn on_notification(
         &mut self,
         node: Node,
@@ -455,8 +465,8 @@ impl Devices {
         }
     }
 
-    /// Schedules the next poll of a node's device after `wait`, in place of any earlier scheduled
-    /// poll.
+    /// Makes a node's quorum device tell votequorum its vote (poll) after `wait`, in place of any
+    /// poll that was scheduled earlier.
     fn schedule_poll(&mut self, node: Node, wait: Duration, cx: &mut DeviceContext<'_>) {
         if let Some(device) = self.devices.get_mut(&node) {
             device.next_poll = cx.events.new_number();

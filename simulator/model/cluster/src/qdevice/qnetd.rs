@@ -4,6 +4,16 @@
 //! node's ring and members, and that a connection has ended. Reports arrive one by one, so the
 //! server waits until the reports of all connected nodes fit together. Each method that takes a
 //! report returns the votes that the server sends in response.
+//!
+//! There are two algorithms. *ffsplit* (fifty-fifty split) decides for all nodes at once, and *lms*
+//! (last man standing) decides for one node at a time. Both prefer nodes whose *heuristics* pass,
+//! which are test commands that a device runs on its node. With ffsplit and two nodes that split:
+//!
+//! ```text
+//! report                    votes sent
+//! node 1 is in ring {1}     none, because node 2 still reports the ring {1, 2}
+//! node 2 is in ring {2}     node 1 yes, node 2 no: the lowest id wins between equal halves
+//! ```
 
 use quorate_conf::{Keys, is_on, quorum_config};
 use quorate_engine::{NodeId, RingId};
@@ -27,7 +37,8 @@ enum TieBreaker {
     Node(NodeId),
 }
 
-/// The last decision of the algorithm lms for one node.
+/// What `corosync-qnetd` has last decided about one node's vote, with the algorithm lms (last man
+/// standing).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Decision {
     /// The node has connected, and no decision has been stored for it.
@@ -54,7 +65,8 @@ struct Report {
 /// The votes that the server sends: each node, and whether its device is to cast its vote.
 pub(super) type Votes = Vec<(NodeId, bool)>;
 
-/// A running `corosync-qnetd` for one cluster.
+/// A simulated `corosync-qnetd`, the server outside the cluster that decides which partition's
+/// quorum devices cast their votes.
 #[derive(Clone, Debug)]
 pub(super) struct Qnetd {
     pub(super) algorithm: Algorithm,
@@ -97,8 +109,10 @@ impl Qnetd {
         })
     }
 
-    /// Handles a device's report that its node has entered a ring. The first such report connects
-    /// the device.
+    /// Handles a quorum device's report that its `node` has entered a ring, and returns the votes
+    /// that the server sends in response. The first such report connects the device. `configured`
+    /// is the node list of the node's corosync.conf, and `passes` says whether the node's
+    /// heuristics pass.
     pub(super) fn membership(
         &mut self,
         node: NodeId,
@@ -137,8 +151,9 @@ impl Qnetd {
         votes
     }
 
-    /// Handles a device's report of its node list after a reload. ffsplit decides again, while lms
-    /// only stores the list.
+    /// Handles a quorum device's report of the nodes in its corosync.conf after a reload, and
+    /// returns the votes to send. The algorithm ffsplit decides again, while lms only stores the
+    /// list.
     pub(super) fn node_list(&mut self, node: NodeId, configured: Vec<NodeId>) -> Votes {
         let is_outdated =
             |report: &&mut Report| report.node == node && report.configured != configured;
@@ -152,7 +167,8 @@ impl Qnetd {
         }
     }
 
-    /// Handles a device's report that its node has recalculated quorum. Only lms decides again.
+    /// Handles a quorum device's report that its node has recalculated quorum, and returns the
+    /// votes to send. Only the algorithm lms (last man standing) decides again.
     pub(super) fn quorum(&mut self, node: NodeId) -> Votes {
         let position = self.reports.iter().position(|report| report.node == node);
         match (self.algorithm, position) {
@@ -161,8 +177,9 @@ impl Qnetd {
         }
     }
 
-    /// Handles a new result of a device's heuristics. ffsplit decides again, while lms only stores
-    /// the result.
+    /// Handles a new result of a quorum device's heuristics, the test commands on its node, and
+    /// returns the votes to send. The algorithm ffsplit decides again, while lms only stores the
+    /// result.
     pub(super) fn heuristics(&mut self, node: NodeId, passes: bool) -> Votes {
         let Some(report) = self.reports.iter_mut().find(|report| report.node == node) else {
             return Votes::new();
@@ -189,8 +206,9 @@ impl Qnetd {
         self.reports.iter().find(|report| report.node == node)
     }
 
-    /// Runs the algorithm ffsplit, and returns a vote for every connected node. Returns no votes
-    /// while the reports do not fit together.
+    /// Chooses the partition that gets the vote by the algorithm ffsplit (fifty-fifty split), and
+    /// returns a vote for every connected node. Returns no votes while the nodes' reports of their
+    /// rings contradict each other.
     fn ffsplit(&mut self) -> Votes {
         if !self.is_stable() {
             return Votes::new();
@@ -207,8 +225,8 @@ impl Qnetd {
         self.reports.iter().map(vote).collect()
     }
 
-    /// Returns whether the reports fit together: all nodes have the same node list, and the
-    /// connected members of each ring report that same ring.
+    /// Returns whether the quorum devices' reports fit together, so that the server can decide: all
+    /// nodes have the same node list, and the connected members of each ring report that same ring.
     fn is_stable(&self) -> bool {
         let includes = |list: &[NodeId], other: &[NodeId]| other.iter().all(|n| list.contains(n));
         self.reports.iter().all(|one| {
@@ -255,8 +273,8 @@ impl Qnetd {
         }
     }
 
-    /// Runs lms again for each node that still waits for a decision, as the real server does every
-    /// second.
+    /// Runs the algorithm lms (last man standing) again for each node that still waits for a
+    /// decision, as the real server does every second. Returns the votes to send.
     fn decide_waiting(&mut self) -> Votes {
         let mut votes = Votes::new();
         for index in 0..self.reports.len() {
@@ -267,8 +285,9 @@ impl Qnetd {
         votes
     }
 
-    /// Runs the algorithm lms for the node whose report has this `index` and which is in `ring`.
-    /// Stores the decision, and returns the node's vote unless the node has to wait.
+    /// Decides by the algorithm lms (last man standing) whether the node in `reports[index]`, which
+    /// is in `ring`, gets the vote. Stores the decision, and returns the node's vote unless the
+    /// node has to wait.
     fn lms(&mut self, index: usize, ring: RingId) -> Votes {
         let decision = self.lms_decision(index, ring);
         let report = &mut self.reports[index];
@@ -283,8 +302,9 @@ impl Qnetd {
         }
     }
 
-    /// Returns what lms decides for the node whose report has this `index` and which is in `ring`.
-    /// Returns `None` if the node is new, and is refused because another partition has the vote.
+    /// Returns what the algorithm lms (last man standing) decides for the node in `reports[index]`,
+    /// which is in `ring`. Returns `None` if the node has newly connected, and is refused because
+    /// another partition has the vote.
     fn lms_decision(&self, index: usize, ring: RingId) -> Option<Decision> {
         let own = &self.reports[index];
         // Wait while a node of the same partition still reports another ring.

@@ -1,9 +1,13 @@
 //! Simulates a quorum device as a client of `corosync-qnetd`: it connects, reports its node's
 //! rings, and receives votes.
 //!
-//! No packets are simulated. While a [`Session`] works, a report is a direct call of [`Qnetd`].
-//! While it does not, the session only remembers that something is missing, and the device reports
-//! its whole state again once messages pass.
+//! A [`Session`] is one device's connection to that server. It *works* while messages pass both
+//! ways. It is *silent* while the network is cut or the device does nothing, and after a timeout
+//! either end *gives the other up* by closing its own end.
+//!
+//! No packets are simulated. While a session works, a report is a direct call of [`Qnetd`]. While
+//! it does not, the session only remembers that something is missing (it is *behind*), and the
+//! device reports its whole state again once messages pass.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -24,7 +28,8 @@ use crate::services::Services;
 const CONNECT_TIME: Duration = Duration::from_secs(1);
 
 impl Devices {
-    /// Starts the simulated server, if `keys` configure a quorum device that can use it.
+    /// Starts the simulated `corosync-qnetd`, if the cmap `keys` configure a quorum device that can
+    /// use it.
     pub(crate) fn start_qnetd(&mut self, keys: &Keys) {
         self.qnetd = Qnetd::new(keys);
         self.is_qnetd_running = true;
@@ -52,7 +57,8 @@ impl Devices {
         self.update_all(cx);
     }
 
-    /// Sets the nodes that a partition separates from `corosync-qnetd`, and updates all sessions.
+    /// Sets the nodes that a partition separates from `corosync-qnetd`. The connections of their
+    /// quorum devices begin to time out, and the other devices can reach the server again.
     pub(crate) fn set_cut_off(&mut self, cut_off: BTreeSet<Node>, cx: &mut DeviceContext<'_>) {
         self.cut_off = cut_off;
         self.update_all(cx);
@@ -67,8 +73,9 @@ impl Devices {
         }
     }
 
-    /// Sets whether the heuristics of a node's device pass, and reports that to the server. With
-    /// `mode: sync`, the device reports the result only with its next ring.
+    /// Sets whether the heuristics, the test commands of a node's quorum device, pass, and reports
+    /// that to `corosync-qnetd`. With `mode: sync`, the device reports the result only with its
+    /// next ring.
     pub(crate) fn set_heuristics(&mut self, node: Node, pass: bool, cx: &mut DeviceContext<'_>) {
         let verb = if pass { "passes" } else { "fails" };
         cx.record(node, &format!("{verb} its heuristics"));
@@ -83,8 +90,8 @@ impl Devices {
         }
     }
 
-    /// Returns whether some node may still count a vote that the server has taken back, because the
-    /// timeout of a silent session or of a hanging device is running.
+    /// Returns whether some node may still count a quorum device's vote that `corosync-qnetd` has
+    /// taken back, because an interrupted connection or a hanging device has yet to time out.
     pub(crate) fn may_be_outdated(&self, services: &Services) -> bool {
         let hangs = || self.devices.values().any(|device| device.is_hung);
         self.sessions
@@ -100,9 +107,9 @@ impl Devices {
         self.has_qnetd() && counted_vote(node, services) == Some(true) && vote != Some(true)
     }
 
-    /// Returns the nodes on which the device's next poll will change the vote that votequorum
-    /// counts. That can happen without a new vote, because a node's own message from an old ring
-    /// can undo a poll.
+    /// Returns the nodes whose votequorum counts another vote than their quorum device casts, until
+    /// the device's next poll corrects that. That can happen without a new vote, because a node's
+    /// own message from an old ring can undo a poll.
     pub(crate) fn awaiting_poll(&self, services: &Services) -> impl Iterator<Item = Node> {
         self.devices.iter().filter_map(move |(&node, device)| {
             (device.is_client() && !device.is_hung && device.vote? != counted_vote(node, services)?)
@@ -118,8 +125,9 @@ impl Devices {
         }
     }
 
-    /// Brings the session of a node's device up to date with the time, the network and the state of
-    /// both ends. Either end may give the other up, and the device may connect again.
+    /// Brings the connection between a node's quorum device and `corosync-qnetd` up to date with
+    /// the time, the network and the state of both ends. Either end may close it after a timeout,
+    /// and the device may connect again.
     pub(crate) fn update(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         let now = cx.events.now();
         let is_paused = cx.on(node).is_paused();
@@ -134,6 +142,7 @@ impl Devices {
             blocked_from,
         };
         let before = self.sessions.get(&node).and_then(Session::deadline);
+        // Each `update` closes at most one end, and the other end may follow at once.
         while let Some(loss) = self
             .sessions
             .get_mut(&node)
@@ -161,8 +170,9 @@ impl Devices {
         }
     }
 
-    /// Handles that one end has given up the session of a node's device. The server then decides on
-    /// the remaining devices' votes. A device gives up its vote, and tries again after a random
+    /// Reacts when `corosync-qnetd` has lost a node's quorum device, or that device has lost the
+    /// server, as `loss` says. In the first case the server decides on the remaining devices'
+    /// votes. In the second the device gives up its vote, and tries to connect again after a random
     /// time.
     fn lose(&mut self, node: Node, loss: Loss, cx: &mut DeviceContext<'_>) {
         if loss == Loss::OfDevice {
@@ -190,8 +200,9 @@ impl Devices {
         }
     }
 
-    /// Connects a node's device to the server if that `is_possible` and the device's next attempt
-    /// is due. If the attempt is due later, schedules it.
+    /// Connects a node's quorum device to `corosync-qnetd` if the device's next attempt is due, and
+    /// schedules the attempt if it is due later. Does neither unless `is_possible`: the server runs
+    /// and is reachable, and the device does not hang or wait for a paused node.
     fn connect(&mut self, node: Node, is_possible: bool, cx: &mut DeviceContext<'_>) {
         let device = self.devices.get_mut(&node);
         let Some(device) = device.filter(|it| it.is_client() && !it.members.is_empty()) else {
@@ -228,8 +239,8 @@ impl Devices {
         }
     }
 
-    /// Closes the device's end of a node's session, because the device ends or no longer follows
-    /// `corosync-qnetd`.
+    /// Closes a quorum device's end of its connection to `corosync-qnetd`, because the device ends
+    /// or the scenario sets its vote from now on.
     pub(super) fn leave_qnetd(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         if let Some(device) = self.devices.get_mut(&node) {
             (device.follows_qnetd, device.is_connecting) = (false, false);
@@ -248,7 +259,8 @@ impl Devices {
             .is_some_and(|session| session.has_device)
     }
 
-    /// Reports the ring and the quorum of a node to the server, after a connection or a silence.
+    /// Reports a node's ring and quorum to `corosync-qnetd`, after the node's quorum device has
+    /// connected or its connection has been interrupted.
     fn report_all(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         self.sessions
             .entry(node)
@@ -257,8 +269,8 @@ impl Devices {
         self.report(node, cx, |qnetd| qnetd.quorum(node.id()));
     }
 
-    /// Reports a node's ring to the server. The device forgets its vote, and does not poll until
-    /// the server has answered.
+    /// Reports a node's ring to `corosync-qnetd`. The node's quorum device forgets its vote, and
+    /// does not poll votequorum until the server has answered.
     pub(super) fn report_members(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         let Some(device) = self.devices.get_mut(&node) else {
             return;
@@ -286,8 +298,9 @@ impl Devices {
         self.report(node, cx, |qnetd| qnetd.node_list(node.id(), listed));
     }
 
-    /// Passes a report of a node's device to the server by calling `message`, and applies the votes
-    /// that result. If the session does not work, marks it as having to catch up later.
+    /// Passes a report of a node's quorum device to `corosync-qnetd` by calling `message`, and
+    /// sends the resulting votes to the devices. If the connection is interrupted, notes instead
+    /// that the device must report again later.
     pub(super) fn report(
         &mut self,
         node: Node,
@@ -305,7 +318,7 @@ impl Devices {
         }
     }
 
-    /// Sends the server's new votes to the devices whose sessions work.
+    /// Sends the votes that `corosync-qnetd` has decided on to the quorum devices that it reaches.
     ///
     /// ffsplit first takes votes away, and gives votes only when each losing device has confirmed
     /// that. So no vote is given while a silent device may still cast its old vote. lms does not
@@ -330,6 +343,7 @@ impl Devices {
             }
         }
         for (node, vote) in votes_sent {
+            // A vote is given later than one is taken away, so that the losers poll first.
             if is_confirmed || !vote {
                 self.change_vote(node, vote, DECISION_TIME * if vote { 2 } else { 1 }, cx);
             }

@@ -28,7 +28,8 @@ pub(super) struct Obstacles {
     pub(super) blocked_from: Option<Duration>,
 }
 
-/// Says which end of a session has been given up by the other end.
+/// Says who has lost whom when one end closes the connection between a quorum device and its
+/// server, `corosync-qnetd`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Loss {
     /// The server has lost the device.
@@ -73,13 +74,13 @@ impl Session {
         }
     }
 
-    /// Returns whether messages pass in both directions.
+    /// Returns whether messages pass in both directions between the quorum device and its server.
     pub(super) fn works(&self) -> bool {
         self.has_server && self.has_device && self.server_deadline.is_none()
     }
 
-    /// Returns the earliest time at which one end will give the other up, unless the silence ends
-    /// before.
+    /// Returns the earliest time at which the quorum device or its server will close the connection
+    /// because it hears nothing from the other. Returns `None` if no such timeout is running.
     pub(super) fn deadline(&self) -> Option<Duration> {
         self.server_deadline
             .into_iter()
@@ -87,13 +88,15 @@ impl Session {
             .min()
     }
 
-    /// Updates both deadlines from the present `obstacles`, and returns a loss if one end gives the
-    /// other up `now`. The other end may follow at once, so call this again after a loss.
+    /// Recomputes when the quorum device and its server time out, from the `obstacles` that now
+    /// keep messages from passing. Returns a loss if one end closes the connection `now`. The other
+    /// end may follow at once, so call this again after a loss.
     pub(super) fn update(&mut self, now: Duration, obstacles: Obstacles) -> Option<Loss> {
         let Obstacles {
             is_cut,
             blocked_from,
         } = obstacles;
+        // The server's timeout runs from the last echo or report before the device fell silent.
         let silent_from = if is_cut || !self.has_device {
             Some(now)
         } else {
@@ -106,6 +109,7 @@ impl Session {
         } else {
             None
         };
+        // A device that hangs or waits for its corosync notices nothing until it continues.
         let notices = self.has_device && blocked_from.is_none();
         let of_device =
             (notices && is_cut).then(|| self.last_echo(now) + self.heartbeat.device_timeout());
@@ -132,7 +136,8 @@ impl Session {
         None
     }
 
-    /// Returns the time of the last echo request at or before `time`.
+    /// Returns when the quorum device last sent its heartbeat, an echo request, at or before
+    /// `time`.
     fn last_echo(&self, time: Duration) -> Duration {
         let since =
             time.saturating_sub(self.opened_at).as_micros() % self.heartbeat.interval.as_micros();

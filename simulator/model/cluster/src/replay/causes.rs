@@ -13,8 +13,9 @@ use quorate_scenario::{Device, DeviceAction, ExpectedVotes, Operation, Votes};
 
 use super::events::{EventKind, Observation, RecordedEvent};
 
-/// The most groups of returning nodes whose losses are explained separately. Each group was either
-/// killed or cut off, so each further group would double the candidates.
+/// The most groups of lost nodes for which a replay guesses separate causes, where a group is the
+/// nodes that return together. Each group was either killed or cut off, so each further group would
+/// double the explanations to try.
 const MAX_GROUPS: usize = 3;
 
 /// One explanation of why some nodes have left the recorded node's ring: which nodes were killed,
@@ -26,7 +27,8 @@ pub(super) struct NodeLoss {
     pub(super) cut: Vec<Vec<u32>>,
 }
 
-/// Returns the ways in which `nodes` can have been lost. `rest` is the remaining recording.
+/// Returns the ways in which `nodes` can have left the recorded node's ring. `rest` is the
+/// remaining recording, which shows whether and when they return.
 ///
 /// Nodes that never return were killed. Nodes that return together form a group, which was either
 /// killed or cut off as a whole. The result contains each combination of these choices.
@@ -81,8 +83,9 @@ pub(super) fn set_votes(here: NodeId, before: &View, observation: &Observation) 
     set.collect()
 }
 
-/// Returns the alternative lists of operations that can have changed the votes between `before` and
-/// the observation: none, the nodes' votes, the expected votes, or both. The simplest comes first.
+/// Returns the alternative lists of operations, requested on the node `here`, that can have changed
+/// votequorum's state from `before` to the recorded `observation`: none, setting the nodes' votes,
+/// setting the expected votes, or both. The simplest comes first.
 pub(super) fn votes(here: NodeId, before: &View, observation: &Observation) -> Vec<Vec<Operation>> {
     let Some((_, now)) = &observation.view else {
         return vec![Vec::new()];

@@ -4,6 +4,16 @@
 //! and the state that the recorder then queries from votequorum, which is called a *view*. The
 //! parser collects such lines into one [`Observation`]. Lines that show an operation directly, such
 //! as a changed cmap key, become that operation.
+//!
+//! The *recorder* is `quorate record`, a client on the recorded node. These lines of its recording,
+//! shown without their JSON, give one observation and one operation:
+//!
+//! ```text
+//! notification  nodelist 1.10: 1 2             begins an observation: the ring has changed
+//! notification  quorum 1: 2/1 3/2 1/1          completes that ring
+//! view          members [1, 2], votes 2, ...   ends the observation
+//! key           quorum.expected_votes = 2      becomes the operation `SetKey`
+//! ```
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,8 +25,8 @@ use quorate_scenario::{Key, Operation, Reload};
 
 use crate::log_text::{ParsedNotification as Parsed, parse_notification, ring_number};
 
-/// One change on the recorded node, with the number and the time of its first line in the
-/// recording.
+/// One thing that has happened on the node of a recording and that a replay must reproduce, such as
+/// a new ring or a reload. It carries the number and the time of its first line in the recording.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct RecordedEvent {
     pub(super) line: usize,
@@ -24,7 +34,8 @@ pub(super) struct RecordedEvent {
     pub(super) event: EventKind,
 }
 
-/// What has happened on the recorded node in one [`RecordedEvent`].
+/// What a recording shows of one [`RecordedEvent`]: effects whose cause the replay must guess, or
+/// an operation that it can repeat.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) enum EventKind {
     /// The recorder has connected to a running corosync, and has made this first observation.
@@ -169,9 +180,10 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Returns whether a view has the members of a new ring with the votes of the old ring.
-    /// votequorum knows the members when the synchronization begins, but sends its node list only
-    /// after the other services have had their turn.
+    /// Returns whether a recorded state of votequorum (`view`) was queried in the middle of a
+    /// membership change, and so has the new ring's members with the old ring's votes. votequorum
+    /// knows the members when the synchronization begins, but sends its node list only after the
+    /// other services have synchronized.
     fn is_synchronizing(&self, view: &View) -> bool {
         self.is_ring_open || (self.announced.is_some() && ring_number(&view.ring) > self.announced)
     }
@@ -189,8 +201,9 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Adds a notification of votequorum to the current observation. A notification that belongs to
-    /// the next change first completes that observation.
+    /// Adds a notification of votequorum, the `text` on line `number` of the recording, to the
+    /// observation that is being collected. If it belongs to the cluster's next change, that
+    /// observation is completed first, and a new one begins.
     fn notification(&mut self, number: usize, at: Duration, text: &str) -> Result<(), LogError> {
         match parse_notification(text) {
             None => {
@@ -220,8 +233,9 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Turns the collected lines, if there are any, into an event. `view` is the state that
-    /// votequorum reported at their end, with its line.
+    /// Ends the observation that is being collected from the recording's lines, if there is one,
+    /// and adds it to the events. `view` is the state that votequorum reported at its end, with its
+    /// line.
     fn flush(&mut self, view: Option<(usize, View)>) {
         let Some((line, at)) = self.began.take() else {
             return;

@@ -87,7 +87,8 @@ pub struct Replay {
     pub deviations: Vec<Deviation>,
 }
 
-/// The most candidate explanations that are kept after each recorded event.
+/// The most explanations of a recording, each a simulated cluster, that a replay keeps after each
+/// recorded event.
 const MAX_CANDIDATES: usize = 24;
 
 /// Makes a scenario from the `lines` of a recording. `file` names the recording in errors and in
@@ -150,13 +151,14 @@ pub fn replay(file: &str, lines: &[LogLine], compat: Compat) -> Result<Replay, L
     })
 }
 
-/// Returns the best candidate for each distinct state of the cluster, and at most
-/// [`MAX_CANDIDATES`] in all. `sorted` has the best candidates first.
+/// Keeps the best explanation of a recording (candidate) for each distinct state of the simulated
+/// cluster, and at most [`MAX_CANDIDATES`] in all. `sorted` has the best candidates first.
 ///
 /// Different histories that lead to one state explain the rest of the recording equally well, so
 /// keeping them all would only crowd out other explanations.
 fn best_of_each_state(sorted: Vec<Candidate>) -> Vec<Candidate> {
     let mut states = Vec::new();
+    // The filter also remembers each state that it lets through.
     let is_new = |candidate: &Candidate| {
         let state = candidate.state();
         let is_new = !states.contains(&state);

@@ -55,7 +55,8 @@ impl RunningConfig {
         new
     }
 
-    /// Takes over the whole file, as corosync does when it starts.
+    /// Replaces a node's running configuration with all of the corosync.conf `file`, as corosync
+    /// does when it starts.
     pub(super) fn read(&mut self, file: &ConfigFile) {
         self.config = Arc::clone(&file.config);
         self.keys = Arc::clone(&file.keys);
@@ -65,8 +66,8 @@ impl RunningConfig {
         }
     }
 
-    /// Takes over the file as corosync does at a reload. `keys` are the node's cmap keys after the
-    /// reload.
+    /// Updates a node's running configuration from the corosync.conf `file`, as corosync does at a
+    /// reload. `keys` are the node's cmap keys after the reload.
     pub(super) fn reload(&mut self, file: &ConfigFile, keys: Keys) {
         let (before, known) = (Arc::clone(&self.config), Arc::clone(&self.known));
         self.read(file);

@@ -1,4 +1,5 @@
-//! Translates the engine's notifications into the events of votequorum's protocol.
+//! Translates the notifications of the simulated votequorum (`quorate-engine`) into the events that
+//! libvotequorum receives.
 
 use quorate_engine::{self as engine, Notification};
 use quorate_proto::votequorum::{Event, Node};

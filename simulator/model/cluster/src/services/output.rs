@@ -1,5 +1,6 @@
-//! Defines what the simulated nodes report to the cluster's owner: replies and events for clients,
-//! and the changes that the services cfg, cmap and quorum in `quorate-daemon` must follow.
+//! Defines what the simulated nodes report to the code that drives the cluster: replies and events
+//! for clients, and the changes that the services cfg, cmap and quorum in `quorate-daemon` must
+//! follow.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +18,8 @@ pub struct Output {
     pub kind: OutputKind,
 }
 
-/// The content of a node's [`Output`].
+/// What a simulated node reports in an [`Output`]: a reply or an event for a client, or a change of
+/// its ring, quorum, cmap keys or process.
 ///
 /// `Reply`, `Notify` and `Event` are addressed to one client. The other variants describe the node
 /// itself. Only a [subscribed](crate::Cluster::subscribe) node reports those variants and `Event`.

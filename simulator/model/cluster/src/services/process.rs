@@ -8,7 +8,8 @@ use quorate_engine::{ClientId, Engine, Input, Timer};
 use super::cpg::CpgService;
 use super::output::OutputKind;
 
-/// The memory of one corosync process. A node that is down has the default value.
+/// The state of one node's simulated corosync that is lost when it stops: its services, clients and
+/// timers. A node that is down has the default value.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CorosyncProcess {
     /// The node's votequorum, or `None` while the node is down.
@@ -20,8 +21,8 @@ pub(super) struct CorosyncProcess {
     /// The output for libquorum's nodelist callback, which is held back until the new ring's
     /// synchronization has got that far.
     pub(super) node_list: Option<OutputKind>,
-    /// Whether votequorum's synchronization phase has begun, and this node has not yet sent its
-    /// barrier for that phase.
+    /// Whether votequorum's phase of a new ring's synchronization has begun, and this node has not
+    /// yet sent its barrier, the message that ends its part of that phase.
     pub(super) owes_barrier: bool,
     /// The `totem.config_version` that this node has last multicast.
     pub(super) sent_config_version: u64,
@@ -66,8 +67,8 @@ pub(super) fn timer_slot(timer: Timer) -> usize {
 }
 
 impl CorosyncProcess {
-    /// Returns whether the process will change without further input: it is stopping, or a timer is
-    /// running that nothing will restart. That is the timer of a quorum device whose process has
+    /// Returns whether this corosync will change without further input: it is stopping, or a timer
+    /// is running that nothing will restart. That is the timer of a quorum device whose process has
     /// disconnected, or a timer of a service other than votequorum.
     pub(super) fn awaits_timeout(&self) -> bool {
         let polls = self

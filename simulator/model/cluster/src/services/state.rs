@@ -35,7 +35,9 @@ pub(crate) struct Services {
     pub(crate) outbox: Outbox,
 }
 
-/// The state of one node's services. Apart from `process` and `config`, it survives a restart.
+/// The state of one simulated node above the ring protocol: its running corosync, its
+/// configuration, what it has stored on disk, and its counts of events. Apart from `process` and
+/// `config`, it survives a restart.
 #[derive(Clone, Debug)]
 pub(super) struct NodeServices {
     pub(super) config: RunningConfig,
@@ -130,7 +132,8 @@ impl Services {
         }
     }
 
-    /// Adds a node that is down. The new node is subscribed if the cluster's first node is.
+    /// Adds a node that is down. The new node reports its changes of state as outputs if the
+    /// cluster's first node does.
     pub(crate) fn add(&mut self, id: NodeId) {
         let state = NodeServices {
             config: RunningConfig::new(id, &self.file),
@@ -181,7 +184,8 @@ impl Services {
         &self.nodes[node].process.scheduling_misses
     }
 
-    /// Counts a sync or a stall of a program on `node`. Panics for any other kind of event.
+    /// Counts that a program on `node` begins a file sync, or that the scheduler begins to delay
+    /// one of its threads (a stall). Panics for any other kind of event.
     pub(crate) fn count_program_event(&mut self, node: Node, event: ClusterEvent) {
         let progress = &mut self.nodes[node].progress;
         match event {

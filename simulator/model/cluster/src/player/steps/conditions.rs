@@ -1,5 +1,16 @@
 //! Waits for the conditions of a step, `connected` and `check`, which must hold before the next
 //! step runs.
+//!
+//! `connected` waits until programs have connected on certain nodes, and `check` until a shell
+//! command succeeds. A condition fails if it does not hold after the time `within`. The player runs
+//! no commands itself, so a `check` goes through these states of `Attempt`:
+//!
+//! ```text
+//! Due --start_command--> Running --command_ended--> Failed --activity--> Outdated --retry--> Due
+//! ```
+//!
+//! A success or a timeout ends the condition instead. The first failure leads straight to
+//! `Outdated`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -59,8 +70,9 @@ impl<'a> ScenarioPlayer<'a> {
         self.end_condition(now, failure, Some(result));
     }
 
-    /// Records that the cluster or a program has been active, so that a failed `check` is worth
-    /// retrying. Without activity, the check is only repeated when its time is over.
+    /// Records that the cluster or a program has been active, so that a step's `check` command that
+    /// has failed is worth retrying. Without activity, the command runs again only when the step's
+    /// `within` is over.
     pub fn activity(&mut self) {
         if let Awaiting::Condition(condition, Attempt::Failed(at), others) = self.state {
             self.state = Awaiting::Condition(condition, Attempt::Outdated(at), others);
@@ -88,8 +100,9 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Records the result of the present condition as a check, and goes on to the step's next
-    /// condition.
+    /// Ends the wait for a step's `connected` or `check`, adds the outcome to the run's results,
+    /// and goes on to the step's next condition. `failure` is `None` if the condition holds, and
+    /// `command` is the result of its shell command, if one has ended.
     fn end_condition(
         &mut self,
         now: Duration,
@@ -107,13 +120,15 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Fails a step's condition if its time is over, and otherwise schedules the next attempt of
-    /// its command.
+    /// Handles the time at which a step's `connected` or `check` needs attention. Fails the
+    /// condition if it has timed out, and otherwise makes its shell command due again or postpones
+    /// that.
     pub(super) fn retry(&mut self, now: Duration) {
         let Awaiting::Condition(condition, attempt, _) = &mut self.state else {
             return;
         };
         let failure = match (&condition.kind, *attempt) {
+            // Nothing has happened since the failure, so wait for another interval.
             (_, Attempt::Failed(_)) if now < self.times.previous + condition.within => {
                 *attempt = Attempt::Failed(now);
                 return;
@@ -136,7 +151,8 @@ impl<'a> ScenarioPlayer<'a> {
     }
 }
 
-/// Returns the suffix of a failure's message that says how long the player has waited, if at all.
+/// Returns a suffix such as ` after 5s` for the message of a step's failed condition, or nothing if
+/// `time` is zero.
 fn after(time: Duration) -> String {
     match time {
         Duration::ZERO => String::new(),

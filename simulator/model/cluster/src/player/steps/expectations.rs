@@ -1,4 +1,8 @@
 //! Checks the expectations of each step, and those of `[expect]` at the end.
+//!
+//! A step can expect a state of the nodes (`expect`), and events that programs have read from
+//! corosync (`received`, `received_exactly` and `callbacks`). Each comparison adds a `Check`, a
+//! passed, failed or skipped entry in the run's report. A warning is a skipped check.
 
 use std::time::Duration;
 
@@ -8,7 +12,8 @@ use quorate_scenario::{Allowed, Check, EventExpectation, EventKey, EventWindow, 
 use super::{Awaiting, ScenarioPlayer};
 use crate::player::compare::{differences, nodes_in};
 
-/// The warning for an overlap of two quorate partitions that the scenario allows.
+/// The warning for two partitions that were quorate at once through an outdated vote of a quorum
+/// device, if the scenario allows that.
 const DEVICE_OVERLAP: &str = "two partitions were quorate at once for a while, as a quorum device \
     can cause; only a property can tell whether that did harm";
 
@@ -21,7 +26,8 @@ const UNFENCED_SPLIT: &str = "; with two_node, both nodes stay quorate until one
     your program run `quorate fence -n NODE` (in Pacemaker, fence_quorate), or use a third node or \
     a quorum device; if the split is intended, add `violations = \"any\"` to `[expect]`";
 
-/// The expectations about the events that programs receive, as far as they are still to be checked.
+/// The events that a scenario's last step expects programs to have read from corosync, and which of
+/// the events read so far can still satisfy it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ExpectedEvents<'a> {
     /// The events that the last step expects programs to have received, until they are compared.
@@ -31,8 +37,9 @@ pub(super) struct ExpectedEvents<'a> {
 }
 
 impl ScenarioPlayer<'_> {
-    /// Returns whether the last step has expectations about received events. If so, call
-    /// [`check_events`](Self::check_events) before programs receive anything more.
+    /// Returns whether the last step expects programs to have read certain events from corosync,
+    /// and that has not been checked yet. If so, call [`check_events`](Self::check_events) before
+    /// programs receive anything more.
     #[must_use]
     pub fn expects_events(&self) -> bool {
         !self.events.unchecked.is_empty()
@@ -68,16 +75,16 @@ impl ScenarioPlayer<'_> {
         }
     }
 
-    /// Checks the expectations that a step has postponed until the cluster is idle, if the cluster
-    /// is idle now.
+    /// Checks the last step's `expect` if it has been waiting for the cluster to finish reacting to
+    /// the step's operation, and the cluster is idle now.
     pub fn verify_if_idle(&mut self, cluster: &dyn Nodes) {
         if matches!(self.state, Awaiting::Idle(_)) && cluster.is_idle() {
             self.verify(cluster);
         }
     }
 
-    /// Checks the last step's expectations about the nodes' state if they are outstanding, and goes
-    /// on to that step's conditions.
+    /// Compares the nodes' state with the last step's `expect`, unless that has been done. The
+    /// player then waits for that step's conditions, `connected` and `check`, or for the next step.
     pub(super) fn verify(&mut self, cluster: &dyn Nodes) {
         let Awaiting::Idle(step) = self.state else {
             return;
@@ -117,8 +124,9 @@ impl ScenarioPlayer<'_> {
         });
     }
 
-    /// Checks `[expect]` at the end of a run, and returns all checks of the scenario. `received`
-    /// contains all events that programs have received.
+    /// Checks the scenario's `[expect]` at the end of a run, and returns the results of all its
+    /// expectations. `received` contains all events that programs have received, and `exit_code` is
+    /// the main program's exit status if it has ended.
     #[must_use]
     pub fn finish(
         mut self,
@@ -172,10 +180,12 @@ impl ScenarioPlayer<'_> {
         self.checks
     }
 
-    /// Compares the number of the cluster's violations with the `expected` number. Violations that
-    /// the scenario allows do not count, but leave a warning.
+    /// Compares how often the cluster has violated its invariants, for example by two quorate
+    /// partitions, with the `expected` number. Violations that the scenario allows do not count,
+    /// but leave a warning.
     fn check_violations(&mut self, cluster: &dyn Nodes, expected: usize) {
         let now = cluster.now();
+        // The overlaps are the violations that only a quorum device's outdated vote has caused.
         let overlaps = cluster.overlaps();
         let may_overlap = self.scenario.allow.contains(&Allowed::DeviceOverlap);
         let mut violations = Vec::new();
@@ -192,6 +202,8 @@ impl ScenarioPlayer<'_> {
             self.checks
                 .push(Check::skipped("only one side acts", now, reason))
         };
+        // Warn of two quorate partitions that were tolerated. If a `two_node` cluster fails the
+        // check instead, add advice on fencing.
         if !self.scenario.relies_on_fencing {
             if overlaps.iter().any(|overlap| !violations.contains(overlap)) {
                 warn(DEVICE_OVERLAP);

@@ -1,4 +1,19 @@
 //! Plays a scenario one step at a time, so that the caller can run programs between the steps.
+//!
+//! A *step* is one `[[step]]` of the scenario. It is due at a time (`at`, `after`), when the
+//! cluster is idle, or at its *trigger*: a program's call (`on_call`) or an event of the cluster
+//! (`on_event`). It may then apply an operation, compare the nodes with its `expect`, and wait for
+//! its *conditions* (`connected`, `check`). `Awaiting` says how far the player has got:
+//!
+//! ```text
+//! Step       wait until the next step is due, and apply its operation
+//! Idle       if that step was due at an idle cluster, wait until the cluster is idle again;
+//!            then compare its `expect`
+//! Condition  wait for each of its conditions, and go back to Step
+//! ```
+//!
+//! For `quorate search`, the player also notes when the steps ran, and the calls and events
+//! (*points*) at which a further step could insert a failure.
 
 mod conditions;
 mod expectations;
@@ -17,7 +32,8 @@ use super::split_brain::Splits;
 use super::trigger::TriggerCounter;
 use expectations::ExpectedEvents;
 
-/// Says when the next step of a scenario is due.
+/// Says when the next step of a scenario is due, so that the caller knows how far to advance
+/// virtual time, or what else to wait for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Due {
     /// The step is due at this virtual time.
@@ -47,8 +63,8 @@ enum Awaiting<'a> {
 }
 
 impl<'a> Awaiting<'a> {
-    /// Returns the state that waits for the first of a step's `conditions`, or for the next step if
-    /// there are no conditions.
+    /// Returns the state that waits for the first of a step's `conditions`, its keys `connected`
+    /// and `check`, or for the next step if there are no conditions.
     fn of(conditions: &'a [Condition]) -> Self {
         let split = conditions.split_first();
         split.map_or(Self::Step, |(first, others)| {
@@ -57,7 +73,8 @@ impl<'a> Awaiting<'a> {
     }
 }
 
-/// The state of the latest attempt to run a `check` command, with the virtual time of that attempt.
+/// The state of the latest attempt to run the shell command of a step's `check`. The time is the
+/// virtual time at which a running attempt began, or from which a failed one waits to be retried.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Attempt {
     Due,
@@ -91,7 +108,8 @@ pub struct ScenarioPlayer<'a> {
     pub splits: Splits,
 }
 
-/// The reference points in virtual time from which the due time of a step is computed.
+/// The moments in virtual time from which the keys `at` and `after` of a scenario's steps count,
+/// and by which a step is judged to be late.
 #[derive(Clone, Debug, Default)]
 struct Times {
     /// The time at which the cluster had formed. No step is due earlier.
@@ -106,8 +124,8 @@ struct Times {
     excused: Option<Duration>,
 }
 
-/// Statistics that `quorate search` uses to derive further histories. They never influence the run
-/// itself.
+/// What a run notes for `quorate search`, which derives further scenarios (histories) from it: when
+/// the steps ran, and where a failure could be inserted. The notes never influence the run itself.
 #[derive(Clone, Debug, Default)]
 struct SearchNotes {
     /// How many steps were triggered by each kind of call or event.
@@ -140,14 +158,15 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Records the time at which the cluster has formed. Steps with an earlier time run then.
+    /// Tells the player that the nodes have started and the scenario's setup is done. Steps whose
+    /// time has already passed run at `now`, and do not count as late.
     pub fn begin(&mut self, now: Duration) {
         self.times.begin = now;
         self.counter = TriggerCounter::default();
     }
 
-    /// Makes the times of steps count from now. Real daemons take seconds to start, after which all
-    /// early steps would otherwise be due at once.
+    /// Makes the keys `at` and `after` of the scenario's steps count from `now`. Real daemons take
+    /// seconds to start, after which all early steps would otherwise be due at once.
     pub fn count_from(&mut self, now: Duration) {
         self.times.origin = now;
         self.times.previous = now;
@@ -159,8 +178,8 @@ impl<'a> ScenarioPlayer<'a> {
         &self.checks
     }
 
-    /// Adds a result that the caller has obtained, such as that of a property, to the scenario's
-    /// checks.
+    /// Adds a result that the caller has obtained, such as the outcome of a `[[property]]` command,
+    /// to the results of the scenario's expectations.
     pub fn add_check(&mut self, check: Check) {
         self.checks.push(check);
     }
@@ -171,8 +190,8 @@ impl<'a> ScenarioPlayer<'a> {
         self.is_lenient = !self.scenario.programs.is_empty();
     }
 
-    /// Returns when the scenario can continue: with its next step, or with a condition of the last
-    /// step.
+    /// Returns when the scenario can continue: with its next step, or with the `expect`,
+    /// `connected` or `check` that its last step still waits for.
     #[must_use]
     pub fn due(&self) -> Due {
         let (condition, attempt) = match self.state {
@@ -265,7 +284,8 @@ impl<'a> ScenarioPlayer<'a> {
         Some(format!("{left}; {}", self.waits_for()?))
     }
 
-    /// Returns the time by which the next step must run so that no later step with `at` is late.
+    /// Returns the `at` of the first step after the next one that has this key, or `None` if there
+    /// is none. The next step must not wait beyond that time, or that later step would be late.
     #[must_use]
     pub fn latest(&self) -> Option<Duration> {
         let mut later = self.scenario.steps.iter().skip(self.next + 1);
@@ -275,11 +295,12 @@ impl<'a> ScenarioPlayer<'a> {
         })
     }
 
-    /// Returns the number of remaining steps as the user has written them. The parser may have
-    /// split one table into two steps.
+    /// Returns how many of the `[[step]]` tables in the scenario's file have yet to run. The parser
+    /// may have split one table into two steps, which count as one here.
     #[must_use]
     pub fn steps_left(&self) -> usize {
         let left = &self.scenario.steps[self.next..];
+        // The halves of a split table have the same line, and only the first has the operation.
         let second = |two: &&[Step]| {
             let (first, second) = (&two[0], &two[1]);
             first.line == second.line && first.operation.is_some() && second.operation.is_none()
@@ -305,11 +326,14 @@ impl<'a> ScenarioPlayer<'a> {
             Awaiting::Idle(_) if !cluster.is_stable() => false,
             Awaiting::Idle(_) => {
                 let is_due = self.counter.call(trigger, call, cluster);
+                // This only lets the cluster become idle, and checks the previous step's `expect`.
+                // The caller then runs the step that the call has triggered.
                 if is_due {
                     self.run_step(cluster);
                 }
                 is_due
             }
+            // The call counts, but the next step must wait for the last step's conditions.
             Awaiting::Condition(..) => {
                 self.counter.call(trigger, call, cluster);
                 false
@@ -317,8 +341,8 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Counts the events that the next step waits for. Must be called after each event of the
-    /// cluster.
+    /// Counts the cluster's new deliveries, rings and other events for a next step with `on_event`,
+    /// and notes them for a search. Must be called after each event of the cluster.
     pub fn observe(&mut self, cluster: &Cluster) {
         let position = self.open_position();
         if let Some(points) = &mut self.notes.points {
@@ -332,7 +356,9 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Returns the scenario's position if a search could insert a step at this moment.
+    /// Returns how many steps have run and when the last one ran, if a search could insert a new
+    /// step at this moment. Returns `None` while the last step is unfinished, or once the run is
+    /// ending.
     fn open_position(&self) -> Option<Position> {
         let steps = self.next;
         let previous = self.times.previous;
@@ -345,14 +371,17 @@ impl<'a> ScenarioPlayer<'a> {
         self.notes.points = Some(Points::default());
     }
 
-    /// Stops recording moments for further steps, because the run has begun to repair the cluster
-    /// or to end its programs. An added step would postpone that, and never meet those moments.
+    /// Stops recording the calls and events at which a search could insert a failure, because the
+    /// run has begun to repair the cluster or to end its programs. An inserted step would postpone
+    /// that, and so wait in vain for such a call or event.
     pub fn end_steps(&mut self) {
         self.notes.are_steps_over = true;
     }
 
-    /// Returns what a search needs to derive histories from this run: the times of steps, the
-    /// moments for failures, and the given behaviours.
+    /// Returns what a search needs to derive new scenarios from this run: the times of its steps,
+    /// and the calls and events at which a failure could be inserted. `behaviours` are added as
+    /// they are: hashes of short sequences of calls and events, which show whether the run did
+    /// anything new.
     pub fn observations(&self, behaviours: impl Iterator<Item = Behaviour>) -> Observations {
         Observations {
             waits: self.notes.waits.clone(),
@@ -362,20 +391,21 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Returns how many steps were triggered by the call or event that they waited for, by its
-    /// name.
+    /// Returns how many steps have run because their awaited call or event came, by names such as
+    /// `on_call cpg_join`. The counts go into the run's coverage.
     #[must_use]
     pub fn triggers(&self) -> &Counts {
         &self.notes.triggers
     }
 
-    /// Skips a step that waits for a call which no program will make, and records that as a
-    /// failure.
+    /// Skips a step with `on_call` whose call no program will make, and records that as a failure.
     pub fn skip_call(&mut self, cluster: &dyn Nodes) {
         self.advance(cluster);
     }
 
-    /// Counts the next step as begun. Records whether its trigger has come, and when the step ran.
+    /// Moves on to the scenario's next step without applying its operation. Records a failure if
+    /// the call or event that the step requires has not come, and notes the step's time for a
+    /// search.
     fn advance(&mut self, cluster: &dyn Nodes) {
         let Some(step) = self.next_step() else {
             return;
@@ -399,8 +429,9 @@ impl<'a> ScenarioPlayer<'a> {
         self.times.previous = now;
     }
 
-    /// Advances the cluster until the next step is due and runs the step. A step that waits for a
-    /// call runs at once.
+    /// Advances the cluster until the scenario's next step is due, runs the step, and checks its
+    /// `expect`, for which the cluster may advance further. A step that waits for a call runs at
+    /// once.
     pub fn run_step(&mut self, cluster: &mut Cluster) {
         if self.due() == Due::Idle {
             cluster.run_until_idle();
@@ -429,8 +460,9 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Keeps a step that runs at `now` from failing as late. The caller uses this when the
-    /// scheduler has caused the delay, by letting runnable threads finish.
+    /// Keeps a step that runs at `now` from failing because its `at` or `after` has passed. The
+    /// caller uses this when the scheduler has caused the delay, by letting programs' runnable
+    /// threads finish.
     pub fn excuse(&mut self, now: Duration) {
         self.times.excused = Some(now);
     }
@@ -442,13 +474,16 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Advances to the next step and returns it. If the last step still has expectations or
-    /// conditions, works on those and returns `None`.
+    /// Advances the cluster to the time of the scenario's next step, and returns that step for the
+    /// caller to apply. If the last step still has its `expect`, `connected` or `check` open, works
+    /// on that instead and returns `None`.
     fn reach_step(&mut self, cluster: &mut dyn Nodes) -> Option<&'a Step> {
         if let Awaiting::Idle(_) = self.state {
             self.verify(cluster);
             return None;
         }
+        // `reach` advances the cluster to the due time, and returns false if that time had passed.
+        // `late` is then the time that was missed.
         let late = match self.due() {
             Due::At(at) => {
                 (!cluster.reach(at) && Some(cluster.now()) != self.times.excused).then_some(at)
@@ -509,6 +544,7 @@ impl<'a> ScenarioPlayer<'a> {
                 let failure = Some(error.to_string());
                 self.check(cluster, step.line, "the step is carried out", failure);
             }
+            // Stay in `Awaiting::Idle`, so that `expect` sees the operation's final result.
             if step.when == When::Idle && !step.expect.is_empty() {
                 self.counter = TriggerCounter::default();
                 return;

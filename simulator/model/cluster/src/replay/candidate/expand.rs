@@ -1,5 +1,14 @@
 //! Expands a candidate into its successors: one for each combination of operations that could have
 //! caused the next recorded observation.
+//!
+//! A *candidate* is a simulated cluster with the operations that explain a recording so far. An
+//! *observation* is what the *recorded node*, on which the recording was made, has seen of one
+//! change, and its *view* is the state that votequorum reported afterwards. `rest` is always the
+//! remaining recording, which shows whether lost nodes return.
+//!
+//! For example, node 1 observes that its ring {1, 2, 3} has become {1, 2}, and node 3 returns
+//! later. One successor kills node 3, and another partitions it off. Both are simulated, and the
+//! later observations show which fits better.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,9 +21,10 @@ use crate::replay::causes;
 use crate::replay::events::{Observation, RecordedEvent};
 
 impl Candidate {
-    /// Returns the candidates for the state in which the recording begins. Every node that the
-    /// recorded node knows but does not list as a member must have run, and must then have been
-    /// lost.
+    /// Returns the possible explanations (candidates) of a recording's first `observation`, each
+    /// with a setup that produces this state. Every node that the recorded node knows but does not
+    /// list as a member must have run, and must then have been lost. `rest` is the remaining
+    /// recording.
     pub(super) fn begin(
         &self,
         event: &RecordedEvent,
@@ -38,9 +48,9 @@ impl Candidate {
         candidates
     }
 
-    /// Returns the initial candidates in which the nodes `all` start, and then some are lost as
-    /// `loss` describes. If `early` is set, the observed votes are set before that loss, so that
-    /// the lost nodes can have changed votes too.
+    /// Returns the explanations of a recording's first observation in which the nodes `all` start,
+    /// and then some are killed or cut off as `loss` describes. If `early` is set, the observed
+    /// votes are set before that loss, so that the lost nodes can have changed votes too.
     fn begin_with(
         &self,
         loss: &causes::NodeLoss,
@@ -60,6 +70,7 @@ impl Candidate {
         let Some(view) = start.view() else {
             return Vec::new();
         };
+        // If the recorded ring has a higher sequence number, run the setup again with a raised one.
         let simulated_seq = start
             .cluster
             .engine(self.node)
@@ -74,6 +85,7 @@ impl Candidate {
             start.prepare(&[Operation::RingSeq(RingSeq { node, seq })]);
             start.prepare(&operations);
         }
+        // Each way to arrive at the observed votes gives one candidate.
         let candidates = causes::votes(self.node, &view, observation).into_iter();
         let candidates = candidates.map(|votes| {
             let mut candidate = start.clone();
@@ -92,8 +104,8 @@ impl Candidate {
         candidates.collect()
     }
 
-    /// Runs operations, each until the cluster is quiescent, and appends them to the scenario's
-    /// setup.
+    /// Runs each operation until rings have formed and messages are delivered, and appends it to
+    /// the scenario's setup, which produces the state in which the recording begins.
     fn prepare(&mut self, operations: &[Operation]) {
         for operation in operations {
             // An error needs no report here, because a node that does not start causes a deviation.
@@ -103,8 +115,9 @@ impl Candidate {
         }
     }
 
-    /// Returns the successors for the first observation after the recorded node's corosync has
-    /// started again. Other nodes may have been lost or have returned while it was down.
+    /// Returns the possible explanations of the first `observation` after the recorded node's
+    /// corosync has started again. Other nodes may have been lost or have returned while it was
+    /// down. `offset` maps recorded to virtual times, and `rest` is the remaining recording.
     pub(super) fn observe_start(
         &self,
         offset: TimeOffset,
@@ -135,8 +148,9 @@ impl Candidate {
         candidates.collect()
     }
 
-    /// Returns the successors for an observation in which the running node's ring, quorum or votes
-    /// have changed.
+    /// Returns the possible explanations of an `observation` in which the recorded node's ring,
+    /// quorum or votes have changed, each as a copy of this candidate with further operations.
+    /// `offset` maps recorded to virtual times, and `rest` is the remaining recording.
     pub(super) fn observe_change(
         &self,
         offset: TimeOffset,
@@ -152,6 +166,8 @@ impl Candidate {
         let Some(view) = alone.view() else {
             return vec![self.perform(offset, event, Vec::new(), Some(observation))];
         };
+        // Collect the causes that the observation shows directly: clean stops, changes of quorum
+        // devices, and restarts.
         let before: BTreeSet<u32> = view.members.iter().copied().collect();
         let members: BTreeSet<u32> = observation.members.iter().copied().collect();
         let is_up = |node: u32| self.cluster.daemon_state(NodeId(node)) == Some(DaemonState::Up);
@@ -209,12 +225,14 @@ impl Candidate {
         candidates.collect()
     }
 
-    /// Returns the operations that lead to a ring of `members`: they lose nodes as `loss`
-    /// describes, reconnect the members that were separated, and start the members that are down.
+    /// Returns the operations that give the recorded node a ring of `members`: they kill and cut
+    /// off nodes as `loss` describes, reconnect the members that were cut off, and start the
+    /// members that are down. Also updates the candidate's list of the nodes that are cut off.
     fn change(&mut self, loss: &causes::NodeLoss, members: &BTreeSet<u32>) -> Vec<Operation> {
         let separated = self.separated.clone();
         self.separated.retain(|node, _| !members.contains(node));
         let mut operations = self.lose_nodes(loss);
+        // If nodes are newly cut off, the partition from `lose_nodes` also reconnects the members.
         if self.separated != separated && loss.cut.is_empty() {
             operations.push(self.partition());
         }

@@ -3,6 +3,11 @@
 //! A candidate is a simulated cluster together with the operations that were applied to it. To try
 //! a cause for the next event, the replay clones the candidate, applies the cause at the right
 //! time, and compares the simulated node with the recording. [`expand`] lists the causes to try.
+//!
+//! The *recorded node* is the real node on which the *recorder*, `quorate record`, ran. An
+//! *observation* is what it saw of one change, a *view* is votequorum's state afterwards, and a
+//! *deviation* is a difference between that and the simulation. The operations become the *steps*
+//! of the resulting scenario.
 
 mod expand;
 
@@ -21,11 +26,12 @@ use crate::cluster::{Cluster, Output, OutputKind};
 use crate::node::ids;
 use crate::services::notifications::notification_text;
 
-/// The least time between the end of one change and the next operation. Programs that act in
-/// between change random decisions, but not the order of events.
+/// The least time in a replay between the end of the cluster's reaction to one recorded event and
+/// the operations for the next. Programs that act in between change random decisions, but not the
+/// order of events.
 const STEP_GAP: Duration = Duration::from_millis(300);
-/// The time from the moment when the cluster has settled to the step that checks the recorded
-/// node's state.
+/// How long after the cluster has finished reacting to a recorded event the generated scenario
+/// checks the recorded node's votes and members.
 const VIEW_DELAY: Duration = Duration::from_millis(250);
 /// How much later than in the recording a change may happen that a timer of votequorum causes.
 const TIMER_TOLERANCE: Duration = Duration::from_millis(500);
@@ -44,12 +50,14 @@ impl TimeOffset {
     }
 }
 
-/// The past steps and deviations of all candidates, which are kept outside the candidates so that
-/// cloning a candidate stays cheap. Candidates with a common ancestor share its entries.
+/// The scenario steps, and the differences from the recording, that all explanations (candidates)
+/// of a replay have accumulated. They are kept outside the candidates so that cloning a candidate
+/// stays cheap. Candidates with a common ancestor share its entries.
 #[derive(Debug, Default)]
 pub(super) struct Archive(Vec<ArchiveEntry>);
 
-/// The steps and deviations that one candidate has added for one recorded event.
+/// The scenario steps by which one candidate has explained one recorded event, and the differences
+/// from the recording that remained.
 #[derive(Debug)]
 struct ArchiveEntry {
     /// The index of the entry that the candidate's parent has added for the event before.
@@ -58,8 +66,9 @@ struct ArchiveEntry {
     deviations: Vec<Deviation>,
 }
 
-/// The part of a node's state that can affect later observations. Two candidates whose nodes have
-/// equal summaries explain the rest of the recording equally well.
+/// The part of a simulated node's state that can affect how the rest of a recording is reproduced.
+/// Two explanations (candidates) whose nodes have equal summaries are equally good from here on, so
+/// only one is kept.
 #[derive(PartialEq, Eq, Debug)]
 pub(super) struct NodeSummary {
     daemon: Option<DaemonState>,
@@ -104,8 +113,9 @@ pub(super) struct Candidate {
 }
 
 impl Candidate {
-    /// Creates the candidate from which all others descend, with all nodes down. `node` is the
-    /// recorded node, and `added` lists the nodes of later configurations.
+    /// Creates the empty explanation of a recording, with all nodes down, from which all other
+    /// candidates descend. `node` is the node on which the recording was made, and `added` lists
+    /// the nodes of later configurations.
     pub(super) fn new(
         config: ClusterConfig,
         compat: Compat,
@@ -139,7 +149,8 @@ impl Candidate {
         (deviations, self.mismatched_rings)
     }
 
-    /// Returns a summary of each node's state, without the history that has led to that state.
+    /// Returns a summary of each simulated node's state, by which the replay recognizes
+    /// explanations that have reached the same state in different ways.
     pub(super) fn state(&self) -> Vec<NodeSummary> {
         let mut lowest = BTreeMap::new();
         for (node, partition) in &self.separated {
@@ -177,8 +188,8 @@ impl Candidate {
         });
     }
 
-    /// Returns all steps and deviations that this candidate and its ancestors have archived, the
-    /// oldest first.
+    /// Returns this candidate's whole explanation of the recording from the `archive`: the
+    /// scenario's steps, and the differences from the recording, the oldest first.
     pub(super) fn history(&self, archive: &Archive) -> (Vec<Step>, Vec<Deviation>) {
         let entries = std::iter::successors(self.last_entry, |at| archive.0[*at].parent);
         let entries: Vec<_> = entries.map(|at| &archive.0[at]).collect();
@@ -188,9 +199,10 @@ impl Candidate {
         (steps.collect(), deviations.collect())
     }
 
-    /// Returns the successors of this candidate that try to explain the next recorded `event`.
+    /// Returns copies of this candidate that each try another cause for the next recorded `event`.
     /// There is always at least one. `rest` is the remaining recording, beginning with `event`.
     pub(super) fn after(&self, event: &RecordedEvent, rest: &[RecordedEvent]) -> Vec<Self> {
+        // Events before the first observation are ignored, because the cluster's state is unknown.
         let Some(offset) = self.offset else {
             return match &event.event {
                 EventKind::Up(observation) => self.begin(event, observation, rest),
@@ -209,15 +221,16 @@ impl Candidate {
         }
     }
 
-    /// Returns what votequorum reports on the simulated recorded node, or `None` if that node is
-    /// down.
+    /// Returns what votequorum reports on the simulated counterpart of the recorded node, or `None`
+    /// if that node is down.
     fn view(&self) -> Option<View> {
         self.cluster.engine(self.node).map(View::of)
     }
 
-    /// Returns a successor in which `operations` have run, early enough for the node to observe
-    /// their effect at the recorded time of `event`. If the event is an `observation`, the
-    /// successor's deviations include any differences from it.
+    /// Returns a copy of this candidate in which `operations` have run, early enough for the
+    /// recorded node to observe their effect at the recorded time of `event`. `offset` maps that
+    /// time to virtual time. If the event is an `observation`, the copy notes how the simulation
+    /// differs from it.
     fn perform(
         &self,
         offset: TimeOffset,
@@ -256,10 +269,12 @@ impl Candidate {
             next.steps
                 .push(Step::new(event.line, When::At(begin), Some(operation)));
         }
+        // Without an operation, only a timer of votequorum can cause the change, so wait for it.
         if operations.is_empty() {
             next.cluster.run_until(at + TIMER_TOLERANCE);
         }
         next.cluster.run_until_quiescent();
+        // The observing client ends with its node's corosync, and connects again after a start.
         if next.view().is_none() {
             next.observer = None;
         } else if next.observer.is_none() {
@@ -309,8 +324,9 @@ impl Candidate {
         }
     }
 
-    /// Records the deviations of the simulated node from an observation. If the observation
-    /// includes votequorum's state, also adds a step that expects the simulated state.
+    /// Notes how the simulated node's notifications and state differ from a recorded `observation`.
+    /// If the observation includes votequorum's state, also adds a step to the scenario that
+    /// expects the simulated state.
     fn compare_view(&mut self, event: &RecordedEvent, observation: &Observation) {
         let now = self.cluster.now();
         let outputs = self.cluster.take_outputs().into_iter();

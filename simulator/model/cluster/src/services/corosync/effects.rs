@@ -73,6 +73,8 @@ impl Corosync<'_> {
         let Some(engine) = &mut process.engine else {
             return;
         };
+        // Remember who polls as the quorum device. While that client is connected, the device's
+        // timer is expected to be restarted, and does not keep the cluster from being idle.
         if let Input::Request {
             client,
             request: Request::QdevicePoll { .. },
@@ -94,7 +96,8 @@ impl Corosync<'_> {
         }
     }
 
-    /// Carries out one effect that votequorum has returned.
+    /// Carries out one action that the node's votequorum has asked for, such as a multicast, a
+    /// reply to a client, a timer or a log line.
     pub(super) fn apply(&mut self, effect: Effect) {
         match effect {
             Effect::Multicast(message) => {
@@ -174,15 +177,17 @@ impl Corosync<'_> {
         }
     }
 
-    /// Reports a change of the node to the cluster's owner, if the owner has subscribed to the
-    /// node.
+    /// Queues a change of this node's state for `Cluster::take_outputs`, if `Cluster::subscribe`
+    /// has been called for the node.
     pub(super) fn publish(&mut self, kind: OutputKind) {
         if self.state.is_subscribed {
             self.output(kind);
         }
     }
 
-    /// Reports to a subscriber that a cmap key has been set, or removed if `value` is `None`.
+    /// Reports through `Cluster::take_outputs` that a cmap key of this node has been set, or
+    /// removed if `value` is `None`. Does nothing unless `Cluster::subscribe` has been called for
+    /// the node.
     pub(super) fn publish_key(&mut self, key: String, value: Option<Value>) {
         self.publish(OutputKind::Key { key, value });
     }
@@ -207,6 +212,7 @@ impl Corosync<'_> {
 
     fn record_quorum(&mut self, members: usize, quorate: bool) {
         let engine = self.state.process.engine.as_ref();
+        // Id 0, the quorum device's id, means the local node here.
         if let Some(info) = engine.and_then(|engine| engine.node_info(NodeId::QDEVICE)) {
             self.record(LogEvent::Quorum {
                 quorate,

@@ -76,7 +76,8 @@ impl Corosync<'_> {
         }
     }
 
-    /// Handles the `totem.config_version` that the member `from` has multicast.
+    /// Publishes in cmap the `totem.config_version` that the member `from` has multicast, and
+    /// remembers the highest version, by which a starting node finds that its own file is outdated.
     pub(super) fn on_config_version(&mut self, from: Node, version: u64) {
         let highest = &mut self.state.process.highest_config_version;
         *highest = version.max(*highest);
@@ -91,6 +92,7 @@ impl Corosync<'_> {
     /// others.
     pub(super) fn compare_config_versions(&mut self) {
         let process = &mut self.state.process;
+        // Skip the first ring. `replace` marks the comparison as done, so it happens only once.
         if !process.has_had_ring
             || std::mem::replace(&mut process.has_compared_config_versions, true)
         {

@@ -31,7 +31,8 @@ use crate::synchrony::Checker;
 /// The time from the beginning of a clean stop until corosync exits, which allows enough token
 /// rounds for the node's last messages.
 const STOP_TIME: Duration = Duration::from_millis(2);
-/// Replaces [`STOP_TIME`] with ring races, when token rounds can be slow.
+/// The time from the beginning of a clean stop until corosync exits, if the seed can delay messages
+/// (ring races). It is longer than [`STOP_TIME`], so that the node's last messages still arrive.
 const SEEDED_STOP_TIME: Duration = Duration::from_millis(30);
 
 /// A short-lived view of one node's corosync, which borrows the node's state and all that the
@@ -49,7 +50,7 @@ pub(crate) struct Corosync<'a> {
 }
 
 impl Services {
-    /// Returns the view through which the services of `node` are called.
+    /// Returns the simulated corosync of `node`, through which its votequorum and cpg are called.
     pub(crate) fn on<'a>(&'a mut self, node: Node, events: &'a mut EventQueue) -> Corosync<'a> {
         Corosync {
             node,
@@ -102,8 +103,8 @@ impl Corosync<'_> {
             .schedule_in(time, Event::Stop(self.node, number));
     }
 
-    /// Returns whether the clean stop with this number is still under way. It is not if the node
-    /// has been killed meanwhile.
+    /// Returns whether the clean stop that scheduled the `Event::Stop` with this `number` is still
+    /// under way. It is not if the node has been killed meanwhile.
     pub(crate) fn is_stopping(&self, number: u64) -> bool {
         self.state.process.stopping == Some(number)
     }
@@ -172,8 +173,8 @@ impl Corosync<'_> {
         self.state.process.service_timers.remove(&number)
     }
 
-    /// Handles an [`Event::ServiceTimer`], unless that timer has been cancelled. A paused node
-    /// reports the expiry when it is resumed.
+    /// Reports the expiry of a timer that `start_timer` has started for a service such as cfg,
+    /// unless that timer has been cancelled. A paused node reports the expiry when it is resumed.
     pub(crate) fn service_timer_expired(&mut self, number: u64) {
         if self.cancel_timer(number) {
             match &mut self.state.process.paused {
@@ -183,8 +184,9 @@ impl Corosync<'_> {
         }
     }
 
-    /// Handles an [`Event::Timer`] of votequorum, unless that timer has been cancelled or
-    /// restarted.
+    /// Tells the node's votequorum that one of its timers has expired. `number` identifies the
+    /// start of that timer, so that its [`Event::Timer`] is ignored after a cancellation or a
+    /// restart.
     pub(crate) fn timer_expired(&mut self, timer: Timer, number: u64) {
         let armed = &mut self.state.process.timers[timer_slot(timer)];
         if armed.take_if(|armed| *armed == number).is_some() {

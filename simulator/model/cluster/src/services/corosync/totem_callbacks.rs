@@ -52,7 +52,8 @@ impl Corosync<'_> {
         self.sync_process(Phase::ServiceLists);
     }
 
-    /// Sends the node's state for a phase of the synchronization, followed by the node's barrier.
+    /// Multicasts the state of one service (`phase`) while a new ring synchronizes, followed by the
+    /// node's *barrier*, the message which says that the node has sent everything for this phase.
     pub(crate) fn sync_process(&mut self, phase: Phase) {
         match phase {
             Phase::ServiceLists => {
@@ -72,7 +73,8 @@ impl Corosync<'_> {
         self.multicast(TotemMessage::Barrier);
     }
 
-    /// Completes a phase of the synchronization, after all members have sent their barriers.
+    /// Completes one service's `phase` of a new ring's synchronization, after all members have sent
+    /// their state. The service applies that state, and cpg and votequorum notify their clients.
     pub(crate) fn sync_activate(&mut self, phase: Phase) {
         self.state.progress.sync_phases += 1;
         match phase {
@@ -97,7 +99,8 @@ impl Corosync<'_> {
             match message {
                 TotemMessage::VoteQuorum(first) => {
                     // Most of votequorum's messages have no effect, and a batch of consecutive
-                    // messages is much faster than single calls.
+                    // messages is much faster than single calls. `more` takes messages only as the
+                    // engine asks for them, so the rest stay for the outer loop.
                     let more = std::iter::from_fn(|| match *messages.peek()? {
                         (from, TotemMessage::VoteQuorum(next)) => {
                             messages.next().and(Some((from.id(), next)))
@@ -146,8 +149,9 @@ impl Corosync<'_> {
         }
     }
 
-    /// Reports a ring or a message to the checker of virtual synchrony. The first violation turns
-    /// the checker off, because all further violations would be its consequences.
+    /// Calls `check` with the checker of virtual synchrony and this node's id, to report a ring or
+    /// a message that the node has received. The first violation turns the checker off, because all
+    /// further violations would be its consequences.
     fn check(&mut self, check: impl FnOnce(&mut Checker, u32) -> Result<(), synchrony::Error>) {
         let node = self.node.id().0;
         if let Some(Err(error)) = self.checker.as_mut().map(|checker| check(checker, node)) {
@@ -156,8 +160,9 @@ impl Corosync<'_> {
         }
     }
 
-    /// Reloads corosync.conf on this node, as the node `from` has requested. `refusal` is given if
-    /// the file is invalid. A node also refuses a file in which the address of a node has changed.
+    /// Reloads corosync.conf on this node, as the node `from` has requested. `number` identifies
+    /// that request in the output `Reloaded`, and `refusal` is given if the file is invalid. A node
+    /// also refuses a file in which the address of a node has changed.
     fn reload(&mut self, from: Node, number: u64, refusal: Option<&Refusal>) {
         let text = format!("Config reload requested by node {}", from.id());
         self.log("notice", text);

@@ -102,8 +102,9 @@ impl CpgService {
         }
     }
 
-    /// Adds those `listed` processes that are not members yet, which run on nodes that have joined
-    /// the ring. As in corosync, the lists are read in reverse order.
+    /// Adds the processes that other nodes have `listed` during the new ring's synchronization and
+    /// that are not group members yet, and notifies their groups. These processes run on nodes that
+    /// have joined the ring. As in corosync, the lists are read in reverse order.
     fn add_new_nodes(&mut self, listed: &[GroupMember], outbox: &mut CpgOutbox) {
         let mut changes = Changes::new();
         for process in listed.iter().rev() {
@@ -118,8 +119,8 @@ impl CpgService {
         }
     }
 
-    /// Removes the processes of other nodes that are not `listed`, because they have ended
-    /// meanwhile.
+    /// Removes the group members on other nodes that those nodes have not `listed` during the new
+    /// ring's synchronization, because these processes have ended meanwhile.
     fn remove_missing_processes(&mut self, listed: &[GroupMember], outbox: &mut CpgOutbox) {
         let missing = |process: &&GroupMember| process.node != self.id && !listed.contains(process);
         let missing: Vec<_> = self.processes.iter().filter(missing).cloned().collect();
@@ -143,7 +144,8 @@ impl CpgService {
         true
     }
 
-    /// Returns a group's name in the allocation that its other members use, if there are any.
+    /// Returns a cpg group's name for a new member. To save memory, it shares the copy that the
+    /// group's other members have, if there are any.
     fn shared_name(&self, group: &[u8]) -> GroupName {
         let known = self.processes.iter().find(|known| *known.group == *group);
         known.map_or_else(|| group.into(), |known| GroupName::clone(&known.group))

@@ -99,7 +99,8 @@ impl CpgMessage {
         self.content == Content::Leave { reason }
     }
 
-    /// Returns the number of bytes in the group's name and in the program's data.
+    /// Returns the number of bytes in the group's name and in the program's data, which count
+    /// towards filling the node's send queue.
     pub(crate) fn size(&self) -> usize {
         let data = match &self.content {
             Content::Data(data) | Content::Fragment { data, .. } => data.len(),

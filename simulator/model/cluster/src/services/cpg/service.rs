@@ -35,8 +35,8 @@ pub(super) enum JoinState {
     Leaving,
 }
 
-/// The announced size of a message that a client sends in fragments, and how many of these bytes
-/// the client has sent.
+/// The progress of a large cpg message that a client sends in fragments: its announced size, and
+/// how many bytes the client has sent. It serves to reject fragments that exceed that size.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) struct Fragments {
     total: u32,
