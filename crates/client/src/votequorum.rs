@@ -417,7 +417,7 @@ impl<L: Link> VoteQuorum<L> {
     /// # Errors
     ///
     /// [`Error::Argument`]: more than 4,096 bytes. `CS_ERR_NOT_EXIST`: no device is registered here;
-    /// `CS_ERR_ACCESS`: as by [`Self::qdevice_register`]; `CS_ERR_INVALID_PARAM`: the daemon is too old;
+    /// `CS_ERR_ACCESS`: as by [`Self::qdevice_register`]; `CS_ERR_NOT_SUPPORTED`: the daemon is too old;
     /// otherwise as any request: see [`Error`].
     #[doc(alias = "votequorum_set_qdevice_extra_info")]
     pub fn set_qdevice_extra_info(&self, info: &[u8]) -> Result<(), Error> {
@@ -435,7 +435,7 @@ impl<L: Link> VoteQuorum<L> {
     /// # Errors
     ///
     /// `CS_ERR_NOT_EXIST`: no such node; `CS_ERR_ACCESS`: as by [`Self::qdevice_register`];
-    /// `CS_ERR_INVALID_PARAM`: the daemon is too old; otherwise as any request: see [`Error`].
+    /// `CS_ERR_NOT_SUPPORTED`: the daemon is too old; otherwise as any request: see [`Error`].
     #[doc(alias = "votequorum_get_qdevice_extra_info")]
     pub fn qdevice_extra_info(&self, node: impl Into<NodeId>) -> Result<Vec<u8>, Error> {
         self.with_qdevice_extra_info(node.into().0, <[u8]>::to_vec)
