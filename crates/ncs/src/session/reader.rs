@@ -1,4 +1,13 @@
 //! The thread that reads from the connections to corosync.
+//!
+//! The [`Machine`] contains all rules of the SDK, but has no I/O and no clock. This thread passes it
+//! corosync's events, sends what it has queued, and tells it when one of its waits has lasted too
+//! long. The thread runs while the process has a handle.
+//!
+//! A *membership* here is this process's stay in the SDK's group, from joining until it leaves or
+//! is evicted. Each membership has its own connections and its own machine. After a partition, the
+//! machine may wait to hear from its *peers*, the processes that were on the other side. It may
+//! also ask for a *survey*, which is a set of queries about the votes and members of a new ring.
 
 use super::Sdk;
 use super::connections::{Connections, Start, leaving_nodes, quorum_input};
@@ -10,6 +19,7 @@ use quorate_client::raw::{CpgAddress, CpgBuffer, CpgEvent, EventBuffer, QuorumBu
 use quorate_client::{Error, IpcError, Options, ReplyError};
 use quorate_proto::ncs_report::ReportKind;
 use std::collections::VecDeque;
+use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -23,16 +33,42 @@ const WAIT_FOR_PEERS: Duration = Duration::from_secs(1);
 /// Interval for repeating messages and surveys that corosync has refused for the moment.
 const RESEND_AFTER: Duration = Duration::from_millis(5);
 
-/// A lock or handle is released if its thread has not collected it after `MAX_CHECKS` checks. On a
-/// busy machine, threads that still wait for a result may need seconds to be scheduled.
+/// A thread can leave a call by a jump, and then never fetches the lock or handle that it has
+/// asked for. Such a result is released after `MAX_CHECKS` checks at this interval. The limit is
+/// generous, because on a busy host a thread that still waits may need seconds to be scheduled.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const MAX_CHECKS: u32 = 100;
 
+/// What the machine is waiting for, which decides how long the reader may sleep.
+struct Pending {
+    /// Whether messages wait to be sent, because corosync has refused them so far.
+    has_output: bool,
+    /// The ring whose survey the machine needs.
+    survey: Option<u64>,
+    /// The ring in which the machine waits to hear from its peers.
+    peers: Option<u64>,
+    /// While this process receives the group's state, a number that changes with any progress.
+    transfer: Option<u32>,
+}
+
+impl Pending {
+    fn of(membership: &Membership) -> Self {
+        Self {
+            has_output: !membership.outbox.is_empty(),
+            survey: membership.machine.due_survey(),
+            peers: membership.machine.awaits_peers(),
+            transfer: membership.machine.transfer_progress(),
+        }
+    }
+}
+
+/// The state of the reader's thread during one membership.
 struct Reader<C: 'static> {
     /// Whether the reader has told a simulated cluster that it has work to do after a timeout.
     is_busy: bool,
     sdk: &'static Sdk<C>,
     connections: Arc<Connections>,
+    /// The number by which handles refer to this membership.
     membership: u64,
     cpg: CpgBuffer,
     quorum: QuorumBuffer,
@@ -41,9 +77,10 @@ struct Reader<C: 'static> {
     /// changed or the transfer was retried.
     transfer_progress: Option<u32>,
     progressed: Instant,
+    /// When the reader last looked for results that no thread has fetched.
     checked: Instant,
     addresses: Addresses,
-    /// The ring in which the machine waits for other sides, and since when.
+    /// The ring in which the machine waits to hear from its peers, and since when.
     peer_wait: Option<(u64, Instant)>,
 }
 
@@ -81,6 +118,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         result.map_err(|_| Code::Failure)
     }
 
+    /// Creates the machine, tells it what was learned while joining, and passes it the waiting
+    /// registrations. Returns the number of the new membership.
     fn begin_membership(&self, connections: &Arc<Connections>, start: Start) -> u64 {
         let mut core = self.lock_core();
         let id = core.new_membership();
@@ -120,7 +159,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }
     }
 
-    /// Releases the locks and handles that threads have not collected.
+    /// Releases the locks and handles that were granted long ago, and that the threads which asked
+    /// for them have never fetched.
     fn expire_results(&self, core: &mut Core<C>) {
         for call in core.calls.values_mut().filter(|it| it.result.is_some()) {
             call.caller.missed_checks += 1;
@@ -157,7 +197,7 @@ impl<C: Copy + Send + 'static> Reader<C> {
             if self.serve().is_err() {
                 self.lose_daemon();
             }
-            let Some(limit) = self.run_timers() else {
+            let ControlFlow::Continue(limit) = self.run_timers() else {
                 return;
             };
             if self.connections.wait(limit).is_err() {
@@ -166,8 +206,8 @@ impl<C: Copy + Send + 'static> Reader<C> {
         }
     }
 
-    /// Feeds the machine all events that have arrived, then an expired wait for peers and a due
-    /// survey.
+    /// Passes the machine all events that have arrived. Then tells it if its peers have been silent
+    /// for too long, and takes the survey that it has asked for.
     fn serve(&mut self) -> Result<(), Error> {
         // The time is checked first, so that a process that was stopped reads the answers before it
         // gives up on them.
@@ -175,13 +215,13 @@ impl<C: Copy + Send + 'static> Reader<C> {
             .peer_wait
             .filter(|(_, since)| since.elapsed() >= WAIT_FOR_PEERS);
         self.read()?;
-        let Some((due_survey, awaited)) = self.requests_of_machine() else {
+        let Some(pending) = self.sdk.lock_core().membership.as_ref().map(Pending::of) else {
             return Ok(());
         };
-        if expired.is_some_and(|(ring, _)| Some(ring) == awaited) {
+        if expired.is_some_and(|(ring, _)| Some(ring) == pending.peers) {
             self.sdk.receive(Input::Silence);
         }
-        match due_survey.map(|ring| self.take_survey(ring)) {
+        match pending.survey.map(|ring| self.take_survey(ring)) {
             // The survey stays due if corosync is busy or refuses a request.
             None
             | Some(Err(
@@ -192,13 +232,7 @@ impl<C: Copy + Send + 'static> Reader<C> {
         }
     }
 
-    /// The ring whose survey is due, and the ring in which the machine waits for other sides.
-    fn requests_of_machine(&self) -> Option<(Option<u64>, Option<u64>)> {
-        let core = self.sdk.lock_core();
-        let machine = &core.membership.as_ref()?.machine;
-        Some((machine.due_survey(), machine.awaits_peers()))
-    }
-
+    /// Asks corosync about a new ring, and passes the answers to the machine.
     fn take_survey(&mut self, ring: u64) -> Result<(), Error> {
         let cmap = &self.connections.cmap;
         let survey = survey(ring, cmap, &self.connections.votes)?;
@@ -214,6 +248,7 @@ impl<C: Copy + Send + 'static> Reader<C> {
 
     /// Reads all events that have arrived.
     fn read(&mut self) -> Result<(), Error> {
+        // `|` reads one event of each service in turn, until none has any.
         while self.read_quorum()? | self.read_votes()? | self.read_cpg()? {}
         Ok(())
     }
@@ -281,63 +316,73 @@ impl<C: Copy + Send + 'static> Reader<C> {
         }
     }
 
-    /// Flushes the outbox, runs the timers that are due, and returns the timeout for the next wait.
-    /// Returns `Some(None)` for no timeout, and `None` once the membership is over.
-    fn run_timers(&mut self) -> Option<Option<Duration>> {
+    /// Sends the queued messages, and runs the timers that are due. Returns how long the reader may
+    /// then wait for an event, or `Break` once the membership is over.
+    fn run_timers(&mut self) -> ControlFlow<(), Option<Duration>> {
         let mut core = self.sdk.lock_core();
+        let Some(pending) = self.flush_or_close(&mut core) else {
+            return ControlFlow::Break(());
+        };
+        if self.peer_wait.map(|(ring, _)| ring) != pending.peers {
+            self.peer_wait = pending.peers.map(|ring| (ring, Instant::now()));
+        }
+        let has_results = has_unfetched_results(&core);
+        self.retry_stalled_transfer(&mut core, pending.transfer);
+        let must_resend = pending.has_output || pending.survey.is_some();
+        self.report_busy(&mut core, must_resend || pending.peers.is_some());
+        let until_retry = RETRY_TRANSFER_AFTER.saturating_sub(self.progressed.elapsed());
+        let timeouts = [
+            must_resend.then_some(RESEND_AFTER),
+            (has_results || pending.peers.is_some()).then_some(CHECK_INTERVAL),
+            pending.transfer.and(Some(until_retry)),
+        ];
+        ControlFlow::Continue(timeouts.into_iter().flatten().min())
+    }
+
+    /// Sends the queued messages, and releases abandoned results. Returns `None` if the membership
+    /// is over, which it also is once no handle uses it and everything has been sent.
+    fn flush_or_close(&mut self, core: &mut Core<C>) -> Option<Pending> {
         core.membership.as_mut()?.flush();
         if self.checked.elapsed() >= CHECK_INTERVAL {
             self.checked = Instant::now();
-            self.sdk.expire_results(&mut core);
+            self.sdk.expire_results(core);
         }
-        let here = |id: Option<u64>| id == Some(self.membership);
-        let is_used = core.handles.values().any(|handle| here(handle.membership));
-        let membership = core.membership.as_mut()?;
-        let has_output = !membership.outbox.is_empty();
-        membership.is_closing |= !is_used && !has_output;
-        if membership.is_closing {
-            return None;
-        }
-        let is_survey_due = membership.machine.due_survey().is_some();
-        let awaited = membership.machine.awaits_peers();
-        let progress = membership.machine.transfer_progress();
-        if self.peer_wait.map(|(ring, _)| ring) != awaited {
-            self.peer_wait = awaited.map(|ring| (ring, Instant::now()));
-        }
-        let is_requested = |registration| registration == Registration::Requested;
-        let is_collected = |registration| registration == Registration::Registered;
         let mut handles = core.handles.values();
-        let is_uncollected = core.calls.values().any(|call| call.result.is_some())
-            || handles.any(|it| !is_requested(it.registration) && !is_collected(it.registration));
+        let is_used = handles.any(|handle| handle.membership == Some(self.membership));
+        let membership = core.membership.as_mut()?;
+        membership.is_closing |= !is_used && membership.outbox.is_empty();
+        (!membership.is_closing).then(|| Pending::of(membership))
+    }
+
+    /// Lets the machine ask another member for the group's state if no fragment has arrived for a
+    /// while, because the sender may be stopped.
+    fn retry_stalled_transfer(&mut self, core: &mut Core<C>, progress: Option<u32>) {
         if self.transfer_progress != progress {
             self.transfer_progress = progress;
             self.progressed = Instant::now();
         } else if progress.is_some() && self.progressed.elapsed() >= RETRY_TRANSFER_AFTER {
             self.progressed = Instant::now();
-            self.sdk.feed(&mut core, Input::RetryTransfer);
+            self.sdk.feed(core, Input::RetryTransfer);
         }
-        let is_busy = has_output || is_survey_due || awaited.is_some();
+    }
+
+    /// Tells a simulated cluster when the reader begins or ceases to have work after a timeout, so
+    /// that a test does not take the sleeping thread for an idle one.
+    fn report_busy(&mut self, core: &mut Core<C>, is_busy: bool) {
         if self.is_busy != is_busy {
             self.is_busy = is_busy;
-            core.reporter.send(|| {
-                if is_busy {
-                    ReportKind::Busy
-                } else {
-                    ReportKind::Idle
-                }
-            });
+            use ReportKind::{Busy, Idle};
+            core.reporter.send(|| if is_busy { Busy } else { Idle });
         }
-        let timeouts = [
-            (has_output || is_survey_due, RESEND_AFTER),
-            (is_uncollected || awaited.is_some(), CHECK_INTERVAL),
-            (
-                progress.is_some(),
-                RETRY_TRANSFER_AFTER.saturating_sub(self.progressed.elapsed()),
-            ),
-        ];
-        let next = timeouts.into_iter().filter(|(is_set, _)| *is_set);
-        Some(next.map(|(_, timeout)| timeout).min())
     }
+}
+
+/// Returns whether a lock call or a registration has a result that its thread has not fetched yet.
+fn has_unfetched_results<C>(core: &Core<C>) -> bool {
+    use Registration::{Registered, Requested};
+    let mut handles = core.handles.values();
+    core.calls.values().any(|call| call.result.is_some())
+        || handles.any(|handle| !matches!(handle.registration, Requested | Registered))
 }
 
 fn with_reasons(list: &[CpgAddress]) -> Result<Vec<(Address, Reason)>, Error> {
