@@ -15,8 +15,8 @@ pub(crate) struct Recipe<'a> {
     pub(crate) file: &'a str,
     /// The name of the crate whose static library contains the code.
     pub(crate) archive: &'a str,
-    /// The linker options for this library: those of the groups of options that its row in
-    /// `abi/libraries.txt` names, followed by those of the group "all".
+    /// The linker options for this library. `abi/libraries.txt` defines named groups of options:
+    /// these are the groups that the library's row lists, followed by the group "all".
     pub(crate) options: Vec<&'a str>,
 }
 

@@ -55,8 +55,9 @@ pub enum FileUse {
 /// simulated power cut must not undo such changes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum HiddenSyncs {
-    /// The file is open with `O_SYNC` or `O_DSYNC`, so each write that the library does not see may
-    /// be synced.
+    /// Only the writes that bypass the preload library, such as those inside stdio, may have
+    /// reached the disk unreported. The file is open with `O_SYNC` or `O_DSYNC`, so each write
+    /// syncs itself.
     OfUnreportedWrites,
     /// Any change of the file may be synced in the background, for example by `aio_fsync`.
     OfAll,
@@ -133,7 +134,8 @@ struct WireRequest {
     node: u32,
     /// The [`FileId`] or [`AddressRange`] that the action applies to.
     subject: [u64; 2],
-    /// The action's offsets, lengths or time.
+    /// The numeric arguments of the file operation, depending on the opcode: the start and end
+    /// offset, the old and new length, or the virtual time at which a sync ends.
     operands: [u64; 2],
 }
 

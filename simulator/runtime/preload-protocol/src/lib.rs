@@ -36,7 +36,8 @@ pub const PAGE: &str = "clock";
 /// the simulator.
 pub const SOCKET: &str = "timers";
 
-/// The first message of a broker connection to [`SOCKET`].
+/// The first message on a connection to [`SOCKET`] that a program will use only to hand further
+/// connections to the simulator. This is called a broker connection.
 ///
 /// A program opens such a connection before it loses access to the cluster's directory, for example
 /// by `chroot`. Each further message carries one end of a socket pair as `SCM_RIGHTS`, which the
@@ -66,13 +67,15 @@ pub struct ClockPage {
     pub monotonic: AtomicU64,
     /// `CLOCK_REALTIME` at virtual time 0, in nanoseconds.
     pub realtime: AtomicU64,
-    /// The number of the current turn, which with a seeded schedule is the time in which one thread
-    /// may run. A thread whose permission to run is from an earlier turn has to ask for a new turn.
+    /// The serial number of the current period in which one thread may run alone (a turn), if the
+    /// simulator runs threads one at a time. A thread whose permission to run has an earlier number
+    /// has to ask again.
     pub turn: AtomicU64,
-    /// The load average that programs see with a seeded schedule, in hundredths.
+    /// The simulated load average, in hundredths. Programs see it in place of the real one while
+    /// the simulator runs threads one at a time to make a run repeatable.
     pub load: AtomicU64,
-    /// The virtual nanoseconds that a sync of a file takes. The value is 0 while power cuts lose no
-    /// writes, and programs then need not report their writes.
+    /// The virtual nanoseconds that a call such as `fsync` takes. The value is 0 unless simulated
+    /// power cuts discard unsynced writes, and with 0 programs need not report their writes.
     pub sync_time: AtomicU64,
     /// An entry for each node whose date or disk the scenario has changed, followed by unused
     /// entries.

@@ -5,17 +5,17 @@
 /// of this name to the library.
 pub const LIBRARY: &str = "libquorate_preload.so";
 
-/// A suffix of the library's path in `LD_PRELOAD` that makes the library only redirect connections,
-/// and leave the program in real time. Unlike a separate variable, this choice ends when
-/// `LD_PRELOAD` gets a new value.
+/// A way to write the end of the preload library's path in `LD_PRELOAD`. The extra `/./` tells the
+/// library to leave the program in real time, and only redirect its connections to the simulated
+/// node. Unlike a separate variable, this choice ends when `LD_PRELOAD` gets a new value.
 pub const ONLY_CONNECTING: &str = "/./libquorate_preload.so";
 
 /// The file in the cluster's directory in which the preload library lists the programs whose calls
 /// it cannot intercept. An entry is the byte of an [`Obstacle`], the program's path, and a NUL.
 pub const NOT_PRELOADED: &str = "not-preloaded";
 
-/// The entry of the cluster's directory that contains `QUORATE_SHARED_DIR` and each node's
-/// `QUORATE_NODE_DIR`. It is a directory or a link to a directory.
+/// The name of the subdirectory of a cluster's directory in which programs keep their files. It
+/// contains `QUORATE_SHARED_DIR` and each node's `QUORATE_NODE_DIR`, and may be a symbolic link.
 pub const FILES: &str = "files";
 
 /// The text before a node's id in the names of the node's two directories: the directory of its
@@ -54,8 +54,9 @@ pub const SCENARIO: &core::ffi::CStr = c"QUORATE_SCENARIO";
 /// starts.
 pub const OPTIONS: &core::ffi::CStr = c"QUORATE_OPTIONS";
 
-/// The environment variable by which the command says that it has removed [`SCENARIO`] and
-/// [`OPTIONS`] on purpose, so that the preload library does not restore them.
+/// The environment variable that keeps the preload library from putting [`SCENARIO`] and
+/// [`OPTIONS`] back into a new program's environment. The `quorate` command sets it when it removes
+/// these two on purpose, because they would start another cluster.
 pub const CONSUMED: &core::ffi::CStr = c"QUORATE_SCENARIO_CONSUMED";
 
 /// The prefixes of the file names of the libraries through which programs use corosync.
@@ -73,7 +74,9 @@ pub const CLIENT_LIBRARIES: [&str; 7] = [
 /// cluster of [`SCENARIO`]. The path of the program follows, and then the program's whole `argv`.
 pub const PRELOADED: &core::ffi::CStr = c"--preloaded";
 
-/// The subcommands of `quorate` that start other programs, and never use the machine's corosync.
+/// The subcommands of `quorate` that start other programs, and never use the machine's corosync. If
+/// one of them is run with the preload library and `SCENARIO` still exported, the command
+/// executes itself again without that variable.
 pub const STARTING_SUBCOMMANDS: [&str; 4] = ["run", "search", "serve", "exec"];
 
 /// The paths at which to look for the `quorate` command, relative to the directory of libquorate or
@@ -96,9 +99,9 @@ pub const FIRST_PROCESS: &core::ffi::CStr = c"QUORATE_FIRST_PROCESS";
 /// process.
 pub const UNKNOWN_PROCESS: &str = "--------------------------------";
 
-/// The environment variable with the decimal id of the process that a test has started on a node.
-/// It is set on a private node, one with namespaces of its own, where that process is only a
-/// wrapper outside the node's PID namespace.
+/// The environment variable that tells a program the process id, in decimal, by which its test
+/// knows it. It is set on a node with Linux namespaces of its own, where the process that the test
+/// has started is only a wrapper outside the node's PID namespace.
 pub const ATTACHED: &core::ffi::CStr = c"QUORATE_ATTACHED";
 
 /// Returns the process id by which the cluster knows a program, given the values of the variables

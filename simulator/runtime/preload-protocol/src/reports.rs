@@ -28,9 +28,9 @@ pub const REPORTS: &str = "reports";
 /// | `machine NAMESPACE` | the cluster runs in this PID namespace |
 pub const ADDRESSES: &str = "addresses";
 
-/// The file in the cluster's directory that lists the exceptions from [`ADDRESSES`]. A line
-/// `NAMESPACE PROTOCOL ADDRESS:PORT` says that a program of the cluster listens at that port in
-/// that network namespace.
+/// The file in the cluster's directory that lists the ports at which the cluster's programs listen.
+/// Other programs may reach these ports even at an address that [`ADDRESSES`] forbids. A line is
+/// `NAMESPACE PROTOCOL ADDRESS:PORT`, with the listener's network namespace.
 pub const PORTS: &str = "ports";
 
 /// Returns whether a datagram to this address may reach several hosts: it is a multicast address,
@@ -49,8 +49,9 @@ pub struct Report<'a> {
     pub fact: Fact<'a>,
 }
 
-/// An event that the preload library has observed in a process. Of the texts in a fact, only a
-/// sanitizer's line may contain spaces.
+/// An event that the preload library has seen in a process and reports to the cluster, such as a
+/// crash or a refused connection. Its strings must not contain spaces, which separate the fields of
+/// a report, except for a sanitizer's line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fact<'a> {
     /// The process listens for connections or datagrams at the socket's address.
@@ -105,7 +106,8 @@ pub struct Ending<'a> {
     pub parent: u32,
     /// The [id of the program](crate::programs::program_id) to which the process belongs.
     pub program: u32,
-    /// How the process is related to the first process of its program.
+    /// Whether the failing process is the one that Quorate has started, a daemon that has detached
+    /// itself, or another descendant.
     pub kinship: ProcessRole,
     /// Whether the process was linked with a client library of corosync, which tells a program
     /// under test from a helper such as `grep`.
@@ -115,15 +117,16 @@ pub struct Ending<'a> {
     pub cause: Cause<'a>,
 }
 
-/// How a process is related to the process that Quorate has started for a program. The names of the
-/// variants appear in the lines of [`REPORTS`].
+/// Says whether a process is the one that Quorate has started for a program, a daemon that has
+/// detached itself, or another descendant. The variants' names appear in the lines of [`REPORTS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProcessRole {
     /// The process is the very process that Quorate has started.
     First,
     /// The process was forked and has left its session, as a daemon does.
     Detached,
-    /// The process is neither the first process nor detached.
+    /// Any other process, such as an ordinary child: Quorate has not started it directly, and it
+    /// has not detached itself as a daemon.
     Child,
 }
 
@@ -183,7 +186,8 @@ impl fmt::Display for Ending<'_> {
     }
 }
 
-/// A program's TCP or UDP socket, together with the address that a report is about.
+/// A program's TCP or UDP socket, as described to the cluster when the program listens, connects,
+/// sends, or fails to bind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Socket {
     pub protocol: Protocol,
@@ -218,9 +222,11 @@ impl<'a> Report<'a> {
     /// Parses a line of [`REPORTS`] without its newline. Returns `None` if the line is malformed.
     #[must_use]
     pub fn parse(line: &'a str) -> Option<Self> {
+        // Split off the node, the kind of event and up to four details. Missing words are empty.
         let mut words = line.split(' ');
         let [node, kind, first, second, third, fourth] =
             core::array::from_fn(|_| words.next().unwrap_or(""));
+        // The details of an event about a socket are `PROTOCOL ADDRESS:PORT INODE`.
         let socket = || {
             Some(Socket {
                 protocol: Protocol::ALL.into_iter().find(|it| it.name() == first)?,
@@ -228,6 +234,7 @@ impl<'a> Report<'a> {
                 inode: third.parse().ok()?,
             })
         };
+        // The kind decides what the details mean. A crash without a valid parent id gets 0.
         let fact = match kind {
             "listens" => Fact::Listens(socket()?),
             "port-in-use" => Fact::PortInUse(socket()?),
@@ -247,6 +254,7 @@ impl<'a> Report<'a> {
                 process: first.parse().ok()?,
                 signal: second.parse().ok()?,
             },
+            // This event has more details, and may contain spaces, so it gets the rest of the line.
             "ends" => Fact::Ends(Ending::parse(line.splitn(3, ' ').nth(2)?)?),
             _ => return None,
         };

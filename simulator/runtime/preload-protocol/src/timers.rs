@@ -34,7 +34,8 @@ pub struct Notification {
     pub value: u64,
 }
 
-/// Says when a timer expires. Times are virtual nanoseconds.
+/// The first deadline and the period with which a program sets a timer, as sent to the simulator.
+/// Times are virtual nanoseconds.
 ///
 /// The preload library does not remember the clock of a timer, so it sends a deadline for each kind
 /// of clock. This struct is also the layout in a message, where `cancel_on_set` is the upper half
@@ -52,7 +53,8 @@ pub struct Expiry {
     /// Nonzero if a jump of the node's date cancels the timer (`TFD_TIMER_CANCEL_ON_SET`).
     #[cfg(target_endian = "big")]
     pub cancel_on_set: u32,
-    /// The node whose date an absolute deadline refers to, or 0 for a relative deadline.
+    /// The id of the program's node if the deadline is absolute, so that the timer can follow
+    /// changes of that node's `CLOCK_REALTIME`. It is 0 for a relative deadline.
     pub node: u32,
     /// Nonzero if a jump of the node's date cancels the timer (`TFD_TIMER_CANCEL_ON_SET`).
     #[cfg(target_endian = "little")]
@@ -140,7 +142,8 @@ struct WireRequest {
     #[cfg(target_endian = "little")]
     kind: TimerKind,
     opcode: Opcode,
-    /// A [`WireCreate`] or an [`Expiry`], depending on the opcode.
+    /// The arguments of the request: a [`WireCreate`] for creating a timer, or an [`Expiry`] for
+    /// setting one.
     operands: [u64; 4],
 }
 

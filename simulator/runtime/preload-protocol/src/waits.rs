@@ -19,57 +19,63 @@
 
 use zerocopy::{FromBytes, IntoBytes, TryFromBytes};
 
-/// What a thread's [`WaitRequest`] says. The kinds up to [`Self::Stall`] begin a wait, and say what
-/// can end it. The later kinds are notifications.
+/// The type of a thread's message to the simulator, a [`WaitRequest`]. With the kinds up to
+/// [`Self::Stall`], the thread says that it is about to block, and what can wake it. The later
+/// kinds only report an event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, IntoBytes, TryFromBytes)]
 #[repr(u8)]
 pub enum WaitKind {
-    /// The thread waits until its deadline, a signal, a [`Self::Wake`], or an event on the
-    /// descriptors that the simulator [watches](Self::Watches) for it.
+    /// The thread blocks on its socket to the simulator alone. The wait ends at its deadline, by a
+    /// signal, when another thread sends [`Self::Wake`], or by an event on the descriptors that the
+    /// simulator [watches](Self::Watches) for the thread.
     Parked = 0,
     /// The thread polls the program's descriptors itself, so a ready descriptor can end the wait
     /// without the simulator's knowledge.
     Polling = 1,
-    /// The thread cannot wait for its object and for the connection at once. It blocks on the
-    /// object for a short real time, a [slice](slice_ns), and checks the connection after each
-    /// slice. Virtual time stops until the thread has noticed the reply.
+    /// The thread blocks in a call that cannot also watch the socket to the simulator. So it
+    /// repeats the call with a short real timeout, a [slice](slice_ns), and checks the socket in
+    /// between. Virtual time stops until the thread has noticed the simulator's reply.
     Sliced = 2,
-    /// With a seeded schedule, the thread waits for an object whose changes nobody announces, so it
-    /// tries again whenever something else has happened. A retry takes no virtual time and is no
-    /// turn, so a failed attempt has no effect on the run.
+    /// The thread waits for something whose changes the simulator is not told of, such as a futex
+    /// shared with another process, and wants to check it again whenever anything else has
+    /// happened. Used only while threads run one at a time. A check takes no virtual time and does
+    /// not count as running, so a failed check has no effect on the run.
     Retrying = 3,
     /// The thread is in a busy loop that reads the clock or polls, and the preload library makes it
     /// sleep. The wait ends as for [`Self::Parked`].
     Busy = 4,
-    /// With a seeded schedule, the thread asks for permission to run, because it is new, or was
-    /// woken from a wait of which it had not told the simulator.
+    /// The thread asks for permission to run, which it needs while the simulator runs threads one
+    /// at a time. It is new, or the kernel has woken it from a call of which the simulator was not
+    /// told.
     Turn = 5,
-    /// With a seeded schedule, the thread lets other threads run, as in `sched_yield`, and asks to
-    /// continue afterwards.
+    /// The thread gives up its permission to run, as in `sched_yield`, and asks to continue after
+    /// other threads. Used only while the simulator runs threads one at a time.
     Yield = 6,
     /// The thread has reached the [call](WaitReply::stall_point) at which the simulator wants to
     /// pause it, so that other threads run between two of its statements.
     Stall = 7,
-    /// The kernel has woken the thread from the wait with this number. If the simulator has already
-    /// replied to that wait, it repeats the reply at once.
+    /// The kernel has woken the thread, which now waits for the simulator's reply before it goes
+    /// on. The request's `number` says which wait has ended. If the simulator has already replied
+    /// to that wait, it repeats the reply at once.
     Woken = 8,
-    /// Without a seeded schedule, the thread's wait has ended before the simulator's reply, for
-    /// example because data has arrived. The thread continues without a reply.
+    /// The thread has stopped waiting before the simulator's reply, for example because data has
+    /// arrived, and continues without one. Used only while threads need no permission to run.
     Left = 9,
     /// Another thread of the process ends the current wait of this connection's thread, whatever
     /// the number of that wait is.
     Wake = 10,
-    /// The thread has begun a multicast on a handle of corosync's libcpg while another thread is
-    /// sending on the same handle.
+    /// Reports a race in the program: the thread has begun a multicast on a handle of corosync's
+    /// libcpg while another thread is sending on it. On a real machine, one message could overwrite
+    /// the other.
     SendsConcurrently = 11,
     /// The message carries an epoll instance for the simulator to watch. An event of the instance
     /// ends the wait whose number is in the event's data.
     Watches = 12,
     /// The thread is about to send a signal, which can wake any thread.
     Signals = 13,
-    /// The kernel has woken the thread from a call that the preload library does not intercept, and
-    /// the program has continued without the simulator's permission. A seed may then not repeat the
-    /// run.
+    /// Reports that the thread has run without the simulator's permission, although threads are to
+    /// run one at a time. The kernel has woken it from a call that the preload library does not
+    /// intercept. The same random seed may then not repeat the run.
     RanOutOfTurn = 14,
 }
 
@@ -96,19 +102,20 @@ impl FunctionName {
     }
 }
 
-/// A message in which a thread announces a wait to the simulator, or reports an event. This struct
-/// is also the layout of the message.
+/// A message in which a thread tells the simulator that it is about to block, and until when, or
+/// reports an event. This struct is also the layout of the message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, IntoBytes, TryFromBytes)]
 #[repr(C)]
 pub struct WaitRequest {
     pub kind: WaitKind,
-    /// Whether this wait continues the previous wait: the thread has woken, but found no result and
-    /// changed nothing. The simulator does not count that as activity of the program.
+    /// Whether the thread is blocking again in the same call, after a wake-up at which it found no
+    /// result and changed nothing. The simulator does not take that for progress of the program.
     pub is_repeated: bool,
     /// The function in which the thread waits.
     pub call: FunctionName,
-    /// The node whose date (`CLOCK_REALTIME`) the deadline refers to, or 0. A jump of that date
-    /// ends the wait, and the thread announces a new wait.
+    /// The id of the thread's node if the program gave the deadline as a time of `CLOCK_REALTIME`,
+    /// and otherwise 0. If that node's clock is set, the simulator ends the wait, and the thread
+    /// sends a new request with the adjusted deadline.
     pub date_of: u32,
     /// The id of the thread, in its own PID namespace; 0 for the first thread of a process.
     pub thread: u32,
@@ -146,12 +153,16 @@ const _: () =
 pub struct WaitReply {
     /// The serial number of the wait that ends, from the thread's request.
     pub number: u64,
-    /// The [turn](crate::ClockPage::turn) that begins, in which the thread may run.
+    /// The serial number of the period in which this thread may now run alone. The permission
+    /// expires when [`turn`](crate::ClockPage::turn) in the shared memory moves on to another
+    /// period.
     pub turn: u64,
-    /// Where the thread must stop and send [`WaitKind::Stall`]: at the n-th of its next calls at
-    /// which a pause is possible, counted from 1. The value 0 means no pause.
+    /// Tells the thread to pause at the n-th of its next calls that allow a pause, such as lock
+    /// operations, so that other threads can run there. It then sends [`WaitKind::Stall`]. The
+    /// count starts at 1, and 0 means no pause.
     pub stall_point: u32,
-    /// The microseconds that this turn adds to the thread's simulated CPU time.
+    /// The microseconds that the thread adds to its simulated CPU time on getting this reply. Real
+    /// CPU time would differ from run to run.
     pub cpu_time: u32,
 }
 
@@ -172,17 +183,20 @@ impl WaitReply {
     }
 }
 
-/// The length of the first slice of a [sliced](WaitKind::Sliced) wait, in real nanoseconds. For a
-/// shorter timeout the kernel would reprogram the processor's timer, which takes longer than a
-/// reply of corosync.
+/// The shortest interval, in real nanoseconds, at which a thread interrupts a blocking call to
+/// check for the simulator's reply. It applies to [calls that cannot watch the
+/// socket](WaitKind::Sliced). For a shorter timeout the kernel would reprogram the processor's
+/// timer, which takes longer than a reply of corosync.
 const SLICE_NS: u64 = 4_000_000;
 
-/// The most real nanoseconds for which a thread in a [sliced](WaitKind::Sliced) wait blocks before
-/// it checks for the simulator's reply.
+/// The longest interval, in real nanoseconds, at which a thread interrupts a blocking call to check
+/// for the simulator's reply. It applies to [calls that cannot watch the socket](WaitKind::Sliced).
 pub const LONGEST_SLICE_NS: u64 = 16 * SLICE_NS;
 
-/// Returns for how many real nanoseconds a thread in a [sliced](WaitKind::Sliced) wait may block
-/// next. The wait began at `start`. Both arguments are real times of `CLOCK_MONOTONIC`.
+/// Returns the next timeout, in real nanoseconds, for a thread that must interrupt a blocking call
+/// regularly to check for the simulator's reply. Each such stretch of blocking is a
+/// [slice](WaitKind::Sliced). The wait began at `start`. Both arguments are real times of
+/// `CLOCK_MONOTONIC`.
 ///
 /// Virtual time advances only if no thread runs while the simulator checks all of them, which many
 /// threads that wake at different times would prevent. So all slices end at multiples of their

@@ -6,7 +6,8 @@ use std::io;
 /// A hash of Quorate's shared libraries, and the file name and the content of each library.
 static BUILD: (u64, &[(&str, &[u8])]) = quorate_embed::include_libraries!();
 
-/// Pairs each name with the text of the file `PREFIX NAME SUFFIX` in the source tree.
+/// Embeds text files of the source tree at compile time, as a slice of `(name, content)`. The path
+/// of each file is the prefix, its name and the suffix, joined.
 macro_rules! source_files {
     ($prefix:literal, [$($name:literal),+ $(,)?], $suffix:literal) => {
         &[$(($name, include_str!(concat!(env!("QUORATE_SOURCES"), "/", $prefix, $name, $suffix)))),+]

@@ -46,9 +46,9 @@ pub(crate) fn is_in_system(soname: &str) -> bool {
         || CACHE.split(|byte| *byte == 0).any(is_cached)
 }
 
-/// The directories in which libraries may be installed along with the running executable. A test
-/// that runs its own cluster also uses the libraries of the command `quorate`, which unlike the
-/// test's own are sure to be optimized.
+/// The directories to search for installed copies of Quorate's libraries, such as `../lib` from the
+/// running executable. A test executable also searches beside the `quorate` command, whose
+/// libraries, unlike those embedded in the test, are sure to be optimized.
 static LIBRARY_DIRS: LazyLock<Vec<PathBuf>> = LazyLock::new(|| {
     let other = other_command();
     let multiarch = format!("../lib/{}", multiarch());

@@ -122,9 +122,10 @@ pub fn search_path(
     Ok(parts.join(OsStr::new(":")))
 }
 
-/// Removes from `search_path` the directories of stand-in libraries that a program does not need,
-/// because its own run path (`DT_RUNPATH`) has these libraries. [`SEARCH_PATH`] would otherwise
-/// take precedence over the run path. Returns `None` if there is nothing to remove.
+/// Returns `search_path`, a value of `LD_LIBRARY_PATH`, without the directories of Quorate's
+/// fallback libraries that `program` does not need, because its own `DT_RUNPATH` has these
+/// libraries. The variable would otherwise override `DT_RUNPATH`. Returns `None` if there is
+/// nothing to remove.
 pub fn yield_to_run_path(program: &Path, search_path: &OsStr) -> Option<OsString> {
     let program = DynamicSection::of(program)?;
     let is_superfluous = |directory: &PathBuf| {
@@ -157,8 +158,9 @@ pub fn prefer_run_path(command: &mut Command) {
     }
 }
 
-/// Returns the [warning](embedded::optimization_warning) about unoptimized libraries, if the
-/// command's program is linked with a library that it will get as an unoptimized embedded copy.
+/// Returns a [warning](embedded::optimization_warning) for the user if the command's program will
+/// load one of the C libraries that are embedded in this executable, and cargo has compiled those
+/// without full optimization.
 pub fn optimization_warning(command: &Command, cluster: &Path) -> Option<&'static str> {
     let warning = embedded::optimization_warning()?;
     let search_path = variable_of(command, SEARCH_PATH)?;

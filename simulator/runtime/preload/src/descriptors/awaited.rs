@@ -97,9 +97,9 @@ impl AwaitedFds {
     }
 }
 
-/// Closes the calling thread's duplicates, so that its wait uses the program's descriptor numbers
-/// again. The kernel also looks the numbers up again when it restarts a call after a signal
-/// handler.
+/// Makes the calling thread's wait use the program's descriptor numbers again, by closing the
+/// duplicates that were made when other threads closed those descriptors. This imitates the kernel,
+/// which looks the numbers up again when it restarts a call after a signal handler.
 pub(crate) fn restart() {
     let entries = ThreadSlot::own()
         .into_iter()

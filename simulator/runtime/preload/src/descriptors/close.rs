@@ -135,7 +135,8 @@ interpose! {
         closing_range(first, last, flags, |rest| unsafe { original(rest, last, flags) })
     }
 
-    /// The original `closefrom` returns nothing, so callers ignore this result.
+    /// Closes all descriptors from `first` upwards, except those that this library keeps for
+    /// itself. The C library's `closefrom` returns nothing, so callers ignore this result.
     ///
     fn closefrom(first: c_int) -> c_int {
         // SAFETY: `closefrom` takes no pointers.

@@ -15,15 +15,17 @@ use crate::support::errno::keeping_errno;
 use crate::support::fd::{close, inode};
 use crate::support::kernel::direct;
 
-/// The number from which private descriptors are allocated. It leaves a program most of the usual
-/// 1,024 descriptors, and keeps the kernel's descriptor table at that size.
+/// The number from which this library allocates the descriptors that it hides from the program. It
+/// leaves a program most of the usual 1,024 descriptors, and keeps the kernel's descriptor table at
+/// that size.
 const FIRST: c_int = 960;
 
-/// No private descriptor has ever had a lower number than this, so `is_private` can answer at once
-/// for the program's usual descriptors.
+/// A lower bound on the numbers of all descriptors that this library has ever hidden from the
+/// program. It lets `is_private` answer at once for the program's usual, low descriptors.
 static LOWEST: AtomicI32 = AtomicI32::new(FIRST);
 
-/// The private descriptors that belong to the whole process, and not to one thread.
+/// The descriptors that this library keeps open, hidden from the program, for the whole process.
+/// Those of single threads are in the threads' slots.
 static OF_PROCESS: [&PrivateFd; 4] = [
     &broker::CONNECTION,
     &REPORTS.kept,
@@ -86,8 +88,8 @@ impl PrivateFd {
         self.socket.store(both, SeqCst);
     }
 
-    /// Switches to a duplicate of the descriptor. The old number stays open, for the program to
-    /// replace.
+    /// Moves this hidden descriptor to another number by duplicating it, because the program wants
+    /// the old number, as in `dup2`. The old number stays open until the program replaces it.
     pub(crate) fn renumber(&self) {
         if let Some(copy) = self.get().and_then(copy_high) {
             self.store(copy);
@@ -123,8 +125,8 @@ pub(crate) fn next(mut first: c_int) -> Option<c_int> {
     }
 }
 
-/// Moves a private descriptor away from the number `fd`, because the program is about to put its
-/// own file there.
+/// Moves this library's own descriptor to another number if it has the number `fd`, because the
+/// program is about to put a file there, as with `dup2`.
 pub(crate) fn vacate(fd: c_int) {
     if !is_private(fd) {
         return;

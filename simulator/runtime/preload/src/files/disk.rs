@@ -38,8 +38,9 @@ pub(crate) struct Refusal {
 }
 
 impl Disk {
-    /// Returns the node's disk if the simulator has to know of calls on files. With a seeded
-    /// schedule, this then waits for the thread's turn.
+    /// Returns a handle for reporting file operations to the simulator, or `None` unless a disk
+    /// fault is being simulated: lost writes at power cuts, or I/O errors. If the simulator runs
+    /// threads one at a time, this waits for permission to run before it returns a handle.
     pub(crate) fn current() -> Option<Self> {
         let disk = Self(Clock::current()?);
         if disk.0.has_ended() || !(disk.loses_writes() || disk.error().is_some()) {
@@ -89,8 +90,9 @@ impl Disk {
         }
     }
 
-    /// Reports a sync, and sleeps for the virtual time that a sync takes. `action` builds the
-    /// report, given the time at which the sync ends.
+    /// Tells the simulator of a call such as `fsync`, and sleeps for the virtual time that it
+    /// takes. `call` names the function, and `action` builds the message from the time at which the
+    /// sync ends.
     pub(crate) fn sync(self, call: &'static str, action: impl FnOnce(u64) -> DiskAction) {
         let end = self.0.after(self.0.sync_time());
         let reason = errno();
@@ -168,12 +170,15 @@ impl StoredFile {
         self.disk.tell(DiskAction::Changed(self.id, change));
     }
 
-    /// Tells the simulator that the file may get synced in a way that this library cannot see.
+    /// Tells the simulator that the file may get synced without this library noticing, as with
+    /// `O_SYNC` or `aio_fsync`. A simulated power cut must then not undo the changes that `syncs`
+    /// describes.
     pub(crate) fn hide_syncs(self, syncs: HiddenSyncs) {
         self.disk.tell(DiskAction::HidesSyncs(self.id, syncs));
     }
 
-    /// Reports a sync of the file, and sleeps for the virtual time that a sync takes.
+    /// Tells the simulator that the function `call`, such as `fsync`, is flushing this file to
+    /// disk, and sleeps for the virtual time that this takes.
     pub(crate) fn sync(self, call: &'static str) {
         let file = self.id;
         let action = |until| DiskAction::Syncs { file, until };

@@ -117,10 +117,12 @@ fn replace(fd: c_int, text: &ProcText) {
     }
 }
 
-/// Interposes `open` and its variants. An entry such as `openat(dir; mode)` says whether the
-/// function has a directory before its path, and a mode after its flags. `mode` is variadic in the
-/// originals, but arrives in the same place as a declared argument, and is ignored if the program
-/// has passed none.
+/// Defines replacements for `open` and its variants. They refuse files that can reset the machine,
+/// simulate `/proc/uptime` and `/proc/loadavg`, and tell the simulator of created or emptied files.
+///
+/// An entry such as `openat(dir; mode)` says whether the function has a directory before its path,
+/// and a mode after its flags. `mode` is variadic in the originals, but arrives in the same place
+/// as a declared argument, and is ignored if the program has passed none.
 macro_rules! interpose_opens {
     ($($name:ident($($dir:ident)?; $($mode:ident)?))*) => {
         interpose! {
@@ -146,8 +148,9 @@ interpose_opens! {
     __open_2(;) __open64_2(;) __openat_2(dir;) __openat64_2(dir;)
 }
 
-/// Interposes `creat`, `mkostemp` and `mkostemps`. Each function has a second name for large files,
-/// which is the same function on 64-bit CPUs.
+/// Defines replacements for `creat`, `mkostemp` and `mkostemps` that treat the new file as this
+/// library's `open` does, so that the simulator learns of it. The names are parameters because each
+/// function has a second name for large files, which is the same function on 64-bit CPUs.
 macro_rules! interpose_creations {
     ($($creat:ident $mkostemp:ident $mkostemps:ident;)*) => {$(
         interpose! {

@@ -27,8 +27,9 @@ use crate::time::clock::timespec_of;
 use crate::timers::{overruns, timerfd};
 use crate::waits::unannounced;
 
-/// The device number of `/dev/fuse`. If the threads of a FUSE daemon waited for this device in the
-/// kernel, they would take requests out of turn.
+/// The device number of `/dev/fuse`. Unlike for other devices, this library waits for input itself
+/// before a read. If a FUSE daemon's threads blocked in the kernel, they would take requests while
+/// the simulator lets only another thread run.
 const FUSE: libc::dev_t = libc::makedev(10, 229);
 
 /// With a seeded schedule, waits until `fd` is readable, and then calls `original`. Returns `None`
@@ -92,8 +93,9 @@ fn read_by(fd: c_int, original: impl Fn(c_int) -> ssize_t) -> ssize_t {
         .unwrap_or_else(|| unannounced::call(|| original(fd)))
 }
 
-/// Adjusts the bytes that a read has put into `buffer`, if they came from a timerfd, a signalfd or
-/// a device of random numbers. Takes and returns the result of the read.
+/// Puts simulated values into the bytes that a read has left in `buffer`: missed expirations for a
+/// timerfd or signalfd, and repeatable random bytes for `/dev/random` or `/dev/urandom`. Returns
+/// `result`, the result of the read, or fails with `ECANCELED` for a cancelled timerfd.
 ///
 /// # Safety
 ///

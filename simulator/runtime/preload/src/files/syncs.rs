@@ -40,15 +40,16 @@ fn hide_syncs<R>(fd: c_int) -> Option<R> {
 #[repr(C)]
 pub(crate) struct IoRequest {
     data: u64,
-    /// The upper half contains the `RWF_*` flags, as for `pwritev2`.
+    /// The fields `aio_key` and `aio_rw_flags` as one word. The upper half contains the `RWF_*`
+    /// flags, as for `pwritev2`.
     key_and_flags: u64,
     operation: u16,
     priority: i16,
     fd: c_int,
 }
 
-/// Reports the files that will be synced in the background by the first `count` requests of an
-/// `io_submit`.
+/// Tells the simulator which files the first `count` requests of an `io_submit` will sync in the
+/// background, so that a simulated power cut spares these files.
 ///
 /// # Safety
 ///
@@ -78,8 +79,9 @@ pub(crate) fn is_synchronous(fd: c_int) -> bool {
     flags_of(fd) & libc::O_DSYNC != 0
 }
 
-/// Reports at startup if standard output or standard error has `O_SYNC`. A shell without this
-/// library may have opened them in that way.
+/// A constructor that tells the simulator if standard output or standard error has `O_SYNC`, so
+/// that a simulated power cut keeps what was written there. A shell without this library may have
+/// opened them, unseen by the simulator.
 #[used]
 #[unsafe(link_section = ".init_array")]
 static REPORT_STREAMS: extern "C" fn() = report_streams;
@@ -113,7 +115,9 @@ interpose! {
         sync_file("syncfs", fd, || unsafe { original(fd) })
     }
 
-    /// The original `sync` returns nothing, so callers ignore this result.
+    /// Calls the C library's `sync`. While a disk fault is simulated, first tells the simulator
+    /// that all files are being synced, and sleeps for the virtual time that this takes. The
+    /// original returns nothing, so callers ignore this result.
     ///
     fn sync() -> c_int {
         Disk::current()?.sync("sync", |until| DiskAction::SyncsAll { until });

@@ -68,8 +68,9 @@ pub(crate) fn allocate(
     Some(error)
 }
 
-/// Interposes `truncate`, `ftruncate` and `fallocate`. Each function has a second name for large
-/// files, which is the same function on 64-bit CPUs.
+/// Defines replacements for `truncate`, `ftruncate` and `fallocate` that tell the simulator how the
+/// file changes. The names are parameters because each function has a second name for large files,
+/// which is the same function on 64-bit CPUs.
 macro_rules! interpose_lengths {
     ($($truncate:ident $ftruncate:ident $fallocate:ident;)*) => {$(
         interpose! {

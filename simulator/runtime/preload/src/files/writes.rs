@@ -163,9 +163,10 @@ fn position(fd: c_int) -> u64 {
     keeping_errno(|| unsafe { libc::lseek(fd, 0, libc::SEEK_CUR) }).max(0) as u64
 }
 
-/// Flushes a stream by calling `original`, as a write that the simulator knows of. After an error,
-/// discards the buffered data and sets the stream's error flag, as the C library does. Returns
-/// `None` if there is nothing to report.
+/// Flushes a stdio stream by calling `original`, unless the simulated disk refuses the write, and
+/// tells the simulator what was written. After an error, discards the buffered data and sets the
+/// stream's error flag, as the C library does. Returns `None`, without flushing, if nothing is
+/// buffered or the simulator does not track the file.
 ///
 /// # Safety
 ///
@@ -190,8 +191,9 @@ unsafe fn flush(stream: *mut FILE, original: impl FnOnce() -> c_int) -> Option<c
     }
 }
 
-/// Interposes the writing functions that have a second name for large files, which is the same
-/// function on 64-bit CPUs.
+/// Defines replacements for `pwrite`, `pwritev`, `pwritev2` and `sendfile` that tell the simulator
+/// of each write, and fail if the simulated disk does. The names are parameters because each
+/// function has a second name for large files, which is the same function on 64-bit CPUs.
 macro_rules! interpose_writes {
     ($($pwrite:ident $pwritev:ident $pwritev2:ident $sendfile:ident;)*) => {$(
         interpose! {

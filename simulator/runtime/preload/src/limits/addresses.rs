@@ -18,8 +18,8 @@ pub(super) fn has_host(host: impl fmt::Display) -> Result<bool, c_int> {
     ADDRESSES.has_any(&[Text::new(format_args!("host {host}"))])
 }
 
-/// Adds an address to the hosts of corosync.conf, after a host name from that file has resolved to
-/// it.
+/// Adds an address to the cluster's list of hosts that programs must not reach, because they may be
+/// live nodes. Call this when a host name from corosync.conf has resolved to the address.
 pub(super) fn add_host(address: IpAddr) {
     if has_host(address) == Ok(false) {
         ADDRESSES.append(format_args!("host {address}"));
@@ -43,8 +43,8 @@ pub(super) fn add_port(protocol: Protocol, address: SocketAddr) {
     PORTS.append(format_args!("{}", port_line(protocol, address).as_str()));
 }
 
-/// Formats the line that stands for a port of this network namespace in the cluster's list of
-/// ports.
+/// Formats `NAMESPACE PROTOCOL ADDRESS:PORT` with this process's network namespace. That is a line
+/// of the file that lists the ports at which the cluster's programs listen.
 fn port_line(protocol: Protocol, address: SocketAddr) -> Text {
     let network = namespace(c"/proc/self/ns/net");
     Text::new(format_args!("{network} {} {address}", protocol.name()))

@@ -23,7 +23,8 @@ pub(crate) static REPORTS: ClusterFile = ClusterFile::new(reports::REPORTS, libc
 pub(crate) static ADDRESSES: ClusterFile = ClusterFile::new(reports::ADDRESSES, libc::O_APPEND);
 /// The list of the ports at which the cluster's own programs listen.
 pub(crate) static PORTS: ClusterFile = ClusterFile::new(reports::PORTS, libc::O_APPEND);
-/// The file with the virtual time that each node owes for its attempts to connect to corosync.
+/// The file through which the processes of a node share a rate limit for connecting to corosync. It
+/// records how much virtual time must pass to make up for each node's attempts.
 pub(super) static DEBTS: ClusterFile = ClusterFile::new(programs::DEBTS, 0);
 
 /// A file in the cluster's directory that all programs share, such as the list of reports. It is
@@ -55,7 +56,8 @@ impl ClusterFile {
         attempts.find(|file| *file >= 0).ok_or_else(errno)
     }
 
-    /// Opens the file as a private descriptor that stays open, unless it is already open.
+    /// Opens the file for good, under a descriptor that is hidden from the program, so that it
+    /// stays usable after a call such as `chroot`. Does nothing if it is already open.
     fn keep(&self) {
         if self.kept.get().is_none() {
             if let Ok(file) = self.open() {
@@ -134,8 +136,9 @@ pub(crate) fn keep_all() -> Option<c_int> {
     None
 }
 
-/// Prepares for a seccomp filter, which may forbid the calls that this library needs. Returns
-/// `None`, so that the original function is called.
+/// Opens the cluster's shared files for good, and turns off the report of this process's exit
+/// status, before the program installs a seccomp filter that may forbid the calls for these.
+/// Returns `None`, so that the original function is called.
 pub(crate) fn before_filter() -> Option<c_int> {
     super::exits::omit_exit();
     keep_all()

@@ -24,7 +24,8 @@ use crate::support::interpose::interpose;
 /// Whether this process reports its own failures to the cluster, because it was not started by
 /// `quorate run`, which would get its exit status.
 static ARE_REPORTED: AtomicBool = AtomicBool::new(false);
-/// Whether an exit with an error stays unreported, because the process has a seccomp filter.
+/// Whether this process must not tell the cluster of a nonzero exit status. It is set when the
+/// program installs a seccomp filter, which could turn the report into a crash.
 static IS_EXIT_OMITTED: AtomicBool = AtomicBool::new(false);
 /// Whether this process was linked with a client library of corosync.
 static IS_LINKED: AtomicBool = AtomicBool::new(false);

@@ -25,8 +25,9 @@ use crate::support::fd::inode;
 use crate::support::interpose::interpose;
 use crate::support::text::Text;
 
-/// Checks and reports the address to which a call is about to connect or send. Returns -1 and sets
-/// `errno` if the call is refused, and returns `None` if the call may proceed.
+/// Keeps a `connect` or a send from reaching a host of corosync.conf, which may be a live node, and
+/// reports the destination to the cluster. Local ports at which the cluster's own programs listen
+/// are allowed. Returns -1 and sets `errno` if the call is refused, and `None` if it may proceed.
 ///
 /// # Safety
 ///
@@ -118,8 +119,9 @@ fn report_listener(fd: c_int, protocol: Protocol) -> Option<()> {
     Some(())
 }
 
-/// Reports the failure of a `bind` or `listen`, whose error is in `errno`, if the call might have
-/// succeeded on a node with its own network.
+/// Tells the cluster of a failed `bind` or `listen` if the port was in use, according to `errno`,
+/// or if the address is one from corosync.conf. Such a call might have succeeded on a node with its
+/// own network.
 fn report_failed_bind(fd: c_int, address: SocketAddr) -> Option<()> {
     if errno() == libc::EADDRINUSE {
         report(Fact::PortInUse(Socket {
@@ -134,8 +136,9 @@ fn report_failed_bind(fd: c_int, address: SocketAddr) -> Option<()> {
     Some(())
 }
 
-/// Handles the result of a name lookup, if `name` is a host of corosync.conf. Reports the name if
-/// `hosts` is empty, and otherwise refuses those addresses from now on.
+/// Adds the addresses `hosts`, to which `name` has resolved, to those that programs must not reach,
+/// if corosync.conf lists `name` as a host. If such a name has no address, reports it to the
+/// cluster as unreachable.
 ///
 /// # Safety
 ///

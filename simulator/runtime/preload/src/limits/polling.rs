@@ -30,8 +30,9 @@ use crate::time::clock::Clock;
 
 const MILLISECOND: u64 = 1_000_000;
 
-/// The waits of a polling loop end at multiples of this virtual time. A wait takes more real time
-/// than a call, so one long wait is cheaper than many short waits.
+/// The virtual nanoseconds to whose multiple the end of a sleep is rounded up, when this library
+/// slows down a loop that polls corosync. A sleep takes more real time than a call, so one long
+/// sleep is cheaper than many short ones.
 const WAIT_GRANULARITY: u64 = 10 * MILLISECOND;
 
 /// The virtual time that one kind of call costs a program that repeats it without a pause, in
@@ -44,13 +45,15 @@ struct Price {
     allowance: u64,
 }
 
-/// The virtual time that an attempt to connect to corosync costs a retry loop.
+/// The rate limit for attempts to connect to corosync: the virtual time that each attempt counts
+/// as, and how much of it may add up before the caller has to sleep. Virtual time would otherwise
+/// stand still during a retry loop.
 const CONNECTION: Price = Price {
     cost: 8 * MILLISECOND,
     allowance: 8000 * MILLISECOND,
 };
-/// The virtual time that a process's first attempt to connect to corosync costs. It is higher,
-/// because it also pays for starting the process and its helpers.
+/// The rate limit for a process's first attempt to connect to corosync. That attempt counts as more
+/// virtual time than later ones, because it also stands for starting the process and its helpers.
 const FIRST_CONNECTION: Price = Price {
     cost: 80 * MILLISECOND,
     ..CONNECTION
@@ -64,12 +67,14 @@ const SDK_QUERY: Price = Price {
     allowance: 5000 * MILLISECOND,
 };
 
-/// The number of entries in the cluster's file of debts, which has the virtual time that each node
-/// owes for attempts to connect. Nodes whose ids differ by this number share an entry.
+/// The number of entries in the file that rate-limits each node's attempts to connect to corosync.
+/// A node uses the entry at its id modulo this number, so nodes may share one. An entry holds the
+/// virtual time up to which the attempts so far have used up the node's rate.
 const DEBT_SLOTS: usize = 4093;
 
-/// Charges the node for an attempt to connect to its corosync, and waits if the node has made too
-/// many attempts without a pause.
+/// Counts an attempt to connect to corosync against a rate limit that all processes of the node
+/// share, and sleeps in virtual time if it is exceeded. Virtual time would otherwise stand still
+/// during a retry loop.
 pub(crate) fn charge_connection() {
     const SIZE: usize = size_of::<u64>();
     static HAS_CONNECTED: AtomicBool = AtomicBool::new(false);
@@ -91,9 +96,10 @@ pub(crate) fn charge_connection() {
     });
 }
 
-/// Makes a loop that retries a refused multicast take virtual time, by sleeping once there have
-/// been too many refusals. Acts only with a seeded schedule. Otherwise the number of refusals
-/// depends on the machine, and the simulator recognizes the loop by its CPU time instead.
+/// Counts a multicast that was refused with `CS_ERR_TRY_AGAIN`, and sleeps after too many, so that
+/// a retry loop lets virtual time pass. Acts only if the simulator runs threads one at a time.
+/// Otherwise the number of refusals depends on the machine, and the simulator recognizes the loop
+/// by its CPU time instead.
 pub(super) fn charge_refused_multicast() {
     static PAID_OFF: AtomicU64 = AtomicU64::new(0);
     if turns::are_enabled() {
@@ -118,8 +124,9 @@ fn charge_process(price: Price, paid_off: &AtomicU64) {
     });
 }
 
-/// Adds the cost of a call to a debt, and waits if the debt exceeds the allowance. A scenario's
-/// checks are not charged.
+/// Applies a rate limit to one call: adds `price.cost` to the virtual time that the caller owes
+/// (its debt), and sleeps if that exceeds `price.allowance`. The commands with which a test
+/// scenario verifies the cluster are exempt.
 ///
 /// A debt is the virtual time at which it is paid off. `update` applies a function to the stored
 /// debt, and returns the new value.

@@ -20,8 +20,8 @@ pub(super) fn own_name() -> Text {
     Text::new(format_args!("{name:.LONGEST_NAME$}"))
 }
 
-/// Returns the number of the current period of 10 ms, in virtual time if there is any. Within one
-/// period, repeated reports may be left out.
+/// Returns the current time in units of 10 ms: virtual time, or else `CLOCK_MONOTONIC`. Callers use
+/// it to limit the rate of their reports, by leaving out repeats while the value stays the same.
 pub(super) fn period() -> u64 {
     const PERIOD_NS: u64 = 10_000_000;
     Clock::current().map_or_else(|| kernel_now(libc::CLOCK_MONOTONIC), Clock::now) / PERIOD_NS

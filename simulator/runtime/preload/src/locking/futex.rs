@@ -159,8 +159,9 @@ unsafe fn wait(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
     })
 }
 
-/// Waits for a futex in this library, without the kernel, and returns 0 or an error number. Returns
-/// `None` if only the kernel would see the end of the wait.
+/// Emulates a futex wait: queues the thread in this library instead of the kernel, and blocks until
+/// it is woken or `wait` times out in virtual time. Returns 0 or an error number. Returns `None`
+/// for a wait that must go to the kernel, because this library would not see its end.
 ///
 /// # Safety
 ///

@@ -113,8 +113,9 @@ unsafe fn take<L: Lock>(
     without_deferred_cancellation(|| unsafe { access.queued(lock, wait) })
 }
 
-/// Locks a mutex like `pthread_mutex_lock`, except that the simulator cannot pause the thread
-/// before its first try. Returns 0 or an error number, or `None` if the C library lacks a function.
+/// Locks a mutex like this library's `pthread_mutex_lock`, but without first giving the simulator a
+/// chance to switch to another thread. Returns 0 or an error number, or `None` if the C library
+/// lacks a function.
 ///
 /// # Safety
 ///
@@ -151,8 +152,9 @@ pub(crate) unsafe fn unlock_mutex(mutex: *mut pthread_mutex_t) -> Option<c_int> 
     Some(error)
 }
 
-/// Calls `attempt`, a non-blocking function such as `pthread_mutex_trylock`, and counts a failure
-/// as possible busy waiting. Returns `None` without a seeded schedule.
+/// Calls `attempt`, a non-blocking function such as `pthread_mutex_trylock`, and returns its
+/// result. After many failures the thread yields or sleeps, so that a retry loop lets virtual time
+/// pass. Returns `None`, without the call, unless the simulator runs threads one at a time.
 pub(crate) fn try_once(call: &'static str, attempt: impl FnOnce() -> c_int) -> Option<c_int> {
     let clock = turns::may_stall(call)?;
     let result = attempt();
@@ -162,9 +164,9 @@ pub(crate) fn try_once(call: &'static str, attempt: impl FnOnce() -> c_int) -> O
     Some(result)
 }
 
-/// Interposes the non-blocking, timed and optionally the plain locking function for each way of
-/// taking a lock. A row has the type of the lock, the `Access`, and the names of the functions:
-/// non-blocking, timed, timed with a choice of clock, and plain.
+/// Defines the replacements of locking functions such as `pthread_mutex_timedlock`, which wait in
+/// virtual time. A row has the type of the lock, the `Access`, and the names of the functions:
+/// non-blocking, timed, timed with a choice of clock, and optionally the one without a timeout.
 macro_rules! interpose_locks {
     ($($type:ty, $access:ident: $try:ident $timed:ident $clock:ident $($untimed:ident)?;)*) => {$(
         interpose! {

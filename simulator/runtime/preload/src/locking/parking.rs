@@ -24,9 +24,10 @@ static PARKED: AtomicUsize = AtomicUsize::new(0);
 /// the lowest number is woken first.
 static TICKETS: AtomicU64 = AtomicU64::new(0);
 
-/// Queues the calling thread for the lock or other object at `address`, and waits like
-/// [`Wait::until`]. The argument of `attempt` says whether [`wake`] has chosen this thread since
-/// the previous attempt.
+/// Queues the calling thread for the lock or other object at `address`, and alternates between the
+/// non-blocking `attempt` and `block` until there is a result or a timeout, as [`Wait::until`]
+/// does. The argument of `attempt` says whether [`wake`] has chosen this thread since the previous
+/// attempt.
 pub(crate) fn until<R>(
     wait: Wait<'_>,
     address: usize,

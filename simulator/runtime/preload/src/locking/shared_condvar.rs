@@ -56,24 +56,27 @@ impl SharedCondition {
         (unsafe { field(condition, flags_field()?) } & 1 != 0).then_some(Self(condition))
     }
 
-    /// Returns the address of the lower half of the variable's 64-bit count of waits.
+    /// Returns the address of the word that this library uses as a futex for the condition
+    /// variable: the lower half of the 64-bit counter of begun waits, which glibc keeps in its
+    /// first field.
     fn word(self) -> *mut u32 {
         self.0
             .cast::<u32>()
             .wrapping_add(cfg!(target_endian = "big").into())
     }
 
-    /// Returns the lower half of the variable's count of waits, which each signal through this
-    /// library changes.
+    /// Returns the lower 32 bits of glibc's counter of waits in the condition variable. This
+    /// library changes the counter whenever it signals the variable, so a new value tells a waiter
+    /// to wake up.
     pub(super) fn count(self) -> u32 {
         // SAFETY: the word is an aligned part of the mapped variable, and the C library changes it
         // atomically.
         unsafe { AtomicU32::from_ptr(self.word()) }.load(Ordering::SeqCst)
     }
 
-    /// Returns the condition variable's count of waits for a thread that begins to wait: a later
-    /// change of the count means a signal. The count is first made nonzero, so that the waiter also
-    /// notices a signal after which the program has cleared the variable.
+    /// Returns the value of glibc's counter in the condition variable for a new waiter to remember:
+    /// a later change means that the variable was signalled. The counter is first made nonzero, so
+    /// that the waiter also notices a signal after which the program has zeroed the variable.
     pub(super) fn first_count(self) -> u32 {
         if self.count() == 0 {
             self.notify();
@@ -81,8 +84,8 @@ impl SharedCondition {
         self.count()
     }
 
-    /// Blocks until the variable's count differs from `count`, for at most `timeout` real
-    /// nanoseconds. Returns false after the timeout.
+    /// Blocks until the condition variable is signalled, which shows in its counter no longer being
+    /// `count`, for at most `timeout` real nanoseconds. Returns false after the timeout.
     pub(super) fn wait(self, count: u32, timeout: u64) -> bool {
         let timeout = timespec_of(timeout);
         // SAFETY: the kernel only reads the word and the local `timeout`.
@@ -97,8 +100,9 @@ impl SharedCondition {
         cancellable(wait) == 0 || errno() != libc::ETIMEDOUT
     }
 
-    /// Signals the condition variable to the threads, in all processes, that wait for it through
-    /// this library. They watch the variable's count of waits, which a dummy wait changes.
+    /// Wakes all threads, in any process, that wait for the condition variable through this
+    /// library. They watch glibc's counter of waits in the variable, so this changes the counter by
+    /// a `pthread_cond_timedwait` that times out at once.
     pub(super) fn notify(self) {
         let mut mutex = libc::PTHREAD_MUTEX_INITIALIZER;
         // SAFETY: the variable and the local mutex are valid, and the C library does not bind a

@@ -26,8 +26,8 @@ const LONG_AGO: timespec = timespec {
 /// The kind of object for which a thread waits, which decides how the thread learns of a change.
 #[derive(Clone, Copy)]
 pub(crate) enum Object {
-    /// A lock or semaphore at this address, each release of which [wakes](parking::wake) its
-    /// waiters.
+    /// A lock or semaphore at this address that only this process uses. This library sees each
+    /// release, and [wakes](parking::wake) the waiting threads.
     Private(usize),
     /// A lock or semaphore at this address that can change without this library's knowledge, for
     /// example by another process.
@@ -36,8 +36,9 @@ pub(crate) enum Object {
     Other,
 }
 
-/// Creates the wait for a function whose absolute deadline is `until`. Returns `None` in real time,
-/// and if the deadline is null or invalid.
+/// Describes a blocking call such as `sem_timedwait`, with its absolute deadline `until` converted
+/// to virtual time. `call` names the function, and `epoch` says which clock `until` refers to.
+/// Returns `None` if the process runs in real time, or if the deadline is null or invalid.
 ///
 /// # Safety
 ///
@@ -53,8 +54,9 @@ pub(crate) unsafe fn timed(
     Some(Wait::absolute(clock, call, epoch, time))
 }
 
-/// Creates the wait for the function `call`, which has no timeout. Returns `None` without a seeded
-/// schedule, where the C library can do the waiting.
+/// Describes a blocking call without a timeout, such as `pthread_mutex_lock`, that this library
+/// must wait for itself because the simulator runs threads one at a time. `call` names the
+/// function. Returns `None` if threads run freely, so that the C library can do the waiting.
 pub(crate) fn untimed(call: &'static str) -> Option<Wait<'static>> {
     Some(Wait::new(turns::regain()?, WaitKind::Parked, call, NEVER))
 }

@@ -21,8 +21,9 @@ use crate::time::clock::Clock;
 
 const KIND: c_int = libc::SOCK_SEQPACKET | libc::SOCK_CLOEXEC;
 
-/// The connection through which this process passes new connections to the simulator once it cannot
-/// reach the cluster's directory.
+/// A socket to the simulator that is opened before a call such as `chroot` or `setuid` puts the
+/// simulator's socket file out of reach. Later connections are socket pairs, with one end sent
+/// through this socket.
 pub(crate) static CONNECTION: PrivateFd = PrivateFd::new();
 
 /// Call this before `setuid`, `chroot` or another call that may make the cluster's directory
@@ -67,8 +68,9 @@ pub(crate) fn connect(socket: c_int) -> bool {
     connected
 }
 
-/// Interposes functions that may make the cluster's directory unreachable, so that they first call
-/// [`prepare`].
+/// Defines replacements for functions such as `chroot` and `setuid`, after which the cluster's
+/// directory may be out of reach. Each first calls [`prepare`] to open what will be needed from
+/// there.
 macro_rules! interpose_changes {
     ($($name:ident($($argument:ident: $type:ty),*);)*) => {
         interpose! {

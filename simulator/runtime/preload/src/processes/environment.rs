@@ -29,7 +29,9 @@ static RUN_DIR: Inherited = Inherited::new(c"QUORATE_RUN_DIR");
 pub(crate) static HOSTNAME: Inherited = Inherited::new(c"QUORATE_HOSTNAME");
 pub(crate) static RANDOM_SEED: Inherited = Inherited::new(c"QUORATE_RANDOM_SEED");
 pub(crate) static FIRST_PROCESS: Inherited = Inherited::new(programs::FIRST_PROCESS);
-/// The variables that place a process in a cluster.
+/// The environment variables that tie a process to a test cluster, and that each new program must
+/// therefore get: its node's directory, host name and random seed, and the id of the process that
+/// Quorate has started.
 static OF_CLUSTER: [&Inherited; 4] = [&RUN_DIR, &HOSTNAME, &RANDOM_SEED, &FIRST_PROCESS];
 
 pub(super) static SCENARIO: Inherited = Inherited::new(programs::SCENARIO);
@@ -142,7 +144,8 @@ pub(crate) fn run_dir() -> Option<&'static CStr> {
     RUN_DIR.get()
 }
 
-/// Returns the node's directory like [`run_dir`], but also on a node with real daemons.
+/// Returns the directory of the test node on which this process runs. Unlike [`run_dir`], this also
+/// works if the node runs a real corosync instead of the simulated one (`QUORATE_REAL_DIR`).
 pub(crate) fn any_run_dir() -> Option<&'static CStr> {
     run_dir().or_else(|| variable(c"QUORATE_REAL_DIR"))
 }
@@ -163,8 +166,9 @@ pub(super) fn forget_request() {
     }
 }
 
-/// Returns whether this process belongs to a scenario's check or property, and not to a program
-/// under test.
+/// Returns whether this process belongs to a command that a test scenario runs to verify the
+/// cluster (a check or property), and not to a program under test. `QUORATE_CHECK` marks such
+/// processes.
 pub(crate) fn is_check() -> bool {
     variable(c"QUORATE_CHECK").is_some()
 }
@@ -181,9 +185,9 @@ pub(crate) fn node() -> u32 {
     id().unwrap_or(0)
 }
 
-/// Returns whether this library is only to redirect connections, because it was loaded under a path
-/// that ends with [`ONLY_CONNECTING`]. This also works before [`save`] has run, for the
-/// constructors of other libraries.
+/// Returns whether this library must leave the program in real time, and only redirect its
+/// connections to the simulated node. A path in `LD_PRELOAD` that ends with [`ONLY_CONNECTING`]
+/// selects that. This also works before [`save`] has run, for the constructors of other libraries.
 pub(crate) fn is_only_connecting() -> bool {
     let list = variable(PRELOAD).map_or(&[][..], CStr::to_bytes);
     let mut paths = saved(&OWN_PATH)
@@ -234,8 +238,9 @@ type Variable<'a> = (&'static CStr, [&'a [u8]; 3]);
 pub(crate) type Extra<'a> = Option<(&'static CStr, &'a [u8])>;
 
 /// Returns the variables that must be added to or replaced in `envp`, so that a new program stays
-/// in its cluster and loads this library. They include `extra`, unless the process is neither in a
-/// cluster nor requesting one.
+/// in its test cluster and loads this library. The variable `extra` is among them. Returns none if
+/// this process is not in a cluster and has no request for one, such as `QUORATE_SCENARIO`, to pass
+/// on.
 ///
 /// # Safety
 ///

@@ -21,8 +21,9 @@ use crate::support::interpose::interpose;
 use crate::timers::posix_timers;
 use crate::waits::unannounced;
 
-/// Calls `exec`, which replaces the program. The simulator deletes the process's POSIX timers if
-/// that succeeds, and with a seeded schedule the parent of a `vfork` must then ask to run again.
+/// Calls `exec`, a closure that replaces the program, with the bookkeeping that the simulator
+/// needs. If the call succeeds, the simulator deletes the process's POSIX timers, and if it runs
+/// threads one at a time, the parent of a `vfork` must ask for permission to continue.
 fn during_exec<R>(exec: impl FnOnce() -> R) -> R {
     posix_timers::during_exec(|| turns::during_exec(exec))
 }
@@ -52,8 +53,9 @@ pub(crate) unsafe fn with_child_env<R>(
     })
 }
 
-/// Calls an original function, and replaces the argument after `;` by the environment from
-/// [`with_child_env`]. If there is no memory, the result is `$no_memory(ENOMEM)`.
+/// Calls a C library function that starts a program, such as `execve`, with the test cluster's
+/// variables added to the environment by [`with_child_env`]. The environment is the argument after
+/// `;`. If there is no memory, the result is `$no_memory(ENOMEM)`.
 macro_rules! start {
     ($original:ident($($argument:expr),*; $envp:expr $(, $flags:expr)?), $no_memory:expr) => {{
         let original = $original::original()?;
@@ -191,9 +193,10 @@ unsafe extern "C-unwind" fn execvp(file: *const c_char, argv: Strings) -> c_int 
     unsafe { execvpe(file, argv, current()) }
 }
 
-/// Defines `execl` and its variants, which take [variadic arguments](crate::processes::varargs).
-/// The list in brackets names the declared arguments. Each closure makes the call, given the path,
-/// the arguments as an array, and the address of what follows the array's null.
+/// Defines replacements for `execl` and its variants. Rust cannot define [variadic
+/// functions](crate::processes::varargs), so each gets the fixed parameters that are named in
+/// brackets. Each closure starts the program, given the path, the arguments as an array, and the
+/// address of what follows the array's null, which for `execle` is the environment.
 macro_rules! with_lists {
     ($arguments:tt $($name:ident => $start:expr;)*) => {
         $(with_lists!(@ $name, $start, $arguments);)*

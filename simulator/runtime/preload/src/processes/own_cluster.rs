@@ -40,8 +40,8 @@ const SET_SCENARIO: &[u8] =
 #[unsafe(link_section = ".init_array")]
 static START: unsafe extern "C" fn(c_int, Strings) = start;
 
-/// Runs when the library is loaded. If a cluster is requested and the program uses corosync,
-/// replaces the process by the `quorate` command.
+/// Restarts a program that uses corosync inside a new simulated cluster if `QUORATE_SCENARIO` asks
+/// for one, by replacing the process with the `quorate` command. Runs when the library is loaded.
 ///
 /// # Safety
 ///
@@ -86,9 +86,9 @@ unsafe extern "C" fn start(count: c_int, arguments: Strings) {
     ]);
 }
 
-/// Lets the `quorate` command execute itself without the variables that request a cluster. Before
-/// 0.1.3 the command does not set `QUORATE_SCENARIO_CONSUMED`, and would execute itself for ever if
-/// this library restored the variables.
+/// Stops this library from restoring `QUORATE_SCENARIO` and its related variables if this `execve`
+/// is the `quorate` command executing itself to get rid of them. Before 0.1.3 the command does not
+/// set `QUORATE_SCENARIO_CONSUMED`, and would otherwise execute itself for ever.
 ///
 /// # Safety
 ///

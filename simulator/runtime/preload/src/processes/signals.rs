@@ -62,8 +62,9 @@ pub(crate) fn kernel_action(number: c_int) -> libc::sigaction {
 /// and ignores the other arguments.
 type Handler = unsafe extern "C-unwind" fn(c_int, *mut siginfo_t, *mut c_void);
 
-/// The handler that the kernel calls in place of the program's handler. It waits for the thread's
-/// turn, fills in a timer's overrun count, and then calls the program's handler.
+/// The signal handler that the kernel calls in place of the program's. It waits until the simulator
+/// lets this thread run, if threads run one at a time, fills in `si_overrun` for a timer's signal,
+/// and then calls the program's handler.
 unsafe extern "C-unwind" fn trampoline(number: c_int, info: *mut siginfo_t, context: *mut c_void) {
     let reason = errno();
     let handler = HANDLERS
@@ -97,9 +98,10 @@ unsafe extern "C-unwind" fn trampoline(number: c_int, info: *mut siginfo_t, cont
     }
 }
 
-/// Installs the program's handler `new`, behind [`trampoline`] if necessary, and returns the
-/// previous handler as the program knows it. `install` gives a handler to the kernel, and returns
-/// the kernel's previous handler. Returns `None` for an invalid signal number.
+/// Installs the program's signal handler `new`, and returns the previous handler as the program
+/// knows it. If this library has to act before the handler, the kernel gets the wrapper
+/// [`trampoline`] instead. `install` gives a handler to the kernel, and returns the kernel's
+/// previous handler. Returns `None` for an invalid signal number.
 fn replace(
     number: c_int,
     new: sighandler_t,
@@ -192,7 +194,8 @@ pub(crate) fn announce<R>(sends: bool) -> Option<R> {
     None
 }
 
-/// Interposes functions that send a signal, so that they first call [`announce`].
+/// Defines replacements for functions that send a signal, such as `tgkill`. Each calls the original
+/// after [`announce`], which warns the simulator that any thread may wake up.
 macro_rules! interpose_senders {
     ($($name:ident($($argument:ident: $type:ty),*);)*) => {
         interpose! {

@@ -24,7 +24,8 @@ pub(crate) type Routine = unsafe extern "C-unwind" fn(*mut c_void) -> *mut c_voi
 /// The program's start function for a new thread, and its argument.
 type Start = (Routine, *mut c_void);
 
-/// Runs first in a new thread: waits for a turn, and then calls the program's start function.
+/// Runs first in a new thread: waits until the simulator, which runs threads one at a time, lets
+/// this one run, and then calls the program's start function.
 unsafe extern "C-unwind" fn begin(start: *mut c_void) -> *mut c_void {
     turns::ask(WaitKind::Turn, "pthread_create");
     // SAFETY: `start` is the allocation from `create`, which this thread owns, and which contains
@@ -70,7 +71,8 @@ extern "C" fn before_fork() {
     random_stream::before_fork();
 }
 
-/// Resets the library's state in the child of a `fork`, and waits for the child's first turn.
+/// Resets the library's state in the child of a `fork`. If the simulator runs threads one at a
+/// time, then waits until it lets the child run.
 extern "C" fn in_child() {
     random_stream::in_child();
     connection::forget_all();

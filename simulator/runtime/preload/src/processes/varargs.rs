@@ -11,9 +11,9 @@ use crate::processes::environment::Strings;
 use crate::support::errno::fail;
 use crate::support::scratch::with_words;
 
-/// Locates the arguments that `execl` gets on the stack: the index of the argument that the ABI
-/// would put at the canonical frame address (CFA), the frame's base as the unwinder reports it. The
-/// index does not count the path, which precedes the list.
+/// The index of the `execl` argument that this CPU's ABI would put at the base of the stack frame,
+/// which the unwinder reports as the canonical frame address (CFA). With it, a long argument list
+/// can be found on the stack. Index 0 is the first argument after the path.
 const INDEX_AT_CFA: isize = if cfg!(target_arch = "x86_64") {
     5
 } else if cfg!(target_arch = "s390x") {
@@ -24,7 +24,8 @@ const INDEX_AT_CFA: isize = if cfg!(target_arch = "x86_64") {
     7
 };
 
-/// The index in `execl`'s argument list from which the arguments are on the stack with every ABI.
+/// The index of the first argument in `execl`'s list that all supported CPUs pass on the stack.
+/// Earlier arguments may be in registers.
 const ON_STACK: usize = 7;
 
 unsafe extern "C" {

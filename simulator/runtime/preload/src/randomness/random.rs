@@ -152,8 +152,9 @@ pub(crate) fn after_fopen(fd: c_int, stream: *mut FILE) {
     }
 }
 
-/// Interposes `fread` and its variants. They read through the C library's internal `read`, which
-/// the interposed `read` does not see.
+/// Defines replacements for `fread` and its variants that return repeatable bytes, derived from the
+/// run's seed, for `/dev/random` and `/dev/urandom`. Replacing `read` is not enough, because
+/// streams use the C library's internal `read`.
 macro_rules! interpose_streams {
     ($($read:ident($($capacity:ident)?))*) => {
         interpose! {

@@ -36,8 +36,8 @@ pub(crate) struct ThreadSlot {
     polled: AtomicI32,
     pub(crate) poller: Poller,
     pub(crate) awaited: AwaitedFds,
-    /// The address of the lock or other object on which the thread is
-    /// [parked](crate::locking::parking), or 0.
+    /// The address of the lock, condition variable, semaphore or futex for which the thread is
+    /// [queued in this library](crate::locking::parking), or 0.
     pub(crate) address: AtomicUsize,
     /// The thread's place in the queue for the lock or other object at `address`. The waiter with
     /// the lowest ticket is woken first.
@@ -125,17 +125,19 @@ impl ThreadSlot {
             .chain([self.socket.number(), self.poller.number()])
     }
 
-    /// Returns whether `fd` is a descriptor that the library has open for this slot.
+    /// Returns whether this library has `fd` open for this slot's thread: as its socket to the
+    /// simulator, its epoll instance, or a duplicate of a descriptor for which it waits.
     pub(crate) fn has(&'static self, fd: c_int) -> bool {
         self.socket.has(fd)
             || (self.poller.number() == fd && self.poller.get(Connection(self)).is_some())
             || self.awaited.copies().any(|copy| copy == fd)
     }
 
-    /// Stops using the number `fd`, if it is one of this slot's descriptors, so that the program
-    /// can put its own file there.
+    /// Moves or closes the descriptor `fd` if this library has it open for this slot's thread, so
+    /// that the program can put its own file at that number, as with `dup2`.
     pub(crate) fn vacate(&'static self, fd: c_int) {
-        /// The longest real time to wait for the polling thread, in case the simulator is stopped.
+        /// The most real nanoseconds to wait for another thread to stop polling the socket's old
+        /// number. That needs a reply from the simulator, which may be stopped.
         const TIMEOUT_NS: u64 = 5_000_000_000;
 
         if !self.has(fd) || !self.socket.is_of_this_process() {
@@ -229,8 +231,9 @@ impl Connection {
         self.0.socket.number()
     }
 
-    /// Calls `block` with the socket's descriptor, for `block` to poll. Meanwhile other threads can
-    /// see which number is being polled.
+    /// Calls `block`, which is to poll the socket to the simulator, with that socket's descriptor.
+    /// Publishes the number meanwhile, so that a thread that moves the socket to another number can
+    /// wait until the old one is out of use.
     pub(crate) fn poll<R>(self, block: impl FnOnce(c_int) -> R) -> R {
         self.0.polled.store(self.fd(), SeqCst);
         let result = block(self.fd());
@@ -289,8 +292,9 @@ pub(crate) fn request(kind: WaitKind, number: u64) -> WaitRequest {
     }
 }
 
-/// Opens a new socket to the simulator, directly or through the [`broker`]. Returns `None` if that
-/// fails, or if the simulation has ended.
+/// Opens a new connection to the simulator. If its socket file is out of reach, as after `chroot`,
+/// this goes through the connection that [`broker`] has kept open. Returns `None` if that fails, or
+/// if the simulation has ended.
 pub(crate) fn open(clock: Clock) -> Option<c_int> {
     let dir = environment::run_dir().filter(|_| !clock.has_ended())?;
     let connect = || {

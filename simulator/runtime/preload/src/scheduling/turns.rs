@@ -27,9 +27,9 @@ use crate::time::clock::Clock;
 use crate::time::cpu_time;
 use crate::tools::debugger;
 
-/// The number of stall points (calls at which the simulator may pause a thread, such as lock
-/// operations) after which a thread lets the others run. The thread may be polling a variable under
-/// a mutex, which only another thread can change.
+/// The most calls, such as lock operations, that a thread may make in a row before it has to let
+/// other threads run. Only the calls of `may_stall` count. Threads run one at a time here, so a
+/// thread that polls a variable under a mutex would otherwise keep out the thread that changes it.
 const LONGEST_TURN: u32 = 100_000;
 
 /// Whether the threads of this process run one at a time, in turns. Constructors of other libraries
@@ -55,8 +55,8 @@ thread_local! {
 #[unsafe(link_section = ".init_array")]
 static START: extern "C" fn() = start;
 
-/// Runs when the library is loaded. Waits for a debugger if one is wanted, and with a seeded
-/// schedule for the new program's first turn.
+/// Holds a new program back at load time: until a debugger has attached, if one is wanted, and, if
+/// the simulator runs threads one at a time, until it lets this program run.
 extern "C" fn start() {
     debugger::await_attach();
     if Clock::current().is_some_and(|clock| clock.turn() != NO_TURNS) {
@@ -74,13 +74,14 @@ pub(crate) fn clock() -> Option<Clock> {
     Clock::current().filter(|clock| !clock.has_ended())
 }
 
-/// Returns whether the calling thread runs in turns, that is, under a seeded schedule.
+/// Returns whether the calling thread may run only with the simulator's permission. The simulator
+/// then runs one thread at a time, in an order that a random seed decides (a seeded schedule).
 pub(crate) fn are_enabled() -> bool {
     clock().is_some()
 }
 
-/// Calls `act` with turns disabled for this thread, so that the library can call its own interposed
-/// functions without waiting for the simulator.
+/// Calls `act`, during which this thread does not wait for the simulator's permission to run. The
+/// library can thus call its own replacements of C functions, which would otherwise wait for it.
 pub(crate) fn unscheduled<R>(act: impl FnOnce() -> R) -> R {
     let before = IS_UNSCHEDULED.replace(true);
     let result = act();
@@ -88,8 +89,9 @@ pub(crate) fn unscheduled<R>(act: impl FnOnce() -> R) -> R {
     result
 }
 
-/// Takes note of the reply with which the simulator lets this thread run: the number of the new
-/// turn, the call at which the thread must pause, and the CPU time that the turn costs.
+/// Stores what the simulator has sent with its permission for this thread to run: the serial number
+/// of this period of running (the turn), and the call at which the thread must pause. Also adds the
+/// reply's simulated CPU time to the thread's total.
 pub(crate) fn begin(reply: &WaitReply) {
     TURN.set(reply.turn);
     POINTS.set(reply.stall_point);
@@ -116,8 +118,8 @@ pub(crate) fn ask(kind: WaitKind, call: &'static str) {
     set_errno(reason);
 }
 
-/// Returns whether this thread's permission to run has expired, because the simulator has begun
-/// another turn since it last let this thread run.
+/// Returns whether this thread's permission to run has expired. The simulator runs one thread at a
+/// time, and each permission that it gives (a turn) ends the previous one.
 fn has_lost_turn(clock: Clock) -> bool {
     ![TURN.get(), ANY_TURN].contains(&clock.turn())
 }
@@ -126,13 +128,14 @@ fn has_lost_turn(clock: Clock) -> bool {
 #[unsafe(link_section = ".fini_array")]
 static END: extern "C" fn() = end;
 
-/// Runs at exit, and makes sure that the process ends during its own turn.
+/// Blocks an exiting process until the simulator lets it run, so that the exit does not happen
+/// while another thread is supposed to be running alone.
 extern "C" fn end() {
     regain();
 }
 
-/// Tells the simulator if the program's own code has run while it was another thread's turn,
-/// because a seed may then not repeat the run.
+/// Tells the simulator if this thread has run the program's code without permission, while another
+/// thread was supposed to be running alone. The same random seed may then not repeat the run.
 fn report_lost_turn() {
     let Some(clock) = clock() else {
         return;
@@ -143,16 +146,17 @@ fn report_lost_turn() {
     }
 }
 
-/// Blocks until it is the calling thread's turn, like [`resume`], and also tells the simulator if
-/// the thread has run out of turn. Interposed functions call this on entry, after the program's own
-/// code has run. Returns the clock, or `None` without a seeded schedule.
+/// Blocks until the simulator lets this thread run, like [`resume`], but first reports it if the
+/// thread has been running without permission. The replacements of C functions call this on entry,
+/// after the program's own code has run. Returns the virtual clock, or `None` at once unless the
+/// simulator runs threads one at a time.
 pub(crate) fn regain() -> Option<Clock> {
     report_lost_turn();
     resume()
 }
 
-/// Blocks until it is the calling thread's turn, and returns the clock. Returns `None` at once
-/// without a seeded schedule. Leaves `errno` unchanged.
+/// Blocks until the simulator lets this thread run, and returns the virtual clock. Returns `None`
+/// at once unless the simulator runs threads one at a time. Leaves `errno` unchanged.
 pub(crate) fn resume() -> Option<Clock> {
     let clock = clock()?;
     if has_lost_turn(clock) {
@@ -161,8 +165,10 @@ pub(crate) fn resume() -> Option<Clock> {
     Some(clock)
 }
 
-/// Marks a stall point: a place at which the simulator may pause the thread and run others. First
-/// waits for the thread's turn, like [`regain`]. Returns `None` without a seeded schedule.
+/// Lets other threads run at this call if the simulator has chosen it for a pause, or if this
+/// thread has run for too long. Such a call is a stall point, and `call` names it for reports.
+/// First waits for permission to run, like [`regain`]. Returns the virtual clock, or `None` unless
+/// the simulator runs threads one at a time.
 pub(crate) fn may_stall(call: &'static str) -> Option<Clock> {
     let clock = regain()?;
     // Both conditions count this call, and compare the count from before it. The thread pauses at
@@ -175,9 +181,9 @@ pub(crate) fn may_stall(call: &'static str) -> Option<Clock> {
     Some(clock)
 }
 
-/// Calls `exec`, which executes a program. In the child of a `vfork`, this first clears the turn
-/// that the child shares with its parent. The parent continues before the new program has started,
-/// and so has to ask for a new turn.
+/// Calls `exec`, which executes a program. In the child of a `vfork`, this first clears the
+/// permission to run, which is in memory that the parent shares. The parent continues before the
+/// new program has started, and must then ask the simulator again, as only one thread may run.
 pub(crate) fn during_exec<R>(exec: impl FnOnce() -> R) -> R {
     let turn = TURN.get();
     if are_enabled() && connection::is_vfork_child() {

@@ -62,8 +62,9 @@ pub(crate) struct Wait<'a> {
     pub(crate) mask: Option<&'a sigset_t>,
     /// The descriptors that the wait polls, if the simulator can watch them for the thread.
     pub(crate) descriptors: Option<Descriptors<'a>>,
-    /// Whether the thread has already blocked for this call, and has woken without a result or a
-    /// signal. The simulator then does not count the next announcement as activity of the program.
+    /// Whether the thread is blocking again for the same call, after a wake-up that brought neither
+    /// a result nor a signal. The simulator is told so, and does not take it for progress of the
+    /// program.
     pub(crate) is_repeated: bool,
 }
 
@@ -83,7 +84,8 @@ thread_local! {
 struct Announced<'a> {
     wait: Wait<'a>,
     connection: Connection,
-    /// The number of the wait that a signal handler has interrupted to begin this wait, or 0.
+    /// If this wait is made inside a signal handler, the serial number of the wait that the signal
+    /// has interrupted, and otherwise 0.
     outer: u64,
 }
 
@@ -118,8 +120,9 @@ impl<'a> Wait<'a> {
         self.date.map_or(self.deadline, of_date)
     }
 
-    /// Lets the wait continue after a handler with `SA_RESTART`, unless the wait has a timeout.
-    /// That is the kernel's rule for calls such as `read`.
+    /// Returns this wait, set to continue after a signal handler with `SA_RESTART` instead of
+    /// failing with `EINTR`. A wait with a timeout still fails. That is the kernel's rule for calls
+    /// such as `read`.
     pub(crate) fn restarting(self) -> Self {
         let on_signal = if self.deadline == NEVER {
             OnSignal::Restarts
@@ -135,7 +138,8 @@ impl<'a> Wait<'a> {
         Self { on_signal, ..self }
     }
 
-    /// Lets the simulator watch these descriptors in the thread's place, with a seeded schedule.
+    /// Returns this wait with the list of the descriptors that can end it. If the simulator runs
+    /// threads one at a time, it then polls them in the thread's place.
     pub(crate) fn watching(mut self, descriptors: Descriptors<'a>) -> Self {
         self.descriptors = Some(descriptors);
         self
@@ -198,8 +202,9 @@ impl<'a> Wait<'a> {
         result
     }
 
-    /// Announces the wait to the simulator, and blocks once by calling `block`, which
-    /// [`Self::until`] describes. Returns the error number of `block`, or 0.
+    /// Tells the simulator that this thread is about to block, and until when, and then blocks once
+    /// by calling `block`, a callback as for [`Self::until`]. Returns the error number of `block`,
+    /// or 0.
     pub(crate) fn once(self, mut block: impl FnMut(c_int, Option<timespec>) -> c_int) -> c_int {
         // Without a connection no reply will come, so block with a real timeout.
         let Some(connection) = Connection::own(self.clock) else {
@@ -270,14 +275,16 @@ impl<'a> Wait<'a> {
         error
     }
 
-    /// Blocks until the simulator replies on `socket`, and ignores the program's descriptors
-    /// meanwhile. This is a `block` for [`Self::until`].
+    /// Blocks until the simulator replies on `socket` or the real `timeout` passes, and ignores the
+    /// program's descriptors. Returns 0, or -1 with `errno`. Pass it to [`Self::until`] as the
+    /// callback that blocks.
     pub(crate) fn park(self, socket: c_int, timeout: Option<timespec>) -> c_int {
         kernel_poll(&mut [readable(socket)], timeout, self.mask).min(0)
     }
 
-    /// Blocks until the program's descriptor `own` is ready, which returns 1, or until the
-    /// simulator replies on `socket`. This is a `block` for [`Self::until`].
+    /// Blocks until the program's descriptor `own` is ready (result 1), or until the simulator
+    /// replies on `socket` or the real `timeout` passes (result 0). Pass it to [`Self::until`] as
+    /// the callback that blocks.
     pub(crate) fn poll(self, own: pollfd, socket: c_int, timeout: Option<timespec>) -> c_int {
         let fds = &mut [own, readable(socket)];
         match kernel_poll(fds, timeout, self.mask) {
@@ -286,8 +293,9 @@ impl<'a> Wait<'a> {
         }
     }
 
-    /// Repeats `attempt` whenever the descriptor `own` is ready, like [`Self::until`]. `attempt`
-    /// gets the descriptor to use, which is a duplicate if another thread has closed the program's
+    /// Calls the non-blocking `attempt` until it has a result, and waits for the descriptor `own`
+    /// in between. Fails like [`Self::until`], for example at the deadline. `attempt` gets the
+    /// descriptor to use, which is a duplicate if another thread has closed the program's
     /// descriptor meanwhile.
     pub(crate) fn until_ready<R>(
         self,
@@ -336,9 +344,9 @@ fn is_pending(connection: Connection, clock: Clock) -> bool {
     IS_PENDING.get()
 }
 
-/// Tells the simulator that the thread's last wait is over, unless the simulator has already
-/// replied. With a seeded schedule, this then blocks, with the signal mask `mask`, until the
-/// simulator lets the thread run.
+/// Tells the simulator that this thread is no longer blocked, unless the simulator has ended the
+/// wait itself. If threads run one at a time, this then blocks, with the signal mask `mask`, until
+/// the simulator lets the thread run.
 fn leave(connection: Connection, clock: Clock, mask: Option<&sigset_t>) {
     if !IS_PENDING.get() {
         return;
@@ -356,8 +364,9 @@ fn leave(connection: Connection, clock: Clock, mask: Option<&sigset_t>) {
     });
 }
 
-/// Ends an announced wait. This is a cleanup handler, so it also runs after cancellation or
-/// `longjmp`.
+/// Tells the simulator that this thread has stopped blocking, and returns to the wait that a signal
+/// handler has interrupted, if any. `announced` points to an `Announced`. This is a pthread cleanup
+/// handler, so it also runs after cancellation or `longjmp`.
 extern "C-unwind" fn finish(announced: *mut c_void) {
     // SAFETY: the argument points to the `Announced` in the frame of `once`, which still exists
     // while its cleanup handler runs.
@@ -370,9 +379,9 @@ extern "C-unwind" fn finish(announced: *mut c_void) {
     set_errno(reason);
 }
 
-/// Asks the simulator to repeat the reply for the wait that a signal handler has interrupted, if
-/// there is such a wait. The handler has consumed the first reply, and the interrupted wait may be
-/// just about to block for it.
+/// Keeps a wait that a signal handler has interrupted from hanging, by asking the simulator to send
+/// its wake-up message again. The handler has read the first one from the socket, and the
+/// interrupted code may be just about to block for it. Does nothing if no wait was interrupted.
 fn wake_outer_wait(connection: Connection) {
     if ACTIVE.get() != 0 {
         connection.tell(WaitKind::Woken, ACTIVE.get());
@@ -394,9 +403,9 @@ pub(crate) fn interrupt(clock: Clock) {
     }
 }
 
-/// Returns a `block` for [`Wait::until`] that waits in short slices of real time, for a function
-/// that cannot also wait for the simulator's socket. `attempt` gets the length of a slice in
-/// nanoseconds, and returns whether it has a result.
+/// Returns a callback with which [`Wait::until`] blocks in a function that cannot also watch the
+/// simulator's socket. Each time, it calls `attempt` with a short timeout in real nanoseconds, so
+/// that the socket gets checked in between. `attempt` returns whether it has a result.
 pub(crate) fn slices(
     mut attempt: impl FnMut(u64) -> bool,
 ) -> impl FnMut(c_int, Option<timespec>) -> c_int {

@@ -75,8 +75,9 @@ interpose! {
     }
 }
 
-/// Calls `connect`, which connects to the node's socket `name`. Charges virtual time for the
-/// attempt, and reports it if the node's corosync is down.
+/// Connects to the simulated corosync's socket `name` by calling `connect`, and tells the cluster
+/// if that corosync is down. First sleeps if there have been too many attempts, so that a retry
+/// loop lets virtual time pass.
 fn to_daemon(name: &[u8], connect: impl FnOnce() -> c_int) -> c_int {
     polling::charge_connection();
     let result = connect();

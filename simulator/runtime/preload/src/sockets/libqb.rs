@@ -76,8 +76,9 @@ unsafe extern "C-unwind" fn qb_ipcc_sendv(
     sent
 }
 
-/// Calls `send`. With a seeded schedule, first tells the simulator if another thread is
-/// multicasting on the same connection.
+/// Calls `send`, which multicasts on a libqb connection of libcpg. If the simulator runs threads
+/// one at a time, first reports a race to it if another thread is in the middle of a multicast on
+/// the same connection.
 fn multicast(connection: *mut c_void, send: impl FnOnce() -> ssize_t + Copy) -> ssize_t {
     let Some(clock) = turns::regain() else {
         return send();

@@ -190,8 +190,9 @@ unsafe fn transfer(
     })
 }
 
-/// Does the work of [`transfer`] while the socket is kept open. `fd` returns the socket's current
-/// descriptor.
+/// Emulates a blocking `recvmsg` or `sendmsg` by non-blocking calls, until it is complete or the
+/// socket's timeout passes in virtual time. `fd` returns the descriptor to use, which changes if
+/// another thread closes the program's.
 ///
 /// # Safety
 ///
@@ -298,8 +299,10 @@ fn await_connection(fd: c_int, original: impl Fn(c_int) -> c_int) -> Option<c_in
     })
 }
 
-/// With a seeded schedule, receives by calling `original` with a descriptor and flags, after
-/// waiting for data. Returns `None` if the original can get the call unchanged.
+/// Implements a call such as `recv` while the simulator runs threads one at a time: waits for data,
+/// so that the thread takes it only when it may run, and calls `original` with a descriptor and
+/// flags. Returns `None` if threads run freely or the flags rule out blocking, so that the caller
+/// makes the call unchanged.
 fn receive(
     call: &'static str,
     fd: c_int,

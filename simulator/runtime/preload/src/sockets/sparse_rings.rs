@@ -34,8 +34,9 @@ interpose! {
 interpose! {
     missing fail(libc::ENOSYS);
 
-    /// Locks each page only at its first use. Otherwise the kernel would allocate all pages of
-    /// every mapped ring buffer.
+    /// Calls the C library's `mlockall` with `MCL_ONFAULT` added, so that each page is locked only
+    /// at its first use. Otherwise the kernel would allocate all pages of every mapped libqb ring
+    /// buffer.
     fn mlockall(flags: c_int) -> c_int {
         let original = mlockall::original()?;
         // SAFETY: `mlockall` takes no pointers.
@@ -43,8 +44,9 @@ interpose! {
     }
 }
 
-/// Returns whether `fd` is the ring buffer of a connection to a simulated node, that is, a file
-/// `CLUSTER/CONNECTION/qb-*-data`. The node has already set the length of such a file.
+/// Returns whether `fd` is the file behind a libqb ring buffer that a client shares with a
+/// simulated corosync, that is, `CLUSTER/CONNECTION/qb-*-data`. The node has already set such a
+/// file's length.
 fn is_ring(fd: c_int) -> bool {
     let Some(run_dir) = run_dir() else {
         return false;

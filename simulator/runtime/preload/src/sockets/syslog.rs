@@ -120,8 +120,9 @@ fn fits(format: &CStr) -> bool {
     words.sum::<usize>() <= WORDS
 }
 
-/// Defines a variant of `syslog` with 48 integer and 8 floating-point arguments, which it passes to
-/// the variant `$print` of `asprintf`.
+/// Defines a replacement for `syslog` or one of its variants, which formats the message with
+/// `$print`, a variant of `asprintf`, and logs it. Rust cannot define a variadic function, so it
+/// declares 48 integer and 8 floating-point arguments, and passes them all on.
 macro_rules! define_variadic {
     ($name:ident($($flag:ident)?) by $print:ident) => {
         define_variadic!($name($($flag)?) by $print,

@@ -78,8 +78,9 @@ fn with_cancel_type<R>(kind: c_int, act: impl FnOnce(c_int) -> R) -> R {
     result
 }
 
-/// Calls `wait` on behalf of a function that is no cancellation point. A thread that has chosen
-/// asynchronous cancellation can still be cancelled in `wait`.
+/// Calls `wait` with thread cancellation disabled, unless the thread has chosen asynchronous
+/// cancellation. This is for replacing a blocking function that POSIX does not make a cancellation
+/// point.
 pub(crate) fn without_deferred_cancellation<R>(wait: impl FnOnce() -> R) -> R {
     with_cancel_type(PTHREAD_CANCEL_DEFERRED, |own| match own {
         PTHREAD_CANCEL_DEFERRED => without_cancellation(wait),

@@ -28,15 +28,17 @@ use crate::time::cpu_time;
 /// processor.
 const CALLS: u32 = 2000;
 
-/// The number of clock readings and polls between two sleeps of a process that is known to be busy
-/// waiting, because it still spins after all its yields. It then replaces [`CALLS`].
+/// The number of clock readings and polls that a spinning process may make between two forced
+/// sleeps. This lower limit replaces [`CALLS`] once yielding the processor has failed to end the
+/// spinning.
 const CALLS_WHILE_WAITING: u32 = 100;
 
 /// How often an event loop may call `epoll_wait` with timeout 0 and get no event, at one virtual
 /// time, before it counts as busy waiting.
 const EMPTY_ROUNDS: u32 = 200;
 
-/// How often a spinning process yields its processor before it is put to sleep in virtual time.
+/// The number of times that a process which spins on the clock or on `poll` is made to yield its
+/// processor, before it is made to sleep so that virtual time can advance.
 const YIELDS: u32 = 20;
 
 /// The virtual time for which a busy-waiting thread is put to sleep.
@@ -101,7 +103,8 @@ pub(crate) fn count_empty_round(clock: Clock) {
     }
 }
 
-/// Returns whether `sched_yield` should do nothing, when there is no seeded schedule.
+/// Returns whether `sched_yield` should do nothing this time. Used only while the kernel, and not
+/// the simulator, decides which threads run.
 ///
 /// The simulator recognizes a busy loop by its CPU time, and on a loaded machine a loop of yields
 /// gets hardly any. So while virtual time stands still, yields do nothing in every other real
@@ -118,8 +121,9 @@ pub(crate) fn skips_yield(clock: Clock) -> bool {
     Duration::from_nanos(standstill).as_secs() % 2 == 1
 }
 
-/// Sleeps until a virtual deadline, as the charge for a loop that [polls](crate::limits::polling)
-/// corosync. Leaves `errno` unchanged.
+/// Sleeps until a virtual deadline, to slow down a loop that [polls](crate::limits::polling)
+/// corosync without a pause. If the test advances time by hand, a short real timeout also ends the
+/// sleep. Leaves `errno` unchanged.
 pub(crate) fn pay_until(clock: Clock, deadline: u64) {
     let call = "a loop that polls corosync";
     let wait = Wait::new(clock, WaitKind::Parked, call, deadline);

@@ -87,8 +87,8 @@ impl Clock {
         (page != NO_PAGE).then(|| Self(unsafe { &*page }))
     }
 
-    /// Returns the virtual clock like [`Self::current`], but with a seeded schedule first waits for
-    /// the calling thread's turn.
+    /// Returns the virtual clock, or `None` if this process runs in real time. If the simulator
+    /// runs threads one at a time, first waits until it lets this thread run.
     pub(crate) fn regained() -> Option<Self> {
         turns::regain().or_else(Self::current)
     }
@@ -162,15 +162,16 @@ impl Clock {
         self.0.sync_time.load(Ordering::Acquire)
     }
 
-    /// Converts a timeout of `poll` or `epoll_wait` from milliseconds to nanoseconds. Returns
-    /// `None` if the call has no timeout and can be left to the original.
+    /// Converts a timeout of `poll` or `epoll_wait` from milliseconds to nanoseconds. A negative
+    /// timeout gives `NEVER` if the simulator runs threads one at a time, and otherwise `None`,
+    /// which leaves the call to the C library.
     pub(crate) fn timeout_ms(self, timeout: c_int) -> Option<u64> {
         milliseconds(timeout).or_else(forever)
     }
 
-    /// Converts a timeout of a function like `ppoll` to nanoseconds. Returns `None` if the call is
-    /// to be left to the original, because the timeout is invalid, or null without a seeded
-    /// schedule.
+    /// Converts a timeout of a function like `ppoll` to nanoseconds. A null timeout gives `NEVER`
+    /// if the simulator runs threads one at a time. Otherwise it gives `None`, as an invalid
+    /// timeout does, which leaves the call to the C library.
     ///
     /// # Safety
     ///
@@ -214,8 +215,9 @@ fn saturated(time: i128) -> u64 {
     time.clamp(0, u64::MAX.into()) as u64
 }
 
-/// Returns the timeout for a call that has none: `NEVER` with a seeded schedule, where this library
-/// must handle every wait, and otherwise `None` to leave the call to the original.
+/// Decides who handles a blocking call that has no timeout. Returns the timeout `NEVER` if this
+/// library must, because the simulator runs threads one at a time, and otherwise `None` to leave
+/// the call to the C library.
 pub(crate) fn forever() -> Option<u64> {
     turns::are_enabled().then_some(NEVER)
 }

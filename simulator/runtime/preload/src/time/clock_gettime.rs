@@ -20,8 +20,9 @@ const TICK: u64 = 10_000_000;
 /// The value of `base` for which `timespec_get` reads `CLOCK_REALTIME`.
 const TIME_UTC: c_int = 1;
 
-/// Reads a virtual clock on the program's behalf, and counts the reading as possible busy waiting.
-/// Returns `None` in real time.
+/// Returns the simulated date or monotonic time, depending on `epoch`, or `None` if the process
+/// runs in real time. May yield or sleep first if the program reads the clock in a tight loop,
+/// because virtual time would otherwise stand still.
 pub(crate) fn read(epoch: Epoch) -> Option<timespec> {
     let clock = Clock::regained()?;
     busy_wait::count(clock);

@@ -21,7 +21,8 @@ use crate::time::clock::{timespec_of, timeval_of};
 
 /// The simulated CPU time that one reading of a CPU clock costs.
 const READING_NS: u64 = 1_000;
-/// The simulated CPU time of each child process. It is one tick, the least that `times` can show.
+/// The CPU time in nanoseconds that every child process appears to have used once its parent has
+/// waited for it. It is one clock tick, the least that `times` can show.
 const CHILD_NS: u64 = 10_000_000;
 
 /// The simulated CPU time of this process, in nanoseconds.

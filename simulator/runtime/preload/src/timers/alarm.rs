@@ -35,8 +35,8 @@ fn set(value: u64, interval: u64) -> Option<TimerReply> {
     before
 }
 
-/// Creates an idle POSIX timer, once per process, if the process belongs to a cluster but cannot
-/// reach the simulator.
+/// Makes the simulator keep to real time for a process that belongs to a cluster but cannot reach
+/// the simulator, by creating a POSIX timer that never fires. Acts once per process.
 ///
 /// Such a process uses the kernel's alarm, which cannot be seen from outside. A POSIX timer can be
 /// seen, and makes the simulator keep to real time.

@@ -43,8 +43,9 @@ pub(crate) fn is_watched(signal: c_int) -> bool {
     (1..=64).contains(&signal) && WATCHED.load(Ordering::Relaxed) >> (signal - 1) & 1 == 1
 }
 
-/// Fills in the overrun count of this signal from now on. If the program already has a handler that
-/// takes a `siginfo_t`, installs the handler again so that this library wraps it.
+/// Marks a signal as coming from a periodic timer, so that this library fills in `si_overrun`, the
+/// number of missed expirations, whenever the program receives it. If the program already has a
+/// handler that takes a `siginfo_t`, installs the handler again so that this library wraps it.
 pub(crate) fn watch(signal: c_int) {
     if !(1..=64).contains(&signal) || is_watched(signal) {
         return;

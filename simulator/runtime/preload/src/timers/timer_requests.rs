@@ -100,7 +100,8 @@ pub(crate) struct Setting {
 }
 
 impl Setting {
-    /// Reads a program's `itimerspec`. Returns `None` if the kernel would reject it.
+    /// Converts the `itimerspec` with which a program sets a timer to nanoseconds. Returns `None`
+    /// if the pointer is null, or if the kernel would reject the value.
     ///
     /// # Safety
     ///

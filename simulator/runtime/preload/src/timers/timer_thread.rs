@@ -21,8 +21,9 @@ use crate::timers::timer_requests::{atomically, request};
 /// is due. The C library reserves it for its own timer thread, so programs cannot use it.
 const SIGNAL: c_int = 32;
 
-/// The stack size of the relay thread. It also has to hold the program's thread-local variables,
-/// and is enough for most programs.
+/// The stack size in bytes of the helper thread that fires `SIGEV_THREAD` timers for the simulator.
+/// The stack also has to hold the program's thread-local variables, and is enough for most
+/// programs.
 const STACK: usize = 256 * 1024;
 
 /// The id of the process that has started the relay thread, which expires `SIGEV_THREAD` timers for
@@ -51,8 +52,9 @@ pub(crate) fn exclusively<R>(act: impl FnOnce() -> R) -> R {
     })
 }
 
-/// Returns the notification by which the simulator wakes the relay thread for a new `SIGEV_THREAD`
-/// timer. Starts the relay thread if necessary, and returns `None` if that fails.
+/// Returns the signal, target thread and value that the simulator must send when the `SIGEV_THREAD`
+/// timer `id` is due. The target is a helper thread, which then fires the kernel's timer. Starts
+/// that thread if necessary, and returns `None` if that fails.
 pub(crate) fn notification(id: timer_t) -> Option<Notification> {
     exclusively(|| {
         // SAFETY: `getpid` takes no pointers.
@@ -70,8 +72,8 @@ pub(crate) fn notification(id: timer_t) -> Option<Notification> {
     })
 }
 
-/// Starts the relay thread, and waits until it is ready. The new thread inherits the caller's mask,
-/// which blocks all signals.
+/// Starts the helper thread that fires `SIGEV_THREAD` timers for the simulator, and waits until it
+/// is ready. The new thread inherits the caller's mask, which blocks all signals.
 fn start() -> Option<()> {
     THREAD.store(0, Ordering::Relaxed);
     let (mut attributes, mut thread) = (MaybeUninit::uninit(), MaybeUninit::uninit());
@@ -96,8 +98,9 @@ fn start() -> Option<()> {
     (error == 0).then_some(())
 }
 
-/// The body of the relay thread: for each signal from the simulator, expires the kernel's timer
-/// that the signal names.
+/// The main loop of the helper thread for `SIGEV_THREAD` timers. It waits for the simulator's
+/// signal that such a timer is due, and makes the kernel's timer expire, so that the C library runs
+/// the program's function.
 extern "C" fn relay(_: *mut c_void) -> *mut c_void {
     let signals = 1_u64 << (SIGNAL - 1);
     let (set, size) = (&raw const signals, size_of::<u64>());

@@ -89,7 +89,8 @@ extern "C" fn on_death() {
 #[unsafe(link_section = ".init_array")]
 static WATCH_DEATH: extern "C" fn() = watch_death;
 
-/// Runs when the library is loaded, and registers [`on_death`] with the sanitizer, if there is one.
+/// Asks the program's sanitizer, if there is one, to call [`on_death`] before it ends the process,
+/// so that the failure gets recorded. Runs when the library is loaded.
 extern "C" fn watch_death() {
     if variable(SANITIZER_LOG).is_none() && !exits::is_unsupervised() {
         return;

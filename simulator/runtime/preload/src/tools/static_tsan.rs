@@ -27,8 +27,9 @@ type Replacements = [(Option<usize>, usize); 4];
 #[unsafe(link_section = ".init_array")]
 static REDIRECT: extern "C" fn() = redirect;
 
-/// Runs when the library is loaded, and patches the program if another definition of
-/// `pthread_cond_wait` precedes this library's.
+/// Makes a statically linked ThreadSanitizer call this library's `pthread_cond_*` functions instead
+/// of the C library's, by overwriting the addresses that it has stored. Runs at load time, and acts
+/// only in virtual time, if another definition of `pthread_cond_wait` precedes this library's.
 extern "C" fn redirect() {
     // SAFETY: the name is a NUL-terminated string.
     let first = unsafe { libc::dlsym(libc::RTLD_DEFAULT, c"pthread_cond_wait".as_ptr()) };
@@ -53,7 +54,8 @@ extern "C" fn redirect() {
     }
 }
 
-/// Replaces the originals' addresses in the program's `.bss`. This is a callback of
+/// Scans the program's `.bss` for the addresses of the C library's `pthread_cond_*` functions, and
+/// overwrites them with this library's, as paired in `all`. This is a callback of
 /// `dl_iterate_phdr`, which stops after the first object, the program.
 unsafe extern "C" fn replace(object: *mut dl_phdr_info, _: usize, all: *mut c_void) -> c_int {
     // SAFETY: the dynamic linker passes a valid description, and the pointer from `redirect`. The

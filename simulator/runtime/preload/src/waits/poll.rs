@@ -40,8 +40,9 @@ fn follow_hint(fds: *mut pollfd, timeout: c_int) -> Option<c_int> {
     Some(0)
 }
 
-/// Creates the wait for a function like `ppoll`, with a timeout in virtual nanoseconds. A timeout
-/// of 0 counts as possible busy waiting.
+/// Describes a blocking call such as `ppoll`, whose deadline is `timeout` virtual nanoseconds from
+/// now. After many calls with timeout 0 the thread yields or sleeps here, so that a polling loop
+/// lets virtual time pass.
 ///
 /// # Safety
 ///

@@ -32,13 +32,16 @@ pub(crate) fn call<R>(function: impl FnOnce() -> R) -> R {
     result
 }
 
-/// Returns whether this library must see the program's waits for children: to keep the turns, or to
-/// report the crash of a child.
+/// Returns whether this library must handle `waitpid` and its variants itself. It must if the
+/// simulator runs threads one at a time, so that the caller waits for permission to continue, and
+/// if Quorate has started the program, so that a child's crash gets reported.
 fn is_watched() -> bool {
     turns::are_enabled() || FIRST_PROCESS.get().is_some()
 }
 
-/// Interposes functions that only need to be wrapped in [`call`] with a seeded schedule.
+/// Defines replacements for functions that block without a timeout, such as `pthread_join`. If the
+/// simulator runs threads one at a time, each waits for permission to run before and after the
+/// original, through [`call`].
 macro_rules! interpose_unannounced {
     ($($name:ident($($argument:ident: $type:ty),*) -> $result:ty;)*) => {
         interpose! {
