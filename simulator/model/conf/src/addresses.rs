@@ -13,11 +13,13 @@ use crate::advice::Advice;
 use crate::keys::node_key;
 use crate::nodelist::NodeConfig;
 
-/// The consequences of mistakes in the addresses and names of a node list that corosync accepts.
+/// The result of checking the addresses and names in the node list of corosync.conf: the nodes and
+/// links that will not work although corosync accepts the file, and warnings about them.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Addresses {
-    /// The nodes that do not start or do not join. If two nodes have the same address or name, the
-    /// later node in the list is taken to be absent.
+    /// The nodes that will not start or will not join the cluster, because they have no address, or
+    /// the same address or name as another node. Of two such nodes, the later one in the node list
+    /// is listed.
     pub absent: Vec<NodeId>,
     /// The links on which a node reaches no other machine, because it has a loopback address there.
     /// Each entry is a node and a link number.
@@ -154,10 +156,13 @@ impl Addresses {
     fn check_links(&mut self, config: &ClusterConfig, node: &NodeConfig) {
         for (link, address) in node.links() {
             let key = node_key(node.position, &format!("ring{link}_addr"));
+            // Only lower links are compared, so that each pair of links is reported once.
             let shares_interface = |(other, earlier): &(usize, IpAddr)| {
                 *other < link && Self::share_interface(*earlier, address)
             };
             let typo = config.keys.str(&key).filter(|name| resembles_address(name));
+            // Each link gets at most one warning. A loopback address is the worst mistake, because
+            // the link does not work at all.
             if is_host_only(address) {
                 let what = match config.keys.str(&key) {
                     Some(name) if name.parse() != Ok(address) => format!("{name} resolves to"),
@@ -172,6 +177,7 @@ impl Addresses {
                 self.advise(&key, reason, change);
                 self.dead_links.push((node.id, link as u8));
             } else if let Some((other, _)) = node.links().find(shares_interface) {
+                // The link works, but adds no redundancy.
                 let (what, why) = if is_link_local(address) {
                     (
                         "link-local addresses",
@@ -187,6 +193,7 @@ impl Addresses {
                 self.advise(&key, reason, "give each link a network of its own");
             } else if let Some(name) = typo.filter(|name| config.machine.has_made_up(name, address))
             {
+                // The text looks like an address, but is neither one nor a known host name.
                 let reason = format!(
                     "'{name}' is not an address: corosync starts only if it is a host's name"
                 );

@@ -26,7 +26,8 @@ pub struct Advice {
     /// The drawbacks of following this advice: weaknesses that the cluster has after the fix, but
     /// not before it.
     pub brings: Vec<String>,
-    /// Whether the setting explains a split brain, in which two partitions are quorate at once.
+    /// Whether the setting that this advice warns about can cause a split brain, in which two
+    /// partitions are quorate at once.
     pub split_brain: bool,
 }
 
@@ -64,8 +65,8 @@ impl Advice {
         Self::new(key, reason, change).removes(key)
     }
 
-    /// Marks the advice as the explanation of a split brain, in which two partitions are quorate at
-    /// once.
+    /// Marks this as a warning about a setting that can cause a split brain, in which two
+    /// partitions are quorate at once.
     #[must_use]
     pub fn splitting(mut self) -> Self {
         self.split_brain = true;

@@ -15,8 +15,9 @@ use crate::{ClusterConfig, Transport};
 
 /// The highest quorum that corosync 3.1 can store, because it uses 8 bits.
 const QUORUM_MAX: u64 = 255;
-/// The number of different sums of votes up to which [`closest_to_half`] is sure to find the most
-/// even split of the nodes. The limit bounds the time for clusters with many unequal votes.
+/// The limit on the different sums of votes that `closest_to_half` tracks while it divides the
+/// nodes into two groups with equal votes. It bounds the time for clusters with many unequal votes.
+/// Beyond the limit, the division may not be the most even one.
 const SUMS_MAX: usize = 4096;
 
 const TWO_NODE: &str = "quorum.two_node";
@@ -84,6 +85,8 @@ impl ClusterConfig {
     pub fn advice(&self) -> Vec<Advice> {
         let mut advice = self.addresses().advice;
         let nodes = self.nodes.len();
+        // The options of the section `quorum` matter only with votequorum. Without it, the lack of
+        // any quorum is itself the danger.
         if self.has_votequorum() {
             let quorum = quorum_config(&self.keys);
             let options = self.effective_options(&quorum);
@@ -101,9 +104,12 @@ impl ClusterConfig {
             let provider = Advice::new(key, reason, "set it to corosync_votequorum");
             advice.push(provider.sets(key, "corosync_votequorum").splitting());
         }
+        // No node has a second link, so the network is a single point of failure.
         if nodes > 1 && self.nodes.iter().all(|node| node.links().count() <= 1) {
             advice.push(self.advise_on_single_link());
         }
+        // The default of `consensus` is above the token timeout, so a lower value comes from the
+        // file, and removing the key cures it.
         let timing = self.timing();
         if nodes > 2 && timing.consensus < timing.token {
             advice.push(Advice::removal(

@@ -10,6 +10,8 @@ use crate::totem::crypto;
 /// note if the cluster is not encrypted.
 pub(super) fn notes(keys: &Keys, settings: &[Setting]) -> Vec<Advice> {
     let mut notes = Vec::new();
+    // Look for deprecated keys and values. Most are recognized by their whole path, and the keys of
+    // `logging` by their name, because they can stand in its subsections too.
     for setting in settings {
         let path = &setting.path;
         let name = path.rsplit('.').next().unwrap_or_default();
@@ -49,6 +51,7 @@ pub(super) fn notes(keys: &Keys, settings: &[Setting]) -> Vec<Advice> {
             }
             _ => continue,
         };
+        // A key that occurs several times gets one note, at its first offending line.
         if notes.iter().all(|note: &Advice| note.key != *path) {
             let line = Some(setting.line);
             notes.push(Advice {

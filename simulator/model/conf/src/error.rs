@@ -27,7 +27,8 @@ pub struct ConfigError {
     /// The file's further errors. corosync would report each only after the previous error is
     /// corrected.
     pub others: Vec<ConfigError>,
-    /// Whether `corosync -t` overlooks this error, which only the starting daemon finds.
+    /// Whether the configuration test `corosync -t` accepts a file with this error, although the
+    /// daemon refuses to start with it.
     passes_test: bool,
 }
 

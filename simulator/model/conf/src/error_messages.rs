@@ -250,7 +250,8 @@ problems! {
 }
 
 impl Problem {
-    /// Returns whether `corosync -t` overlooks this error, which only the starting daemon finds.
+    /// Returns whether the configuration test `corosync -t` accepts a file with this error,
+    /// although the daemon refuses to start with it.
     pub(super) fn passes_test(self) -> bool {
         matches!(self, Priority | Provider | Quorum(_) | Window)
     }

@@ -13,8 +13,8 @@ pub struct Pings {
     pub interval: Duration,
     /// The time without a pong after which knet declares the link down (`knet_ping_timeout`).
     pub timeout: Duration,
-    /// The value of `knet_pong_count`. A link that is down comes up with the next pong after this
-    /// number of pongs.
+    /// The number of answers to pings (`knet_pong_count`) that a link that is down must receive
+    /// before the next answer brings it up.
     pub pongs: u32,
     /// The value of `knet_link_priority`. In passive mode, the working link with the highest
     /// priority carries the traffic.

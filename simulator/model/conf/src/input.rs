@@ -117,7 +117,8 @@ struct Utf16<R> {
     file: R,
     /// Decodes one 16-bit code unit in the file's byte order.
     unit: fn([u8; 2]) -> u16,
-    /// The converted text that the caller is reading.
+    /// The latest chunk of the file, converted to UTF-8, with the position up to which the caller
+    /// has read it.
     part: Cursor<String>,
 }
 

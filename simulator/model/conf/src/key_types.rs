@@ -8,8 +8,8 @@ use crate::error::{KeyError, Rejection};
 use crate::error_messages::Problem;
 use crate::keys::{Keys, Value};
 
-/// A section of corosync.conf whose keys corosync treats specially. An unknown section counts as
-/// the known section around it.
+/// The kind of a section of corosync.conf, which decides how corosync converts and stores the keys
+/// in it. An unknown section has the kind of the known section around it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Section {
     /// The top level of the file, or a section without special rules. All keys are strings.

@@ -400,23 +400,24 @@ impl ClusterConfig {
         })
     }
 
-    /// Returns the sentence of [`Self::explain_token`], with `origin` as the source of the base
-    /// timeout, for example "the default of token".
+    /// Returns a sentence for users that says how the effective token timeout is calculated.
+    /// `origin` is the phrase that names the source of the base timeout, for example "the default
+    /// of token".
     pub(crate) fn explain_token_from(&self, origin: &str) -> String {
         self.totem.parameters.explain_token(&self.keys, origin)
     }
 
-    /// Reads totem's parameters again from the cmap keys of a running corosync, and returns the new
-    /// values of `runtime.config.totem.*`. corosync does this when a client sets a key, and does
-    /// not validate the values then.
+    /// Updates the timeouts and other tunables of the section `totem` from the cmap keys of a
+    /// running corosync, and returns the new values of `runtime.config.totem.*`. corosync does this
+    /// when a client sets a key, and does not validate the values then.
     pub fn set_totem_parameters(&mut self, keys: &Keys) -> Vec<(String, Value)> {
         self.totem.parameters = timeouts::Parameters::read(keys, self.nodes.len());
         self.totem.parameters.runtime_keys()
     }
 
-    /// Returns a copy of this configuration whose knet ping timers follow from the token timeout of
-    /// `before`, or `None` if that changes nothing. This is what takes effect in a corosync that
-    /// ran with `before` and has then reloaded this configuration once.
+    /// Returns the configuration that is in effect after a corosync that ran with `before` has
+    /// reloaded `self` once. It is a copy of `self` whose knet ping timers are computed from the
+    /// token timeout of `before`. Returns `None` if the copy would equal `self`.
     ///
     /// Up to version 3.1.10, corosync computes knet's ping timers before it reads the new token
     /// timeout. After one reload, the timers therefore still follow from the old token timeout.

@@ -74,11 +74,12 @@ pub(super) struct Setting {
     /// The names of the enclosing sections and of the key, without the numbers that cmap inserts:
     /// `nodelist.node.name`.
     pub(super) path: String,
-    /// Tells apart the settings that have the same `path` in different sections, so that the `name`
-    /// of two nodes does not count as a key that is given twice. In a node, this is the node's
-    /// position in the node list. In an interface or logger section, it is the index of the
-    /// section's first line. In `member` and `uidgid`, where keys may be repeated, it is the index
-    /// of the setting's own line. Otherwise 0.
+    /// A number that identifies the enclosing section among sections of the same name. Two settings
+    /// count as a key that is given twice only if both `path` and this number are equal, so the
+    /// `name` of two nodes does not. In a node, this is the node's position in the node list. In an
+    /// interface or logger section, it is the index of the section's first line. In `member` and
+    /// `uidgid`, where keys may be repeated, it is the index of the setting's own line. Otherwise
+    /// it is 0.
     pub(super) instance: usize,
     /// The line number, counted from 1.
     pub(super) line: usize,
@@ -279,8 +280,9 @@ impl Parser<'_> {
         result.map_err(|rejection| (rejection, place(range)))
     }
 
-    /// Returns the path of `name` inside the open sections. Fails with `too_long` if the path does
-    /// not fit into corosync's buffer.
+    /// Returns `name` prefixed with the names of the sections around the current line, such as
+    /// `totem.interface.linknumber`. Fails with `too_long` if the result does not fit into
+    /// corosync's buffer for a key's name.
     fn full_path(&self, name: &str, too_long: Problem) -> Result<String, Rejection> {
         let outer = self.open.last().map_or("", |open| &open.path);
         if outer.len() + name.len() + 1 >= KEY_BUFFER {
@@ -500,8 +502,9 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Stores the keys of a section `logging_daemon` below the names of its daemon and subsystem.
-    /// If the daemon is `corosync`, the keys count as keys of `logging` or `logger_subsys` instead.
+    /// Stores the keys of a section `logging_daemon` that has just ended. Their cmap names begin
+    /// with `PATH.DAEMON`, followed by the subsystem if there is one. If the daemon is `corosync`,
+    /// they go below `logging` or `logging.logger_subsys.SUBSYSTEM` instead.
     fn close_daemon(
         &mut self,
         daemon: &str,
@@ -530,8 +533,9 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Removes all keys with this name, such as `subsys`, from the keys of the current section that
-    /// are not stored yet. Returns the value that came last in the file.
+    /// Removes the key `name`, such as `subsys`, from `self.items`, which holds the keys of the
+    /// current section until it ends. Returns the key's value, or the last value if the key is
+    /// repeated.
     fn take_item(&mut self, name: &str) -> Option<String> {
         let mut last = None;
         self.items.retain(|(other, value)| {

@@ -7,7 +7,8 @@
 
 use crate::error::ConfigError;
 
-/// The end of an error message, which tells the user what to supply instead of a tool's output.
+/// The end of the error message for a user who has supplied the output of a tool such as
+/// `pvecm status` in place of a corosync.conf. It names the file that is needed.
 const NEEDED: &str =
     "expected the file /etc/corosync/corosync.conf, on Proxmox /etc/pve/corosync.conf";
 
@@ -29,8 +30,9 @@ const HEADINGS: [(&str, &str); 7] = [
     ("Qdevice information", "corosync-qdevice-tool"),
 ];
 
-/// Rewords the errors of a file that contains a tool's output, a shell prompt, markup or a trailing
-/// comment. For a tool's output, only the first error is kept.
+/// Improves the explanations of the errors in a corosync.conf that was pasted from a terminal or a
+/// forum. They then say that the text contains a tool's output, a shell prompt, markup or a
+/// trailing comment. For a tool's output, only the first error is kept.
 pub(super) fn explain(mut error: ConfigError, text: &[u8]) -> ConfigError {
     let text = String::from_utf8_lossy(text);
     let lines = Vec::from_iter(text.lines().map(str::trim));

@@ -23,8 +23,8 @@ pub struct Device {
     /// The cluster node that also runs the server corosync-qnetd, or `None` if the server is
     /// outside the cluster.
     pub server: Option<NodeId>,
-    /// The link on which a cluster node has the server's address, or `None` if no node has that
-    /// address.
+    /// The number of the link on which a cluster node has the address of corosync-qnetd, if that
+    /// server runs on a node. It is `None` if no node has the server's address.
     pub server_link: Option<u8>,
     /// Whether heuristics are active: commands that each node runs, and whose results influence the
     /// server's decision.
@@ -49,8 +49,8 @@ const RANGES: [(&str, i64, i64); 5] = [
     ("net.connect_timeout", 1000, 120_000),
 ];
 
-/// The keys of `quorum.device` that are on or off, each with the third value that the key accepts,
-/// if there is a third value.
+/// The boolean keys of `quorum.device`. Each has the word that it accepts besides on and off, if
+/// there is one, such as `sync` for `heuristics.mode`.
 const SWITCHES: [(&str, Option<&str>); 3] = [
     ("heuristics.mode", Some("sync")),
     ("net.tls", Some("required")),
@@ -96,11 +96,13 @@ impl ClusterConfig {
             return Vec::new();
         };
         let mut found = Vec::new();
+        // Check the model, and that the numeric and boolean keys have valid values.
         if device.model != "net" {
             let (key, reason) = ("quorum.device.model", "its only model is net");
             found.push(Advice::new(key, reason, "set it to net").sets(key, "net"));
         }
         self.validate_device_values(&mut found);
+        // The device needs the server's host and the cluster's name to connect.
         if self.text(HOST).is_none_or(|host| host.is_empty()) {
             let change = "set it to the host of corosync-qnetd";
             found.push(Advice::new(HOST, "it requires this key", change));
@@ -113,6 +115,7 @@ impl ClusterConfig {
                 change,
             ));
         }
+        // Each algorithm has its own requirements. The default is ffsplit (fifty-fifty split).
         match self.text(ALGORITHM).as_deref() {
             None | Some("ffsplit") => {
                 if device.votes != Some(1) {
@@ -135,6 +138,7 @@ impl ClusterConfig {
                 found.push(use_ffsplit(reason));
             }
         }
+        // All of these mistakes have the same consequence, which each message begins with.
         for advice in &mut found {
             advice.reason = format!("corosync-qdevice does not start: {}", advice.reason);
         }

@@ -7,9 +7,11 @@ use crate::keys::Keys;
 /// Reads votequorum's configuration from the cmap keys below `quorum` and `nodelist`. A key of the
 /// wrong type counts as unset.
 pub fn quorum_config(keys: &Keys) -> QuorumConfig {
+    // These read a switch and a number of the section `quorum`.
     let on = |name: &str| keys.u8(&format!("quorum.{name}")).map(|value| value != 0);
     let number = |name: &str| keys.u32(&format!("quorum.{name}"));
     let default = QuorumConfig::default();
+    // Reads the id and the votes of the node at one position of the node list.
     let entry = |position: usize| {
         let number = |name: &str| keys.u32(&format!("nodelist.node.{position}.{name}"));
         NodelistEntry {
@@ -17,6 +19,7 @@ pub fn quorum_config(keys: &Keys) -> QuorumConfig {
             quorum_votes: number("quorum_votes"),
         }
     };
+    // The other keys of `quorum.device` count only if the device has a model.
     let device = keys.str("quorum.device.model").map(|model| {
         let default = DeviceConfig::default();
         DeviceConfig {
@@ -26,6 +29,7 @@ pub fn quorum_config(keys: &Keys) -> QuorumConfig {
             sync_timeout: number("device.sync_timeout").unwrap_or(default.sync_timeout),
         }
     });
+    // `wait_for_all` stays `None` if it is not set, because its default depends on `two_node`.
     QuorumConfig {
         expected_votes: number("expected_votes"),
         votes: number("votes"),

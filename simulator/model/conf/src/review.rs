@@ -23,8 +23,8 @@ pub struct Review {
     /// The configuration of the reviewed file, or of its translation for corosync 3 in `upgraded`.
     /// It is `None` if neither is valid.
     pub config: Option<ClusterConfig>,
-    /// The text of a file for corosync 3 with the same nodes, quorum and timeouts, if only corosync
-    /// 2 runs the reviewed file.
+    /// A translation of the reviewed corosync.conf for corosync 3, with the same nodes, quorum and
+    /// timeouts. It is `None` unless the reviewed file works only with corosync 2.
     pub upgraded: Option<String>,
     /// Warnings about settings that corosync accepts but that endanger the cluster.
     pub advice: Vec<Advice>,
@@ -126,8 +126,8 @@ impl Review {
     }
 
     /// Returns a sentence for users that says how the token timeout of `config` is calculated. If
-    /// only the translation for corosync 3 has the key `token`, the sentence names corosync 2's
-    /// default as the source.
+    /// the reviewed file is for corosync 2 and does not set `totem.token`, the sentence attributes
+    /// the value to corosync 2's default, although the translation for corosync 3 sets the key.
     #[must_use]
     pub fn explain_token(&self, config: &ClusterConfig) -> String {
         if self.upgraded.is_some() && self.parsed.keys.get("totem.token").is_none() {

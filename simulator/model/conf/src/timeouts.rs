@@ -88,6 +88,7 @@ impl Parameters {
     /// Reads totem's parameters from cmap keys. `nodes` is the number of nodes on link 0, with
     /// which the token timeout grows.
     pub(super) fn read(keys: &Keys, nodes: usize) -> Self {
+        // First read the parameters that are not in `PARAMETERS`. A yes/no switch becomes 1 or 0.
         let flag = |name: &str, default| {
             let value = match keys.str(&format!("totem.{name}")) {
                 Some("yes") => 1,
@@ -113,9 +114,11 @@ impl Parameters {
                 ("knet_compression_model", Value::from(model)),
             ],
         };
+        // Fill in the numbers in the table's order, because a default can depend on earlier ones.
         for (index, (name, default)) in PARAMETERS.into_iter().enumerate() {
             let set = keys.u32(&format!("totem.{name}"));
             let get = |name| f64::from(parameters.get(name));
+            // A value from the file wins, except that 0 selects the default for most parameters.
             let value = match (set, default) {
                 (Some(0), Fallback::ZeroAllowed(_)) => 0,
                 (Some(value @ 1..), _) => value,

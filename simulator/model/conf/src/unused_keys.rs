@@ -49,8 +49,9 @@ fn unused(setting: &Setting, mut advice: Advice, is_serious: bool) -> UnusedKey 
     UnusedKey { advice, is_serious }
 }
 
-/// Reports the ineffective one of two lines that set the same key. `affects_cluster` says whether
-/// the key affects quorum or timing.
+/// Returns the finding that a key is set twice in corosync.conf, which points at the line whose
+/// value corosync ignores. It is a warning and not just a note if the values differ and the key
+/// affects quorum or timing (`affects_cluster`).
 fn repeated(first: &Setting, second: &Setting, affects_cluster: bool) -> UnusedKey {
     // In the sections inside logging, the first value counts. Elsewhere the last value does.
     let (lost, kept) = if first.path.starts_with("logging.logg") && first.instance > 0 {
@@ -69,6 +70,8 @@ fn ignored(setting: &Setting, parsed: &Parsed) -> Option<UnusedKey> {
     let keys = &parsed.keys;
     let has_last_man_standing = keys.u8("quorum.last_man_standing").unwrap_or(0) != 0;
     let has_device = keys.get("quorum.device.model").is_some();
+    // The last value of each case makes it a warning and not just a note. That is so if the cluster
+    // gets other votes than the user has asked for, or no quorum device.
     let (reason, change, is_serious) = match &setting.path[..] {
         "quorum.votes" if !keys.node_positions().is_empty() => (
             "ignored beside a node list",

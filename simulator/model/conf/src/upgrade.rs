@@ -20,8 +20,8 @@ const COROSYNC_2_TOKEN: u32 = 1000;
 /// The highest number of nodes that corosync supports.
 const NODES_MAX: u32 = 384;
 
-/// The errors that a valid file for corosync 2 can have in corosync 3, each with the upgrade step
-/// that is shown in place of the usual explanation.
+/// The errors that corosync 3 can find in a corosync.conf that is valid for corosync 2. Each group
+/// has an instruction for upgrading the file, which is shown in place of the usual explanation.
 const UPGRADES: [(&[Problem], &str); 7] = [
     (
         &[Problem::TooManyLinks],
@@ -84,8 +84,8 @@ pub(super) fn is_for_corosync_2(parsed: &Parsed, errors: &[ConfigError]) -> bool
     !settings().any(is_newer) && (settings().any(is_older) || finds_nodes_itself || encrypts_udp)
 }
 
-/// Replaces the explanation of an error by a step of the upgrade to corosync 3, if the error is one
-/// that corosync 2 does not have.
+/// Replaces an error's explanation by an instruction for upgrading the file to corosync 3, if
+/// corosync 2 accepts what the error is about.
 pub(super) fn reword(error: &mut ConfigError) {
     let is_error = |problem: &Problem| problem.message() == error.rule;
     let mut upgrades = UPGRADES.iter();

@@ -24,17 +24,19 @@ pub struct Check {
     pub failure: Option<String>,
     /// The reason for which the check was skipped. A skipped check has neither held nor failed.
     pub skipped: Option<String>,
-    /// If the check was skipped because a program has done something that the simulation cannot
-    /// model, where or when that first happened, as in `on node 1, at 5s`. This text varies between
-    /// runs, so `quorate search` leaves it out when it counts skipped checks.
+    /// Where or when a program first did something that the simulation cannot model, as in
+    /// `on node 1, at 5s`. It is set only if the check was skipped for that reason. It is kept
+    /// apart from `skipped` because it varies between runs, and `quorate search` counts equal
+    /// reasons.
     pub occasion: Option<String>,
     /// The exit status and the output, if the check has run a shell command.
     pub command: Option<CommandResult>,
     /// The kind of failure, such as a timeout or a crashed program, by which the failures of
     /// different runs are compared. `None` stands for the general kind [`Failure::Check`].
     pub cause: Option<Failure>,
-    /// Whether the check is about the exit of a program, or about a signal that has ended the run.
-    /// If it fails, the run passes that exit status on. All other checks are *expectations*.
+    /// Whether the check is about a program's exit status, or about a signal that has ended the
+    /// run. If such a check fails, `quorate` exits with that status. All other checks are called
+    /// *expectations*.
     pub is_of_exit: bool,
 }
 

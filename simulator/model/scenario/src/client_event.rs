@@ -13,13 +13,15 @@ use quorate_ipc::Service;
 use crate::api::{Argument, SERVICES, api};
 use crate::log::Epoch;
 
-/// The name by which scenarios refer to libncssdk, as if it were one of corosync's services.
+/// The value of a scenario's key `service` that selects libncssdk (Novell's Cluster Services SDK),
+/// which scenarios treat as if it were one of corosync's services.
 pub const NCSSDK: &str = "ncssdk";
 
 /// The name of an event, and the names of its arguments.
 type Signature = (&'static str, &'static [&'static str]);
 
-/// libncssdk's only event: the epoch callback, which reports a change of the membership.
+/// The name and the argument names of the only callback of libncssdk (Novell's Cluster Services
+/// SDK). That callback reports a new membership, which the SDK calls an epoch.
 const EPOCH: Signature = ("epoch", &["epoch", "members", "failed", "master"]);
 
 /// An event that a service sends to a client, described as the C callback that it causes.
@@ -40,10 +42,11 @@ pub struct Delivered {
     /// The node on which the receiving program runs.
     pub node: NodeId,
     pub event: ClientEvent,
-    /// The number of scenario steps that had begun when the client read the event, or `None` while
-    /// the event is unread.
+    /// The number of the scenario step during which the client has read the event, counted from 1.
+    /// It is 0 before the first step, and `None` while the event is unread.
     pub read_in: Option<usize>,
-    /// Whether the client's library runs a callback when it reads the event.
+    /// What the client's library does when it reads the event, such as running a callback or
+    /// dropping the event.
     pub handling: Handling,
 }
 
@@ -63,9 +66,9 @@ pub enum Handling {
     Unknown,
 }
 
-/// How far the programs of a node have got in subscribing to the events of one corosync service,
-/// such as cpg. A later variant is further. The error message about a missing callback is chosen by
-/// this value.
+/// The state of a node's programs towards one corosync service, such as cpg: disconnected,
+/// connected, or subscribed to its events. The variants are ordered from the least use to the most.
+/// The value selects the explanation when an expected callback has not run.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Usage {
     /// All connections to the service have ended.
@@ -83,8 +86,9 @@ pub enum Usage {
 pub struct ClientTrace {
     /// The events, in the order in which they were sent.
     pub events: Vec<Delivered>,
-    /// For each node and each name of a service that a program has ever connected to there, how far
-    /// the node's programs have got in subscribing.
+    /// Whether programs are disconnected, connected or subscribed to events, by node and name of
+    /// the corosync service. A service to which no program on the node has ever connected has no
+    /// entry.
     pub services: BTreeMap<(NodeId, &'static str), Usage>,
 }
 

@@ -12,7 +12,8 @@ use crate::event_expectation::comma_separated;
 /// `within`.
 pub(super) const WITHIN: Duration = Duration::from_secs(10);
 
-/// The virtual time after which the failed command of a step's `check` is first tried again.
+/// How long a step waits, in virtual time, before it first retries the shell command in its key
+/// `check` after that command has failed.
 pub const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The virtual time that one attempt of a scenario's shell command may take. That is a step's

@@ -42,7 +42,8 @@ pub struct Coverage {
     /// How often programs were sent each kind of event, such as `cpg deliver`. All events of a
     /// service that a program uses are listed, even with a count of 0.
     pub events: Counts,
-    /// The files that have lost writes in a power cut, named as in the key `lose_writes`.
+    /// The files in which a simulated power cut has discarded unsynced writes. Each is named by its
+    /// node and its path, like `node1/log`.
     pub losses: BTreeSet<String>,
 }
 

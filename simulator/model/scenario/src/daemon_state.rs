@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// Whether a node's corosync daemon is running.
+/// The state of a node's corosync daemon: down, up, shutting down or paused.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum DaemonState {
     /// corosync is not running.

@@ -17,7 +17,8 @@ use crate::toml_values::node;
     expecting = "expected true, false, or a list of files like [\"node1/log\"]"
 )]
 pub enum Losses {
-    /// All files if true, and no file if false.
+    /// With `true`, a power cut may discard the unsynced writes to any file. With `false`, it
+    /// discards none.
     All(bool),
     /// The listed files, and all files below the listed directories. Each entry has the form
     /// `node1/log`, as [`Self::name`] returns it.
@@ -39,7 +40,8 @@ impl Losses {
         format!("node{node}/{}", path.display())
     }
 
-    /// Returns whether the file at `path`, relative to a node's directory, may lose writes.
+    /// Returns whether a simulated power cut may discard the unsynced writes to the file at `path`,
+    /// which is relative to the node's directory.
     #[must_use]
     pub fn include(&self, node: NodeId, path: &Path) -> bool {
         match self {

@@ -81,7 +81,8 @@ pub enum ScenarioErrorKind {
     /// ids.
     #[error("expected a number from 1 to 2000, or a list of unique node ids above 0")]
     Nodes,
-    /// An entry of `compat` names no setting of [`Compat`](quorate_engine::Compat).
+    /// A word in the list `compat`, which selects the defects and version-specific behaviours of
+    /// corosync to simulate, is unknown.
     #[error(
         "unknown behaviour; expected uint8-quorum, lost-tracking, wrapping-votes, no-extra-info, \
          dead-members or corosync-3.1"
@@ -97,7 +98,8 @@ pub enum ScenarioErrorKind {
     /// A value cannot be parsed as a duration.
     #[error("expected a time such as \"500ms\", \"1.5s\" or \"2m\"")]
     Time,
-    /// A step has no operation, no expectation and no condition.
+    /// A step does nothing: it neither changes the cluster, nor expects anything, nor waits for
+    /// `connected` or `check`.
     #[error("does nothing; add an operation, expect, connected or check")]
     Empty,
     /// A value is neither a node id nor a list of node ids.

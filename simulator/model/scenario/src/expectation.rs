@@ -17,7 +17,8 @@ pub struct Expectation {
     pub quorate: Option<bool>,
     /// The total votes of the members, as `corosync-quorumtool` shows them.
     pub votes: Option<u32>,
-    /// The expected votes that each checked node reports.
+    /// The value of votequorum's `expected_votes` (the votes of the whole cluster) that each
+    /// checked node must report.
     pub expected: Option<u32>,
     /// The number of votes that each checked node requires to be quorate.
     pub quorum: Option<u32>,

@@ -30,7 +30,8 @@ pub enum Failure {
     ExitStatus { expected: i32, found: i32 },
     /// The run has exceeded its timeout, which is given in real time.
     Timeout(Duration),
-    /// The cluster itself has violated an invariant, as when two partitions are quorate.
+    /// The cluster, and not a program, has broken one of its guarantees, as when two partitions are
+    /// quorate at once.
     ClusterInvariant,
     /// A check that no other variant covers has failed. `difference` is what the check has found in
     /// place of the expected result.
@@ -96,7 +97,8 @@ impl Misuse {
         }
     }
 
-    /// Returns what a correct program does instead of this mistake, for use as the name of a check.
+    /// Returns the name of the check that this mistake fails. The name says what a correct program
+    /// does, such as "reconnects to corosync".
     #[must_use]
     pub fn rule(&self) -> &'static str {
         match self {

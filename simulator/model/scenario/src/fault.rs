@@ -55,7 +55,8 @@ impl Function {
             .chain(Self::of_sdk())
     }
 
-    /// Returns all functions of Novell's SDK.
+    /// Returns the functions of libncssdk (Novell's Cluster Services SDK) that a scenario can name,
+    /// such as `NCS_Register`.
     pub fn of_sdk() -> impl Iterator<Item = Self> {
         ncs_report::FUNCTIONS.into_iter().map(|name| Function {
             service: None,
@@ -70,9 +71,9 @@ impl Function {
         self.service.is_none()
     }
 
-    /// Returns whether this function can return the error of Novell's SDK with this name, such as
-    /// `NCS_TIMED_OUT`, so that a fault may inject it. The result is false for all of corosync's
-    /// functions.
+    /// Returns whether this function can return `error`, which is the name of an error of libncssdk
+    /// (Novell's Cluster Services SDK) such as `NCS_TIMED_OUT`. A fault may inject only such an
+    /// error. The result is false for all of corosync's functions.
     pub(crate) fn can_return(self, error: &str) -> bool {
         match error {
             "NCS_TRYLOCK_HELD" => self.name == "NCS_TryLock",
@@ -111,7 +112,8 @@ impl Function {
     }
 
     /// Returns whether a busy corosync can refuse the function's request with `CS_ERR_TRY_AGAIN`.
-    /// The simulated flow control and the faults that a search generates both follow this rule.
+    /// The simulation of a full send queue and the faults that `quorate search` generates both use
+    /// this to choose the calls that fail.
     #[must_use]
     pub fn is_refusable(self) -> bool {
         self.service.map(api).is_some_and(|api| {
@@ -183,16 +185,16 @@ pub struct Fault {
     pub action: Action,
 }
 
-/// Selects which of the calls with a fault's node, service and function the fault is injected into,
-/// such as every third. Calls are numbered over all clients, from 1 at the start of the run or at
-/// the step `fault_on` that activates the fault.
+/// Selects the calls that a fault is injected into, such as every third, among the calls that match
+/// the fault's node, service and function. These calls are numbered over all clients, from 1 at the
+/// start of the run or at the step `fault_on` that activates the fault.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum CallFilter {
-    /// The calls from the first number to the second, both included.
+    /// The fault affects the calls whose numbers, counted from 1, are in this inclusive range.
     Range(u64, u64),
-    /// Each call whose number is a multiple of this value.
+    /// The fault affects every Nth call, where N is this value.
     Every(u64),
-    /// Each call with this probability, which is given in millionths.
+    /// The fault affects each call at random, with this probability in millionths.
     Probability(u32),
 }
 
@@ -212,8 +214,8 @@ pub enum Action {
     /// The call is executed, but the daemon withholds its reply until a step ends the fault with
     /// `fault_off`.
     Stall,
-    /// Before the call is executed, all connections to the same service on the same node receive
-    /// their last events again, this many times.
+    /// Floods programs with events before the call is executed. Each connection to the same service
+    /// on the same node is sent its last event of each kind again, this many times.
     Burst(u32),
     /// The daemon withholds its events from programs, so that their callbacks do not run, until a
     /// step ends the fault with `fault_off`. Calls are not affected.
@@ -241,8 +243,9 @@ impl Fault {
         self.nodes.is_empty() || self.nodes.contains(&node)
     }
 
-    /// Returns whether the call has the fault's node, service and function, and the fault's action
-    /// is possible for it. Only such calls are numbered for [`Self::calls`].
+    /// Returns whether the fault could be injected into the call: the node, service and function
+    /// match, and the fault's action is possible for that function. `self.calls` then selects among
+    /// such calls, for example every third.
     #[must_use]
     pub fn matches(&self, call: &Call) -> bool {
         let Call { node, function } = *call;

@@ -12,8 +12,9 @@ pub const SCENARIO: &str = "scenario.toml";
 /// The name of the event log in the directory in which a search stores a failure.
 pub const LOG: &str = "log.jsonl";
 
-/// Returns `path/name` if `path` is a directory in which a search has stored a failure, which is
-/// recognized by its `scenario.toml`. Returns any other path unchanged.
+/// Lets a user give the directory of a failure that `quorate search` has stored, in place of a file
+/// in it. Returns `path/name` if `path` is a directory with a `scenario.toml`, and otherwise `path`
+/// unchanged.
 #[must_use]
 pub fn resolve(path: &Path, name: &str) -> PathBuf {
     if !path.as_os_str().is_empty() && path.join(SCENARIO).is_file() {

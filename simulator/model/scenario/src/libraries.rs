@@ -16,7 +16,8 @@ use crate::error::ScenarioErrorKind;
 /// the key `libraries`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Libraries {
-    /// A program uses the libraries that it finds by itself, and Quorate's where it finds none.
+    /// A program loads the client libraries that the dynamic linker finds for it anyway, such as
+    /// corosync's. Quorate's are used only where none is found.
     #[default]
     Installed,
     /// A program uses Quorate's libraries, even if corosync's are installed.
@@ -126,8 +127,8 @@ impl CorosyncLibraryUsers {
         Ok(uses)
     }
 
-    /// Returns whether the cluster records the programs that use corosync's libraries. It does once
-    /// the file for their names exists.
+    /// Returns whether recording is on, so that `add` notes the programs that connect with
+    /// corosync's original libraries. It is on once the file for their names exists.
     #[must_use]
     pub fn are_recorded(&self) -> bool {
         self.file.exists()

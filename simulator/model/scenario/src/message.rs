@@ -49,9 +49,9 @@ pub enum Request {
         /// The virtual time to advance by, in microseconds. It may be at most a day.
         us: u64,
     },
-    /// Waits until the cluster and all programs are idle, except the requesting process and its
-    /// ancestors. With manual pace, where only requests advance the clock, virtual time passes
-    /// meanwhile.
+    /// Waits until the cluster and all programs are idle. The requesting process and its ancestors
+    /// need not be idle. If the cluster's clock advances only on request (manual pace), this
+    /// request advances it while it waits.
     Wait {
         /// How long to wait at most, in milliseconds of real time.
         limit_ms: u64,
@@ -60,7 +60,7 @@ pub enum Request {
     /// [`Request::Wait`] does. Connections of the requesting process and its ancestors are not
     /// counted.
     WaitConnected {
-        /// The id of the node that programs are to connect to.
+        /// The id of the node whose connections from programs are counted.
         node: u32,
         /// The least number of connections to wait for, summed over all services of the node.
         connections: u32,
@@ -72,9 +72,10 @@ pub enum Request {
     /// a request powers the node off or the cluster stops. The reply is sent when all programs are
     /// blocked, that is, asleep in the kernel.
     Attach {
-        /// The id of the node that the child is to belong to.
+        /// The id of the node on which the process is to count as running.
         node: u32,
-        /// The process id of the child.
+        /// The id of the process that is to count as a program on the node. It must be a child of
+        /// the requesting process.
         process: u32,
     },
     /// Advances virtual time as [`Request::Advance`] does, but replies only when all programs have
@@ -82,8 +83,8 @@ pub enum Request {
     AdvanceUntil {
         /// The virtual time to advance by, in microseconds. It may be at most a day.
         us: u64,
-        /// The id of a process whose exit ends the request early. [`Request::Attach`] must have
-        /// made that process a program of a node.
+        /// The id of a process to watch: if it exits, the clock stops advancing and the reply is
+        /// sent early. `Request::Attach` must have made that process a program of a node.
         #[serde(default)]
         exit: Option<u32>,
     },
@@ -138,8 +139,9 @@ pub enum Reply {
     Done {
         /// Virtual time since the cluster was created, in microseconds.
         time_us: u64,
-        /// After [`Request::Step`], whether there was an event to advance to. After
-        /// [`Request::AdvanceUntil`], whether the awaited process has exited.
+        /// Whether the thing that the request has waited for has occurred. For `Request::Step`, it
+        /// is true if the cluster had a scheduled event to advance to. For `Request::AdvanceUntil`,
+        /// it is true if the process in `exit` has exited.
         happened: bool,
     },
     /// The answer to [`Request::Status`].
@@ -202,8 +204,8 @@ pub struct Status {
     pub speed: f64,
     /// The seed of the cluster's random decisions.
     pub seed: u64,
-    /// Whether the cluster is idle, which means that all rings have formed and no message or
-    /// timeout is pending.
+    /// Whether the cluster is idle, which means that the nodes have agreed on their memberships and
+    /// no message or timeout is pending.
     pub idle: bool,
     /// The node ids in each partition of the network. A network without a partition is one group.
     pub groups: Vec<Vec<u32>>,

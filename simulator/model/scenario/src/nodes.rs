@@ -41,9 +41,10 @@ pub trait Nodes {
     fn rings(&self) -> u64;
     /// Returns the partitions of the network, each as the list of nodes that can reach each other.
     fn groups(&self) -> Vec<Vec<NodeId>>;
-    /// Returns whether a simulated fault of the network separates two nodes, so that the caller can
-    /// warn about programs whose own connections escape that fault. A real cluster returns false,
-    /// because its faults act on the programs' packets without the caller's help.
+    /// Returns whether the simulated network keeps two nodes from reaching each other. That does
+    /// not affect the programs' own sockets, so the caller warns about programs that talk across
+    /// the gap. A real cluster returns false, because its network faults drop the programs' packets
+    /// too.
     fn are_cut_apart(&self, _one: NodeId, _other: NodeId) -> bool {
         false
     }
@@ -53,8 +54,9 @@ pub trait Nodes {
     /// Returns a message for each time that the cluster has broken a rule of quorum, as by having
     /// two quorate partitions.
     fn violations(&self) -> Vec<String>;
-    /// Returns a message for each time that two partitions were both quorate, but only for a while.
-    /// The simulated cluster also lists these among its [violations](Self::violations).
+    /// Returns a message for each time that two partitions were both quorate only temporarily, as
+    /// when one still counts a quorum device's outdated vote. The simulated cluster also lists
+    /// these in `violations`.
     fn overlaps(&self) -> Vec<String> {
         Vec::new()
     }
@@ -80,9 +82,9 @@ pub trait Nodes {
     /// Applies an operation to the cluster. If the operation is a request to votequorum, the result
     /// is votequorum's answer.
     fn apply(&mut self, operation: &Operation) -> Result<CsError, Refusal>;
-    /// Applies a `link_down` or `link_up` that is not the last of several such operations at the
-    /// same instant. Unlike [`Self::apply`], this accepts a state of the links that the simulation
-    /// cannot model, because that state does not last.
+    /// Applies a `link_down` or `link_up` without checking that the simulation can model the
+    /// resulting network. This is for a change that another change of a link follows at the same
+    /// instant, so that the state in between does not last.
     fn apply_transient(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
         self.apply(operation)
     }
@@ -118,9 +120,9 @@ pub trait Nodes {
     }
 }
 
-/// How long knet, corosync's network layer, is slow to declare a link down after the link has come
-/// up. knet multiplies the link's timeout by `KNET_LINK_PONG_TIMEOUT_BACKOFF`, which is 10, and
-/// lowers that factor by one each second.
+/// The period after a link has come up during which knet, corosync's network layer, uses a longer
+/// timeout to declare that link down. knet multiplies the link's timeout by
+/// `KNET_LINK_PONG_TIMEOUT_BACKOFF`, which is 10, and lowers that factor by one each second.
 pub const KNET_BACKOFF: Duration = Duration::from_secs(10);
 
 impl Operation {

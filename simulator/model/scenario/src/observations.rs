@@ -31,11 +31,13 @@ pub struct Observations {
     pub waits: Vec<Duration>,
     /// The virtual time of each step that has run.
     pub step_times: Vec<Duration>,
-    /// The calls and events at which a search could insert a further step. They are the first ones
-    /// after each step, new membership or new connection, up to the scenario's last step.
+    /// The programs' calls and the cluster's events at which `quorate search` could inject a
+    /// further failure when it repeats the run. Only the first few after each step, new membership
+    /// or new connection are kept, up to the scenario's last step.
     pub points: Vec<Point>,
-    /// Hashes of what the nodes' programs have done, by which a search tells whether the run has
-    /// reached anything new.
+    /// A hash of each short sequence of calls, errors, events or memberships that a node has seen.
+    /// `quorate search` compares them with those of earlier runs, to tell whether the programs have
+    /// done anything new.
     pub behaviours: Vec<Behaviour>,
 }
 
@@ -43,8 +45,9 @@ pub struct Observations {
 /// earlier run had tells a search that the programs have done something new.
 pub type Behaviour = u32;
 
-/// A call or event that a run has observed, and at which a search can insert a further step with
-/// `on_call` or `on_event`.
+/// A moment in a finished run at which `quorate search` could inject a failure when it repeats the
+/// run. It is a program's call or an event on a node, for which a new step can wait with `on_call`
+/// or `on_event`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Point {
     /// The number of scenario steps that had run before this call or event. A step that waits for
@@ -56,22 +59,25 @@ pub struct Point {
     pub node: u32,
     /// Which function was called, or which event has happened.
     pub kind: PointKind,
-    /// The position of this call or event among those of the same kind and node since the previous
-    /// step, counted from 1. A step uses this value as its `nth`.
+    /// How often this function had been called, or this event had happened, on this node since the
+    /// previous scenario step, including this time. A step that is to run at this moment uses the
+    /// value as its key `nth`.
     pub nth: u64,
-    /// How early this call or event comes in the programs' reaction to the last step, new
-    /// membership or new connection: 1 for the first of its kind on its node, 2 for the second, and
-    /// so on. A search prefers low values.
+    /// How often this function had been called, or this event had happened, on this node since the
+    /// last scenario step, new membership or new connection, including this time. `quorate search`
+    /// prefers to inject failures at low values, where the programs are still reacting to that
+    /// change.
     pub rank: u64,
-    /// The burst of messages to which this call or event belongs, counted from 0 at the last step,
-    /// new membership or new connection. A short pause in the traffic ends a burst. A search
-    /// prefers early bursts, because later ones are ordinary traffic.
+    /// The number of short pauses in the message traffic between the last scenario step, new
+    /// membership or new connection and this call or event. `quorate search` prefers to inject
+    /// failures at low values, because later bursts of messages are ordinary traffic.
     pub round: u32,
     /// Whether this is one of the calls by which a program sets up its connection to corosync.
     pub is_setup: bool,
-    /// Whether this call begins the programs' reaction, which makes it a promising moment for a
-    /// failure. It does if it is the first call on any node since the last step, new membership or
-    /// new connection, apart from calls that set up a connection.
+    /// Whether this is the first call of corosync on any node since the last scenario step, new
+    /// membership or new connection, not counting calls that set up a connection. The programs
+    /// begin to react to the change with this call, so it is a promising moment to inject a
+    /// failure.
     pub opens_round: bool,
 }
 

@@ -54,7 +54,7 @@ pub enum Operation {
     Cut(Cut),
     /// Drops a share of a node's packets.
     PacketLoss(PacketLoss),
-    /// Ends all partitions, cuts and packet losses.
+    /// Repairs the network: undoes all earlier `partition`, `cut` and `packet_loss` operations.
     #[serde(with = "only_true")]
     Heal,
     /// Cuts one of a node's network links.
@@ -65,7 +65,7 @@ pub enum Operation {
     SetVotes(Votes),
     /// Changes the cluster's expected votes, as `votequorum_setexpected` does.
     SetExpected(ExpectedVotes),
-    /// Controls a node's quorum device.
+    /// Starts, stops or freezes a node's simulated quorum device, or changes the device's vote.
     Qdevice(Device),
     /// Kills `corosync-qnetd`, the server of the quorum devices.
     #[serde(with = "only_true")]
@@ -81,19 +81,19 @@ pub enum Operation {
     Reload(Reload),
     /// Sets or removes a cmap key.
     SetKey(Key),
-    /// Raises the ring sequence number that a node has stored, so that its next ring gets a higher
-    /// id.
+    /// Raises the membership counter (ring sequence number) that a node's corosync has stored on
+    /// disk, so that the node's next membership gets a higher id.
     #[serde(alias = "ring_number")]
     RingSeq(RingSeq),
     /// Sends a signal such as SIGKILL to one or all of the programs under test on a node.
     Signal(Signalling),
     /// Starts one or all of a node's programs again after they have ended.
     StartProgram(Target),
-    /// Turns on the flow control of nodes for some time, so that they refuse the programs'
-    /// multicasts.
+    /// Makes the corosync of some nodes behave for some time as if its send queue were full, so
+    /// that it refuses the programs' multicasts with `CS_ERR_TRY_AGAIN`.
     FlowControl(FlowControl),
-    /// Selects the files whose unsynced writes later power cuts may lose. A scenario sets this with
-    /// the top-level key `lose_writes`.
+    /// Selects the files in which a later power cut may discard the writes that were not synced to
+    /// disk. A scenario sets this with the top-level key `lose_writes`.
     LoseWrites(Losses),
     /// Makes the programs' writes and syncs to a node's disk fail for some time, with `ENOSPC` or
     /// `EIO`.
@@ -106,8 +106,8 @@ pub enum Operation {
     FaultOff(String),
 }
 
-/// The state of corosync that an operation requires on its nodes, and the state that it leaves them
-/// in.
+/// The precondition and the effect of an operation on the corosync daemons of its nodes. For
+/// example, `pause` requires the state `Up`, and leaves the state `Paused`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Transition {
     /// The nodes that the operation concerns.
@@ -124,9 +124,11 @@ impl Operation {
     /// search and the cluster all follow this one table.
     #[must_use]
     pub fn transition(&self) -> Transition {
+        // The sets of permitted states. A paused corosync still runs, but answers no request.
         const ANY: &[DaemonState] = DaemonState::ALL;
         const RUNNING: &[DaemonState] = &[Up, Leaving, Paused];
         const ANSWERING: &[DaemonState] = &[Up, Leaving];
+        // Each case gives the nodes, the states that they must be in, and their new state if any.
         let (nodes, from, to): (_, &[_], _) = match self {
             Self::Up(nodes) | Self::PowerOn(nodes) => (nodes.clone(), &[Down], Some(Up)),
             Self::Kill(nodes) => (nodes.clone(), RUNNING, Some(Down)),
@@ -137,6 +139,7 @@ impl Operation {
             Self::Resume(nodes) => (nodes.clone(), &[Paused], Some(Up)),
             Self::FlowControl(fault) => (fault.node.clone(), RUNNING, None),
             Self::Partition(groups) => {
+                // `NodeId::QDEVICE` stands for the server corosync-qnetd, which is no node.
                 let nodes = groups
                     .iter()
                     .flatten()
@@ -186,8 +189,9 @@ impl Operation {
         }
     }
 
-    /// Returns whether the operation affects disks or dates. Only programs that run in virtual time
-    /// notice such an operation.
+    /// Returns whether the operation works only if programs run in virtual time. That is so for
+    /// those that affect disks or dates (`lose_writes`, `disk_error` and `clock_step`), which
+    /// programs in real time would not notice.
     #[must_use]
     pub fn requires_virtual_time(&self) -> bool {
         matches!(
@@ -232,7 +236,8 @@ pub struct Votes {
     pub node: NodeId,
     /// The new number of votes.
     pub votes: u32,
-    /// The node that sends the request to votequorum, or `None` if `node` sends it itself.
+    /// The node that calls `votequorum_setvotes` to make the change, or `None` if the node whose
+    /// votes change makes the call itself.
     #[serde(
         default,
         with = "optional_node",
@@ -263,8 +268,8 @@ pub struct ExpectedVotes {
     pub votes: u32,
 }
 
-/// The argument of `ring_seq`, which raises the ring sequence number that a node has stored on
-/// disk.
+/// The argument of `ring_seq`, which raises the membership counter (ring sequence number) that a
+/// node's corosync has stored on disk.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "a table like { node = 1, seq = 96 }")]
 pub struct RingSeq {
@@ -313,9 +318,9 @@ pub struct OwnConfig {
 pub struct Reload {
     /// The name of the file that replaces corosync.conf.
     pub file: String,
-    /// The node that asks the members of its ring to reload, and the parsed content of the file. If
-    /// that node is down, the file is only replaced. This is `None` until the operation has been
-    /// validated.
+    /// The node that is to order all nodes in its membership to reload, and the parsed new
+    /// corosync.conf. If that node is down, the file is only replaced. Validation fills this in,
+    /// and it is `None` until then.
     #[serde(skip)]
     pub loaded: Option<(NodeId, Box<ClusterConfig>)>,
 }

@@ -38,12 +38,13 @@ pub struct Program {
     /// Whether the program only helps the test, for example by generating load, and is not under
     /// test itself. A search sends it no signals, and its use of corosync is not checked.
     pub is_client: bool,
-    /// Whether a program that is given on the command line replaces this program's command.
+    /// Whether `words` is only a default, which the user can override by giving a program on the
+    /// command line of `quorate` (the key `replaceable`).
     pub is_replaceable: bool,
 }
 
-/// The table `[main]`, which names the program that `quorate run` otherwise takes from its command
-/// line.
+/// A scenario's table `[main]`: the command that `quorate run` tests if its command line names
+/// none, and the node on which that command runs.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Main {
     /// The executable and its arguments.
@@ -109,11 +110,12 @@ impl Program {
 pub struct Properties {
     /// The commands that must succeed at any moment of the run.
     pub invariants: Vec<Property>,
-    /// The commands that must come to succeed on the quorate nodes after the last step, while
-    /// partitions and dead nodes stay as they are.
+    /// The shell commands that check that the programs work despite the failures. After the last
+    /// step, they are retried on the quorate nodes until they succeed, while partitions and dead
+    /// nodes stay as they are.
     pub progress: Vec<Property>,
-    /// The commands that must come to succeed at the end, once the network is healed and all nodes
-    /// run again.
+    /// The shell commands that check that the programs recover. They are retried until they succeed
+    /// at the end of the run, once the network is healed and all nodes run again.
     pub eventually: Vec<Property>,
     /// The virtual time for which `progress` and `eventually` are each retried before the run
     /// fails.
@@ -138,8 +140,9 @@ impl Properties {
         self.invariants.is_empty() && !self.follow_repairs()
     }
 
-    /// Returns whether there is a `progress` or `eventually` property. Only for these does the run
-    /// repair the cluster after the last step, that is, undo the faults that the steps have left.
+    /// Returns whether the scenario has shell commands in `progress` or `eventually`. Only then
+    /// does the run undo the faults that the steps have left, so that these commands can check that
+    /// the programs recover.
     #[must_use]
     pub fn follow_repairs(&self) -> bool {
         !(self.progress.is_empty() && self.eventually.is_empty())
@@ -171,8 +174,9 @@ pub struct Property {
 /// The nodes on which the command of a property runs.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub enum PropertyNodes {
-    /// The scenario gives the property no key `nodes`. `progress` then runs on all nodes, and the
-    /// other properties run on the main program's node, even if that node is powered off.
+    /// The shell command has no key `nodes`. A command of `progress` then runs on all nodes. One of
+    /// `invariant` or `eventually` runs on the main program's node, even if that node is powered
+    /// off.
     #[default]
     Default,
     /// `nodes = "all"`: the command runs on every node that is not powered off.
@@ -325,8 +329,9 @@ impl TryFrom<String> for Signal {
     }
 }
 
-/// What an operation does to the programs of a node. The cluster does not control processes, so it
-/// hands these actions to its caller.
+/// A start, signal or other action that a scenario step orders for the programs of a node. The
+/// cluster does not control processes, so it only queues these actions, and the code that runs the
+/// programs carries them out.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ProgramAction {
     /// Kills the programs at one instant, and does not restart them automatically.
@@ -335,6 +340,7 @@ pub enum ProgramAction {
     Start,
     /// Sends a signal to the programs that are running.
     Signal(Signal),
-    /// Updates the corosync.conf that the programs see, if their node has its own mount namespace.
+    /// Installs the node's current corosync.conf where its programs read it, after a step has
+    /// replaced that file. This applies only to a node with a mount namespace of its own.
     Configure,
 }

@@ -42,9 +42,9 @@ pub enum DeviceAction {
 }
 
 impl DeviceAction {
-    /// Returns whether the action takes control of the device's vote or registration. A scenario
-    /// with such an action drives its devices itself, and `corosync-qnetd` does not decide their
-    /// votes.
+    /// Returns whether the action sets the device's vote or registration by hand. In a scenario
+    /// with such an action, the simulated server `corosync-qnetd` does not decide how the devices
+    /// vote.
     #[must_use]
     pub fn replaces_qnetd(self) -> bool {
         !matches!(self, Self::Hang(_) | Self::Stop | Self::Enabled(_))

@@ -15,9 +15,9 @@ use quorate_engine::NodeId;
 
 use crate::{DaemonState, Device, DeviceAction, DiskError, Errno, Link, Operation};
 
-/// The faults of the network, the disks, the quorum devices and the programs' requests that
-/// operations have caused and not yet undone. From these follow the repairs that a run makes before
-/// it expects the programs to recover.
+/// The faults that a scenario's steps have caused and not yet undone, such as partitions, failing
+/// disks, frozen quorum devices and errors injected into calls. The run derives from this what it
+/// must repair before it expects the programs to recover.
 #[derive(Clone, Debug, Default)]
 pub struct OutstandingFaults {
     /// The names of the `[[fault]]` tables that steps have activated with `fault_on` and not yet
@@ -47,9 +47,11 @@ impl OutstandingFaults {
                 self.faults.push(name.clone())
             }
             Operation::FaultOff(name) => self.faults.retain(|other| other != name),
+            // A disk error ends by itself after some time, which is not tracked here.
             Operation::DiskError(error) => _ = self.failing_disks.insert(error.node),
             Operation::QnetdDown => self.is_qnetd_down = true,
             Operation::QnetdUp => self.is_qnetd_down = false,
+            // A frozen device needs no repair once it is resumed or has been stopped.
             Operation::Qdevice(Device { node, action }) => match action {
                 DeviceAction::Hang(true) => _ = self.hung_devices.insert(*node),
                 DeviceAction::Hang(false)
@@ -64,9 +66,11 @@ impl OutstandingFaults {
                 self.links_down.push(*link)
             }
             Operation::LinkUp(link) => self.links_down.retain(|other| other != link),
+            // Only the last partition or cut is remembered, because one `heal` ends them all.
             Operation::Partition(groups) => self.groups.clone_from(groups),
             Operation::Cut(cut) => self.groups = vec![cut.from.clone(), cut.to.clone()],
             Operation::PacketLoss(_) => self.loses_packets = true,
+            // `heal` does not restore the links that `link_down` has cut.
             Operation::Heal => {
                 self.groups.clear();
                 self.loses_packets = false;

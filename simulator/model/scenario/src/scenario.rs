@@ -23,8 +23,9 @@ use crate::time;
 use crate::toml_values;
 use crate::trigger::{EventTrigger, Trigger};
 
-/// A test cluster, what happens to it, and the expected results. A parsed scenario is valid: all
-/// nodes that it names exist, and every operation is possible after the previous steps.
+/// The description of one test, as read from a TOML file: the cluster to create, the programs to
+/// run on it, the steps (such as killing a node) and the expected results. A parsed scenario is
+/// valid: all nodes that it names exist, and every operation is possible after the previous steps.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Scenario {
     /// The scenario's name in reports. The default is the name of its file.
@@ -55,8 +56,9 @@ pub struct Scenario {
     pub programs: Vec<Program>,
     /// The main program of the table `[main]`. A program on the command line replaces its command.
     pub main: Option<Main>,
-    /// The directory in which the programs run if their executables are not found in the working
-    /// directory. The path is relative to the scenario's file.
+    /// A fallback working directory for the programs, relative to the scenario's file. It is used
+    /// if the first file that their command lines name exists there, and not in the current
+    /// directory.
     pub directory: Option<String>,
     /// If `quorate search` has written the scenario to reproduce a failure, the release that did
     /// so, such as `quorate 0.1.1`.
@@ -67,20 +69,21 @@ pub struct Scenario {
     pub libraries: Libraries,
     /// The shell commands that state what the programs must achieve.
     pub properties: Properties,
-    /// Whether the programs that steps have stopped with SIGSTOP stay stopped while `progress` is
-    /// checked on the other nodes.
+    /// Whether to postpone resuming the programs that steps have stopped with SIGSTOP, until the
+    /// shell commands in `progress` have succeeded on the other nodes.
     pub progress_while_stopped: bool,
-    /// Whether the programs that steps have ended stay down while `progress` is checked on the
-    /// other nodes.
+    /// Whether to postpone restarting the programs that steps have ended, until the shell commands
+    /// in `progress` have succeeded on the other nodes.
     pub progress_while_ended: bool,
-    /// Whether the kernel or the seed decides the order in which threads run. The seed does if the
-    /// scenario has `schedule = "seeded"`, `stalls = true`, `slow_children = true` or a
-    /// `[[program]]`.
+    /// The way in which the programs' threads are scheduled: by the kernel, or in a repeatable
+    /// order that follows from `seed`. The order is repeatable if the scenario has
+    /// `schedule = "seeded"`, `stalls = true`, `slow_children = true` or a `[[program]]`.
     pub schedule: Schedule,
     /// Whether the scheduler delays the start of some of the processes that programs fork, to
     /// expose races between a parent and its child.
     pub has_slow_children: bool,
-    /// Whether the programs' random numbers come from the seed.
+    /// Whether the random numbers that the programs get from the system are derived from `seed`, so
+    /// that they are the same in every run (the key `random = "seeded"`).
     pub seeded_random: bool,
     /// Whether the event log is also written to the directory that all nodes share, so that the
     /// shell commands of checks and properties can read it.
@@ -92,17 +95,18 @@ pub struct Scenario {
     /// How often the cluster itself is expected to break a rule of quorum, or `None` if any number
     /// is accepted.
     pub violations: Option<usize>,
-    /// The node on which checks and properties run if they name no node and `[main]` names none
-    /// either.
+    /// The node on which the scenario's shell commands (`check`, `invariant` and so on) run if they
+    /// name no node, and the table `[main]` names none either.
     pub default_node: Option<NodeId>,
     /// Whether the scenario sets the key `violations` explicitly, and does not just get its
     /// default.
     pub names_violations: bool,
-    /// Whether two quorate partitions are no violation as long as the programs end the split by
-    /// fencing a node. That is the case with `two_node`, unless the scenario has the key
-    /// `violations`.
+    /// Whether the run accepts two quorate partitions, provided that the programs end the split by
+    /// fencing (powering off) a node. That is the case with votequorum's option `two_node`, unless
+    /// the scenario has the key `violations`.
     pub relies_on_fencing: bool,
-    /// The expectations of the table `[expect]` about the events and callbacks of the whole run.
+    /// The corosync events and callbacks that programs must have had by the end of the run, as the
+    /// table `[expect]` lists them.
     pub received: Vec<EventExpectation>,
     /// The behaviours that the key `allow` accepts, such as a program that never connects, and that
     /// would otherwise fail the run or cause a warning.
@@ -110,8 +114,8 @@ pub struct Scenario {
     /// The date that the programs' clocks show at virtual time 0, or `None` for the present.
     pub date: Option<SystemTime>,
     /// The virtual time that programs get to react to a change in the cluster, such as a node's
-    /// failure. A step that waits until programs are idle also waits for their timeouts, if these
-    /// expire within this time.
+    /// failure. A program does not count as idle while it waits for a timeout of its own that
+    /// expires within this time, so a step that waits for idle programs is delayed until then.
     pub settle: Duration,
     /// Warnings about lines that are ignored in the files that the scenario names, such as a
     /// malformed line of its hosts file.
@@ -135,18 +139,20 @@ pub enum Allowed {
     UnreadEvents,
     /// A program exits with an error, and `restart_after` starts it again.
     Restart,
-    /// Two partitions are both quorate until an old vote of a quorum device expires.
+    /// Two partitions are both quorate for a while, because one of them still counts an outdated
+    /// vote of the quorum device until that vote expires.
     DeviceOverlap,
     /// One process of a program crashes while the rest of the program continues.
     WorkerCrash,
-    /// A cluster with `two_node` splits, and the split ends before the programs could fence a node.
+    /// A cluster with votequorum's option `two_node` splits into two quorate nodes, and reunites
+    /// before the programs have had time to fence one of them.
     BriefSplit,
 }
 
 impl Allowed {
-    /// Returns the behaviours of programs and the cluster that do not fail a run if the user has
-    /// given no scenario: everything but a crashed worker process and a brief split. In particular,
-    /// any use of corosync is accepted.
+    /// Returns the default of the key `allow` (the behaviours that do not fail a run) for a run
+    /// without a scenario file. It has every variant but `WorkerCrash` and `BriefSplit`, so any use
+    /// of corosync is accepted.
     #[must_use]
     pub fn without_scenario() -> Vec<Self> {
         Self::ALL
@@ -155,9 +161,10 @@ impl Allowed {
             .collect()
     }
 
-    /// Returns the default of the key `allow` for a served cluster (`quorate serve`) that has no
-    /// scenario. The list leaves out the misuses of corosync, because a served cluster only warns
-    /// of them, and a user who has allowed nothing should see those warnings.
+    /// Returns the default of the key `allow` (the behaviours that cause no failure or warning) for
+    /// a cluster that `quorate serve` runs without a scenario file. Mistakes in the use of corosync
+    /// are not in the list: that command only warns of them, and a user who has allowed nothing
+    /// should see those warnings.
     #[must_use]
     pub fn served_without_scenario() -> Vec<Self> {
         vec![Self::DeviceOverlap]
@@ -274,7 +281,8 @@ impl Step {
 /// Says whether the kernel or the seed decides the order in which the programs' threads run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Schedule {
-    /// The kernel runs the programs, and their requests are answered as they arrive.
+    /// The kernel schedules the programs' threads as usual, and the simulated corosync answers
+    /// requests as they arrive. The order can differ between runs.
     #[default]
     Plain,
     /// The seed decides the order of threads, so that a run can be repeated exactly:
@@ -286,8 +294,9 @@ pub enum Schedule {
     /// * The seed decides what corosync leaves open when a ring breaks.
     /// * A search varies the kinds of steps, their timing and the seed from one run to the next.
     Seeded,
-    /// The seed decides as with [`Self::Seeded`], and also delays a thread now and then at a lock,
-    /// a `fork` or a call of corosync.
+    /// Threads run in a repeatable order that follows from the scenario's seed, as with `Seeded`.
+    /// In addition, a thread is now and then delayed (stalled) at a lock, a `fork` or a call of
+    /// corosync, to expose races.
     SeededWithStalls,
 }
 
@@ -318,8 +327,9 @@ impl Scenario {
         !self.received.is_empty() || steps.any(|step| !step.received.is_empty())
     }
 
-    /// Returns each pair of a node and a function of Novell's SDK to which a fault or an `on_call`
-    /// of the scenario can apply.
+    /// Returns the calls of libncssdk (Novell's Cluster Services SDK) that the run must intercept,
+    /// because the scenario injects a fault into them or has a step that waits for them with
+    /// `on_call`. Each is a pair of a node and a function.
     #[must_use]
     pub fn watched_sdk_calls(&self) -> Vec<Call> {
         let is_watched = |call: &Call| {
@@ -376,9 +386,9 @@ impl Scenario {
         self.programs.push(program);
     }
 
-    /// Returns the libraries that programs get unless a key or an option chooses them. A scenario
-    /// that expects `callbacks` gets Quorate's libraries, because only these tell a run which
-    /// callbacks a program has.
+    /// Returns whether programs are to use the installed client libraries or Quorate's, for the
+    /// case that no key or option chooses. The result is Quorate's if the scenario expects
+    /// `callbacks`, because only these libraries report which callbacks a program has set.
     #[must_use]
     pub fn default_libraries(&self) -> Libraries {
         let of_steps = self.steps.iter().flat_map(|step| &step.received);

@@ -115,8 +115,9 @@ pub(super) struct RawCluster {
     pub(super) quorum: BTreeMap<String, Spanned<Value>>,
     /// The name of a file in the form of `/etc/hosts`, which resolves the host names in `config`.
     pub(super) hosts: Option<Spanned<String>>,
-    /// Whether the corosync.conf in `config` was written for other machines; see
-    /// [`Machine::other`](quorate_conf::Machine::other).
+    /// Whether the corosync.conf in `config` was written for other machines than this one. Its
+    /// unknown host names then get made-up addresses, and the files that it names are assumed to
+    /// exist.
     #[serde(default)]
     pub(super) other_machine: bool,
     /// Whether all nodes start at time 0. The default is true.
@@ -189,8 +190,9 @@ pub(super) struct RawStep {
     pub(super) node: Option<Spanned<Id>>,
     /// How long the step waits for `connected` and `check` to hold.
     pub(super) within: Option<Spanned<Word>>,
-    /// The step's operations, of which a valid step has at most one. [`gather_operations`] has
-    /// moved them under the empty key before deserialization.
+    /// The step's keys that change the cluster, such as `kill = 3`, of which a valid step has at
+    /// most one. Before deserialization, `gather_operations` has collected them in a list under the
+    /// TOML key `""`, from which serde fills this field.
     #[serde(default, rename = "")]
     pub(super) operations: Vec<Spanned<Operation>>,
 }

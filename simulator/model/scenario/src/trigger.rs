@@ -15,19 +15,21 @@ use crate::toml_values::nodes;
 /// apply to a step with `or_after`.
 pub const EVENT_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// The value of `on_call`: the call of a C function at which a step runs.
+/// The value of a scenario step's key `on_call`, which makes the step wait until a program calls a
+/// certain C function, such as `cpg_join`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Trigger {
     /// The function whose call the step waits for.
     pub function: Function,
-    /// Which of the matching calls runs the step, counted from 1 after the previous step.
+    /// The number of the call at which the step runs: with 3, it runs at the third matching call
+    /// after the previous step.
     #[serde(skip_serializing_if = "is_first")]
     pub nth: u64,
     /// The nodes whose programs' calls count. An empty list means all nodes.
     #[serde(rename = "node", with = "nodes", skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<NodeId>,
-    /// If set, calls count towards `nth` only after a new membership or a `cpg_join`, whichever
-    /// this names.
+    /// The event that must happen before calls are counted for `nth`: a new membership or a
+    /// `cpg_join`. With `None`, counting begins at the previous step.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<Since>,
     /// If the call has not come this long after the previous step, the step runs anyway.
@@ -49,18 +51,21 @@ impl Trigger {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Since {
-    /// The node of the calling program enters a new ring that has other nodes too.
+    /// Calls are counted once the calling program's node has entered a new membership that has
+    /// other nodes too.
     Membership,
-    /// A program on any node calls `cpg_join`.
+    /// Calls are counted once a program on any node has called `cpg_join`.
     Join,
 }
 
-/// The value of `on_event`: the event of the cluster at which a step runs.
+/// The value of a scenario step's key `on_event`, which makes the step wait until something happens
+/// on a node, such as a new membership or the delivery of a message.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct EventTrigger {
     /// The kind of event that the step waits for.
     pub event: ClusterEvent,
-    /// Which of the matching events runs the step, counted from 1 after the previous step.
+    /// The number of the event at which the step runs: with 3, it runs at the third matching event
+    /// after the previous step.
     #[serde(skip_serializing_if = "is_first")]
     pub nth: u64,
     /// The nodes whose events count. An empty list means all nodes.
@@ -88,8 +93,9 @@ pub enum ClusterEvent {
     /// A program begins to sync files to disk. This event requires the scenario's key
     /// `lose_writes`.
     Fsync,
-    /// The scheduler begins to delay a program's thread, for long enough that other threads can
-    /// react to a step. This event requires `stalls = true` in the scenario.
+    /// Quorate's scheduler begins an artificial delay of a program's thread, which lasts long
+    /// enough that other threads can react to a step that runs now. This event requires
+    /// `stalls = true` in the scenario.
     Stall,
 }
 

@@ -29,7 +29,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Check, Coverage, Observations, Operation, Scenario};
 
-/// Everything that one run has found, and everything that it could not examine.
+/// The result of one test run: the checks that have held, have failed or were skipped, and the
+/// details that explain a failure.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Verdict {
     /// The name of the scenario that has run.
@@ -38,15 +39,15 @@ pub struct Verdict {
     pub seed: u64,
     /// All checks, whether they have held, have failed or were skipped.
     pub checks: Vec<Check>,
-    /// The failed checks that only cause a warning. They occur in a served cluster
-    /// (`quorate serve`), where the controlling test may have caused a program's exit or misuse of
-    /// corosync on purpose.
+    /// The checks that have failed, but cause only a warning and do not fail the run. They occur
+    /// with `quorate serve`, where an external test controls the cluster, and may on purpose have
+    /// made a program exit or use corosync wrongly.
     pub tolerated: Vec<Check>,
     /// The backtraces and core files of the programs that have crashed in a served cluster
     /// (`quorate serve`), as text for the user.
     pub evidence: String,
-    /// The exit status of the program that has failed. It is 128 + N if signal N has killed the
-    /// program, or has left the run incomplete.
+    /// The exit status of the program that has failed, if one has. As in a shell, it is 128 + N if
+    /// signal N has killed the program. It is also 128 + N if signal N has ended the run early.
     pub failed_status: Option<i32>,
     /// What is known about the first program that has failed.
     pub failed_program: Option<FailedProgram>,
@@ -69,15 +70,16 @@ pub struct Verdict {
     /// The last lines that programs have printed before the first failure. Only the runs of a
     /// search fill this in.
     pub last_words: String,
-    /// The number of steps that had run when the last program ended, or `None` if a program
-    /// outlasted the scenario.
+    /// The number of scenario steps that had run when the last program ended, so that no program
+    /// has seen the later steps. It is `None` if a program outlasted the scenario.
     pub steps_seen: Option<usize>,
     /// Whether the run has tested the programs at all: a step or a fault has reached a living
     /// program, or the shell command of a check or property has run.
     pub has_tested_programs: bool,
     /// The operations, errors and events that have reached the programs.
     pub coverage: Coverage,
-    /// The times of steps and calls, from which a search derives new lists of steps to try.
+    /// When the steps ran, and which calls and events followed them. `quorate search` uses this to
+    /// choose the moments at which further runs inject failures.
     pub observations: Observations,
 }
 
@@ -100,7 +102,8 @@ pub struct FailedProgram {
     pub backtrace: String,
 }
 
-/// Says whether a run has ended within `--timeout`.
+/// The outcome of a run with regard to its real-time limit `--timeout`: it has ended in time, or it
+/// has timed out, with the likely cause.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub enum Timeliness {
     #[default]
@@ -108,14 +111,17 @@ pub enum Timeliness {
     /// The run has timed out, but has passed when `quorate search` repeated it alone with twice the
     /// timeout.
     Slow,
-    /// The run has timed out, which a busy machine could explain.
+    /// The run has timed out, perhaps only because the machine was too busy, so it may pass when it
+    /// is repeated.
     TimedOut,
-    /// The run has timed out, and would have on any machine, as in a deadlock.
+    /// The run has timed out for a reason that more time or a faster machine would not cure, such
+    /// as a deadlock.
     Endless,
 }
 
 impl Verdict {
-    /// Creates the verdict of a scenario of which nothing has been examined yet.
+    /// Creates an empty result for a run of `scenario`, which has only the scenario's name and
+    /// seed.
     #[must_use]
     pub fn new(scenario: &Scenario) -> Self {
         Self {
@@ -135,14 +141,15 @@ impl Verdict {
         self.checks.iter().filter(|check| check.failure.is_some())
     }
 
-    /// Returns the failed checks other than the exits of programs. Any such check makes `quorate
-    /// run` exit with 123.
+    /// Returns the checks that have failed, without those that are about a program's exit status.
+    /// Any of the returned checks makes `quorate run` exit with 123.
     pub fn failed_expectations(&self) -> impl Iterator<Item = &Check> {
         self.failures().filter(|check| !check.is_of_exit)
     }
 
-    /// Returns the failed checks with the likely root cause first. That is the earliest, because a
-    /// property may fail only since a program has crashed before it.
+    /// Returns the failed checks in the order of their times, so that the likely root cause comes
+    /// first: a shell command may fail only because a program has crashed before it. After a
+    /// timeout the checks are not sorted.
     #[must_use]
     pub fn failures_by_cause(&self) -> Vec<&Check> {
         let mut failures = Vec::from_iter(self.failures());
@@ -169,8 +176,8 @@ impl Verdict {
         self.checks.iter().filter(|check| check.skipped.is_some())
     }
 
-    /// Names each skipped check with its reason, in words that are the same in every run, so that a
-    /// search can count them.
+    /// Returns `NAME: REASON` for each check that was skipped. The text has no time or node that
+    /// varies between runs, so that `quorate search` can count how often each check was skipped.
     pub fn unexamined(&self) -> impl Iterator<Item = String> {
         self.checks
             .iter()
@@ -198,9 +205,9 @@ impl Verdict {
         tolerated.chain(self.skipped().map(Check::warning))
     }
 
-    /// Returns the warnings that may explain a failure: the failed checks that only cause a
-    /// warning, and the checks that were skipped because a program has done something that the
-    /// simulation cannot model.
+    /// Returns the texts of the warnings that may explain why a run has failed. They are about the
+    /// failed checks in `tolerated`, and about the checks that were skipped because a program has
+    /// done something that the simulation cannot model.
     pub fn limits(&self) -> impl Iterator<Item = String> {
         let tolerated = self.tolerated.iter().map(Check::to_string);
         let limits = self.skipped().filter(|check| check.occasion.is_some());

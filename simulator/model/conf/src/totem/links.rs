@@ -275,6 +275,8 @@ impl Totem {
         if *link >= MAX_LINKS {
             return Err(rejection(Problem::LinkNumber, key, [link]));
         }
+        // Determine the node's id, for which 0 means that the file gives none. knet requires an
+        // explicit id of 16 bits. The other transports can derive one from an IPv4 address.
         let id_key = node_key(position, "nodeid");
         let mut id = keys.u32(&id_key).unwrap_or(0);
         let first = keys.text(&node_key(position, "ring0_addr"));
@@ -293,12 +295,15 @@ impl Totem {
             }
             _ => {}
         }
+        // Resolve the address. One that was invented for an unknown host name is remembered, so
+        // that later checks draw no conclusions from it.
         let resolved = machine.resolve(text, self.ip_version);
         let address =
             resolved.ok_or_else(|| unresolved(Problem::NodeAddress, key, text, self.ip_version))?;
         if machine.has_made_up(text, address) {
             self.made_up.push(address);
         }
+        // A node's address is enough to create the link, even without an interface section.
         self.links[*link].members.push(Member { id, address });
         self.links[*link].configured = true;
         Ok(())

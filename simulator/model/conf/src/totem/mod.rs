@@ -47,9 +47,11 @@ const DEFAULT_PONG_COUNT: u32 = 2;
 struct Link {
     /// Whether the link exists, because it has an interface section or a node has an address on it.
     configured: bool,
-    /// The resolved `bindnetaddr`. It is read only at a start.
+    /// The network address in the link's key `bindnetaddr`, by which corosync chooses the local
+    /// interface. corosync reads it when it starts, but not at a reload.
     bind: Option<IpAddr>,
-    /// The address to which the transport udp sends. It is read only at a start.
+    /// The multicast or broadcast address to which the transport udp sends on this link. corosync
+    /// reads it when it starts, but not at a reload.
     multicast: Option<IpAddr>,
     port: u16,
     ttl: u8,
@@ -81,8 +83,9 @@ pub(super) struct Totem {
     links: [Link; MAX_LINKS],
     /// Whether an interface section has `broadcast: yes`.
     broadcast: bool,
-    /// The position in the node list of the node on which corosync is assumed to start. This is the
-    /// first node, or the last node in key order if corosync can't identify the first node.
+    /// The index in the node list of the node that plays the local machine while the file is
+    /// validated. This is the first node. If corosync can't identify that one, it is the node whose
+    /// index comes last in alphabetical order.
     local: Option<usize>,
     /// Whether the first node has a name or a resolvable address, by which corosync can identify
     /// it.
@@ -285,8 +288,9 @@ impl Totem {
         None
     }
 
-    /// Returns false if an earlier error has left a node's address or id unknown. Checks that
-    /// compare nodes would then report errors that the file does not have.
+    /// Returns whether the links' lists of nodes are complete, which they may not be if an earlier
+    /// error has left an address or a node id unknown. Checks that compare the lists would then
+    /// report errors that the file does not have.
     fn has_all_members(&self) -> bool {
         let mut rejections = self.rejections.iter();
         !rejections.any(|rejection| rejection.problem.loses_member())

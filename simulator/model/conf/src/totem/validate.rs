@@ -172,7 +172,8 @@ impl Totem {
         Ok(())
     }
 
-    /// Looks for two nodes with the same id, and overlooks the duplicates that corosync overlooks.
+    /// Fails if two nodes have the same id. Like corosync, this misses some duplicates in a list of
+    /// more than ten nodes.
     ///
     /// corosync visits the nodes in the order of their cmap keys, in which position 10 comes before
     /// position 2. It compares each node with the nodes from the start of that order, and stops at

@@ -39,9 +39,12 @@ pub(super) const API: Api = Api {
 };
 
 fn decode_event(bytes: &[u8]) -> Option<EventParts> {
+    // cpg lists processes, but only their node ids are kept, because scenarios cannot know pids.
     let ids = |list: &[Address]| {
         Argument::Nodes(list.iter().map(|address| address.nodeid.get()).collect())
     };
+    // The first `?` rejects a malformed message, and the second one a message that is no event. A
+    // fragment of a long message is described as a delivery too.
     Some(match Event::decode(bytes).ok()?? {
         Event::Confchg {
             group,

@@ -6,7 +6,8 @@ use quorate_proto::votequorum::RingId;
 
 use crate::log::Spaced;
 
-/// The functions and callbacks of one corosync service, with the requests and events behind them.
+/// A table of the C API of one corosync service, such as cpg. It maps the functions to the ids of
+/// their IPC requests, and the daemon's event messages to callbacks.
 pub(crate) struct Api {
     /// The name of the C function that connects to the service, such as `cpg_initialize`.
     pub(crate) initialize: &'static str,

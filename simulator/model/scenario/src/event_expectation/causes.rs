@@ -75,8 +75,9 @@ impl Comparison<'_> {
         })
     }
 
-    /// Explains why corosync has sent no event of the expected kind, by the state of the program's
-    /// subscription.
+    /// Returns a message that explains why corosync has sent no event of the expected kind: for
+    /// example, no program has connected to the service, has subscribed to its events, or is still
+    /// connected.
     fn cause_in_subscription(&self, expected: &ExpectedEvent) -> String {
         let senders = sources().filter(|(service, events)| {
             expected.service.is_none_or(|own| own == *service)

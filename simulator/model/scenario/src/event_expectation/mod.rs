@@ -31,7 +31,8 @@ use crate::client_event::{ClientTrace, Delivered, Handling};
 /// The maximum number of received events that a failure message lists.
 const MAX_LISTED: usize = 20;
 
-/// The scenario key that states an [`EventExpectation`], and so decides which events satisfy it.
+/// The way in which a scenario's list of expected corosync events is checked. Each variant is one
+/// of the keys `received`, `received_exactly` and `callbacks`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum EventKey {
     /// `received`: programs have read the listed events, and possibly others in between.
@@ -59,16 +60,19 @@ impl EventKey {
 /// whole run.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct EventWindow {
-    /// The number of events at the start of the trace that earlier steps have used up with
-    /// `received` or `received_exactly`. These keys do not consider those events again.
+    /// The number of events to skip at the start of the list of all events that programs were sent,
+    /// when `received` or `received_exactly` is checked. An earlier step has already compared them
+    /// with one of these keys, and they must not satisfy a second step.
     pub checked: usize,
-    /// The number of steps that had begun at the start of the window. An event that a program has
-    /// read before that does not count for `callbacks`.
+    /// The number of the scenario step, counted from 1, from which on events count for the key
+    /// `callbacks`. An event that a program has read before that step began is too old. With 0, all
+    /// events count.
     pub step: usize,
 }
 
 impl EventWindow {
-    /// Returns whether a program has read the event since the window's step began.
+    /// Returns whether a program has read the event, and has done so during or after the scenario
+    /// step with the number `self.step`.
     fn is_new(self, event: &Delivered) -> bool {
         // An unread event has `None`, which is less than any `Some`.
         event.read_in >= Some(self.step)
@@ -82,7 +86,8 @@ pub struct EventExpectation {
     pub line: usize,
     /// The nodes whose programs' events count. An empty list means all nodes.
     pub nodes: Vec<NodeId>,
-    /// Whether the events must have been read, or must have run callbacks.
+    /// The scenario key that lists the events. It decides whether programs only have to read them
+    /// (`received`, `received_exactly`), or have to run callbacks for them (`callbacks`).
     pub key: EventKey,
     /// The expected events, in the order in which corosync sends them.
     pub events: Vec<ExpectedEvent>,
@@ -117,9 +122,10 @@ impl ExpectedEvent {
 }
 
 impl EventExpectation {
-    /// Compares the expectation with the events in a window of the trace, and returns the result as
-    /// a check. A second, skipped check follows as a warning if `received` or `received_exactly`
-    /// holds only because of an event that is older than the step, or that has run no callback.
+    /// Checks whether programs have had the expected events, among those in `trace` that `window`
+    /// selects, and returns the result as a `Check` at the time `at`. A second `Check`, marked as
+    /// skipped, follows as a warning if `received` or `received_exactly` holds only because of an
+    /// event that is older than the step, or that has run no callback.
     #[must_use]
     pub fn check(&self, trace: &ClientTrace, window: EventWindow, at: Duration) -> Vec<Check> {
         let comparison = Comparison::new(self, trace, window);
@@ -147,8 +153,9 @@ struct Comparison<'a> {
     expectation: &'a EventExpectation,
     trace: &'a ClientTrace,
     window: EventWindow,
-    /// The events of the trace that were sent on the expectation's nodes and that no earlier step
-    /// has used up with `received` or `received_exactly`. For `callbacks`, no event is used up.
+    /// The events that programs on the expectation's nodes were sent, among which the expected
+    /// events are looked for. For `received` and `received_exactly`, those that an earlier step has
+    /// already compared with one of these keys are left out.
     events: Vec<&'a Delivered>,
 }
 
@@ -196,7 +203,9 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// Returns the failure message of `received` or `received_exactly`, or `None` if the key holds.
+    /// Compares the events that programs have read with the list in the scenario's key `received`
+    /// or `received_exactly`. Returns a message about the first mismatch, or `None` if there is
+    /// none.
     fn difference(&self) -> Option<String> {
         let is_read = |event: &Delivered| event.read_in.is_some();
         let is_exact = self.expectation.key == EventKey::ReceivedExactly;
@@ -225,14 +234,17 @@ impl<'a> Comparison<'a> {
         self.window.is_new(event) && event.handling == Handling::Callback
     }
 
-    /// Returns whether the event has run a callback in this step, or would have if the program has
-    /// set one. With a library that does not report its callbacks, the run cannot tell.
+    /// Returns whether a program has read the event in the current scenario step, and its library
+    /// has run a callback for it or may have. The result is uncertain for a library that does not
+    /// report which callbacks are set.
     fn may_have_run_callback(&self, event: &Delivered) -> bool {
         self.window.is_new(event)
             && matches!(event.handling, Handling::Callback | Handling::Unknown)
     }
 
-    /// Returns the failure message of `callbacks`, or `None` if the key holds.
+    /// Checks that programs have run a callback for each event in the scenario's key `callbacks`.
+    /// Returns `None` if so, and otherwise a message about the first missing callback and its
+    /// likely cause, or that the program's library does not let the run tell.
     fn missing_callback(&self) -> Option<String> {
         // The `?` returns `None`, which means success, if no expected callback is missing.
         self.first_missing(|event| self.has_run_callback(event))?;
@@ -247,8 +259,9 @@ impl<'a> Comparison<'a> {
         ))
     }
 
-    /// Returns a warning, as a skipped check, if `received` or `received_exactly` has held although
-    /// the events have run no callback in this step. The user probably meant `callbacks`.
+    /// Returns a warning if the expected events of `received` or `received_exactly` were read, but
+    /// have run no callback in the current step. The user then probably meant the key `callbacks`.
+    /// The warning has the form of a skipped `Check`.
     fn weak_match_warning(&self, at: Duration) -> Option<Check> {
         let counts = |event: &Delivered| self.may_have_run_callback(event);
         let expected = match self.expectation.key {

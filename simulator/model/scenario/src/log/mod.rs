@@ -177,8 +177,8 @@ pub enum LogEvent {
         #[serde(deserialize_with = "from_reply")]
         reply: String,
     },
-    /// A program's call has failed, and no `Request` or `Reply` in the log shows it. An example is
-    /// a refused attempt to connect.
+    /// A program's call of a corosync function has failed, in a way that leaves no `Request` or
+    /// `Reply` record in the log. An example is a refused attempt to connect.
     CallRefused {
         /// The name of the function that has failed, such as `cpg_initialize`.
         function: String,
@@ -215,7 +215,8 @@ pub enum LogEvent {
     DeadMember {
         /// The name of the cpg group, escaped to printable ASCII.
         group: String,
-        /// The event that will remove the dead process from the group.
+        /// How long the process, which has ended, remains listed in its cpg group: until the next
+        /// membership, or until its node's corosync ends.
         until: KeptUntil,
     },
     /// A client connected to a service of the node's corosync.
@@ -227,7 +228,8 @@ pub enum LogEvent {
         /// Whether the client has used corosync's library or Quorate's, if that is known.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         library: Option<Vendor>,
-        /// Whether libncssdk has opened the connection for its own purposes, and not the program.
+        /// Whether libncssdk (Novell's Cluster Services SDK) has opened the connection internally,
+        /// to implement its own functions. It is false if the program itself has connected.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         ncssdk: bool,
     },
@@ -283,7 +285,8 @@ pub enum LogEvent {
         level: Cow<'static, str>,
         text: String,
     },
-    /// The scenario has checked what a program did, or one of its expectations did not hold.
+    /// The result of a check in a test run. Only checks that have failed or have run a shell
+    /// command are logged.
     Check {
         /// The name of the check, which says what was expected.
         check: String,
@@ -306,7 +309,7 @@ pub enum LogEvent {
         /// The date and time at which the recording's `time_us` is 0, in RFC 3339 format and UTC.
         began: String,
     },
-    /// The recorder, which watches a real node, has connected to corosync.
+    /// The tool that records a real node's events has connected to that node's corosync.
     Connected,
     /// The recorder, which watches a real node, can't connect to corosync or has lost its
     /// connection.
@@ -314,7 +317,8 @@ pub enum LogEvent {
         /// Why the recorder has no connection.
         reason: String,
     },
-    /// The configuration that a real node had when the recorder connected to it.
+    /// The configuration that a real node had when the tool that records its events connected to
+    /// it.
     Configured {
         /// The cmap keys `totem.*`, `quorum.*` and `nodelist.*`, with their values as text.
         keys: BTreeMap<String, String>,
@@ -336,7 +340,8 @@ pub enum LogEvent {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum KeptUntil {
-    /// The other nodes list the dead process as a member until the next ring forms.
+    /// The other nodes list the dead process as a member of its cpg group until the cluster forms
+    /// its next membership (ring).
     NextRing,
     /// All nodes list the dead process as a member until corosync ends on the process's node.
     Restart,

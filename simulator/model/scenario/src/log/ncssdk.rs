@@ -21,14 +21,17 @@ pub struct NcsCall {
 /// by their ids, whereas the C callback receives bit masks.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Epoch {
-    /// The callback's `GroupEpoch`, which numbers the memberships.
+    /// The number of the membership, which rises by one for each node that joins or leaves. It is
+    /// the argument `GroupEpoch` of libncssdk's membership callback.
     pub epoch: u32,
-    /// The nodes in the callback's `Members`. The list is empty if the program's node has left the
-    /// cluster.
+    /// The ids of the nodes in the cluster, from the argument `Members` of libncssdk's membership
+    /// callback. The list is empty if the program's node has left the cluster.
     pub members: Vec<u32>,
-    /// The nodes in the callback's `FailedMask`, which have failed since the previous epoch.
+    /// The ids of the nodes that have failed since the previous membership, from the argument
+    /// `FailedMask` of libncssdk's membership callback.
     pub failed: Vec<u32>,
-    /// The id of the master node in the callback's `MasterMask`, or 0 if there is no master.
+    /// The id of the cluster's master node, or 0 if there is no master. It comes from the argument
+    /// `MasterMask` of libncssdk's membership callback.
     pub master: u32,
 }
 

@@ -97,7 +97,8 @@ pub struct LogReader<'a, R> {
     size: u64,
     /// The time of the previous record, or `None` until a record has been read.
     last_time: Option<Duration>,
-    /// The warning that the log's last line was cut off or left out.
+    /// A warning that the log's last line is incomplete, as after a crash, or is invalid and was
+    /// skipped.
     warning: Option<LogError>,
     /// The warning about the first event that was skipped because its name is unknown.
     unknown_event: Option<LogError>,
@@ -126,8 +127,8 @@ impl<'a, R: BufRead> LogReader<'a, R> {
         self.size
     }
 
-    /// Returns a warning if the log's last line was cut off or left out. Call this after reading
-    /// the log to its end.
+    /// Returns a warning if the log's last line is incomplete, as after a crash, or is invalid and
+    /// was skipped. Call this after reading the log to its end.
     pub fn warning(&self) -> Option<&LogError> {
         self.warning.as_ref()
     }
@@ -178,9 +179,9 @@ impl<'a, R: BufRead> LogReader<'a, R> {
         }
     }
 
-    /// Parses the line in `self.bytes` as a record, and checks its format version and that its time
-    /// does not go back. Returns `None`, and keeps a warning, if the line is an invalid last line
-    /// without a newline that follows valid records.
+    /// Parses the line in `self.bytes` as a record. Fails if its format version is unsupported, or
+    /// if its time is earlier than the previous record's. An invalid last line without a newline is
+    /// no error if valid records precede it: the result is then `None`, and `self.warning` is set.
     fn parse_line(&mut self) -> Result<Option<Record>, LineError> {
         let bytes = &self.bytes;
         let line = || String::from_utf8_lossy(bytes);

@@ -21,6 +21,7 @@ pub(super) fn cluster(
 ) -> Result<Scenario, ScenarioError> {
     let cluster = raw.get_ref();
     let mut warnings = Vec::new();
+    // The configuration is either generated for the given nodes, or read from a corosync.conf.
     let mut config = match (&cluster.nodes, &cluster.config) {
         (Some(nodes), None) => {
             let ids = node_ids(nodes.get_ref());
@@ -33,6 +34,7 @@ pub(super) fn cluster(
         }
         _ => return source.fail(raw, "requires either nodes or config"),
     };
+    // The key `votes` and the table `[cluster.quorum]` override that configuration.
     if let Some(votes) = &cluster.votes {
         let count = config.nodes().len();
         let reason = format!(
@@ -44,6 +46,7 @@ pub(super) fn cluster(
         let result = set_quorum_key(&mut config, name, value.get_ref());
         result.map_err(|text| source.error(value.span(), ScenarioErrorKind::Key(text)))?;
     }
+    // Turn on the defects and version-specific behaviours of corosync that the scenario names.
     let mut compat = Compat::default();
     for word in &cluster.compat {
         let added = add_compat(&mut compat, word.get_ref());

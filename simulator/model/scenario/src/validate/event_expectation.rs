@@ -69,6 +69,8 @@ fn expected_event(
     known: &NodeStates,
     raw: &Spanned<RawEvent>,
 ) -> Result<ExpectedEvent, ScenarioError> {
+    // Read the optional service and the event's name first, because they decide which other keys
+    // are permitted.
     let service = raw.get_ref().get("service").map(|name| {
         let names = Vec::from_iter(sources().map(|(known, _)| known));
         let wanted = name.get_ref().as_str();
@@ -84,6 +86,7 @@ fn expected_event(
         event,
         arguments: Vec::new(),
     };
+    // Apart from `node`, each remaining key is the expected value of an argument of the callback.
     for (name, value) in raw.get_ref() {
         match name.as_str() {
             "service" | "event" => {}
@@ -99,6 +102,8 @@ fn expected_event(
                     Some(argument) if argument_names.contains(&name.as_str()) => argument,
                     _ => return source.fail(value, unknown_argument(&argument_names)),
                 };
+                // `epoch` is libncssdk's callback, whose arguments are easily given with the wrong
+                // type.
                 if expected.event == "epoch" {
                     let result = validate_epoch_argument(name, &argument);
                     result.or_else(|kind| source.fail(value, kind))?;
@@ -130,8 +135,9 @@ fn event_signature(
     Ok((event.to_owned(), names))
 }
 
-/// Checks the type of an argument of the event `epoch`. The C callback receives its nodes as bit
-/// masks, so a user may well write a mask where a scenario needs a list of ids.
+/// Checks the type of the value that a scenario expects for the argument `name` of libncssdk's
+/// membership callback (the event `epoch`). The C callback receives its nodes as bit masks, so a
+/// user may well write a mask where a scenario needs a list of ids.
 fn validate_epoch_argument(name: &str, value: &Argument) -> Result<(), ScenarioErrorKind> {
     match (name, value) {
         ("members" | "failed", Argument::Nodes(_)) | ("epoch" | "master", Argument::Number(_)) => {

@@ -24,12 +24,14 @@ pub(super) fn conditions(
     situation: &Situation,
     step: &RawStep,
 ) -> Result<Vec<Condition>, ScenarioError> {
+    // Both kinds of condition get the same time limit.
     let within = source.optional_time(&step.within)?.unwrap_or(WITHIN);
     let mut conditions = Vec::new();
     let mut add = |span: Range<usize>, kind| {
         let line = source.line(&span);
         conditions.push(Condition { line, kind, within });
     };
+    // The order matters: the step waits for the connections before it runs its shell command.
     if let Some(value) = &step.connected {
         let nodes = source.nodes(Some(value), &situation.nodes)?;
         add(value.span(), ConditionKind::Connected(nodes));
@@ -39,6 +41,7 @@ pub(super) fn conditions(
             let reason = "is empty, and would always hold; expected a shell command";
             return source.fail(command, reason);
         }
+        // The state is looked up only to check that the node exists.
         if let Some(node) = &step.node {
             let known = situation.state(node.get_ref().0);
             known.map_err(|kind| source.error(node.span(), kind))?;
@@ -51,6 +54,7 @@ pub(super) fn conditions(
     } else if let Some(node) = &step.node {
         return source.fail(node, "only permitted in a step with check");
     }
+    // A time limit without anything to wait for is probably a mistake.
     match &step.within {
         Some(text) if conditions.is_empty() => {
             source.fail(text, "only permitted in a step with connected or check")

@@ -116,8 +116,11 @@ impl FaultValidator<'_> {
     /// Validates the keys that say what a fault does, of which exactly one is required.
     fn action(&self, raw: &Spanned<RawFault>) -> Result<Action, ScenarioError> {
         let fault = raw.get_ref();
+        // Collect an action for each key that is present, and check their number at the end.
         let mut actions = Vec::new();
         if let Some(name) = &fault.error {
+            // The name is an error of corosync or of libncssdk. `CS_OK` is no error, and is
+            // refused.
             let error = CsError::from_name(name.get_ref()).filter(|error| *error != CsError::CS_OK);
             let of_sdk = ncs_report::ERRORS
                 .into_iter()
@@ -137,6 +140,7 @@ impl FaultValidator<'_> {
                 _ => return self.source.fail(what, "expected \"request\" or \"reply\""),
             });
         }
+        // These two keys are switches that only permit `true`.
         for (value, action) in [
             (&fault.stall, Action::Stall),
             (&fault.hold_events, Action::HoldEvents),
@@ -164,9 +168,10 @@ impl FaultValidator<'_> {
         }
     }
 
-    /// Checks that a fault does not mix Novell's SDK with corosync's libraries. The SDK's functions
-    /// accept only errors of the SDK that they can return, and corosync's functions accept none of
-    /// those.
+    /// Checks that the error that a fault injects suits the library of the fault's function or
+    /// service. A function of libncssdk (Novell's Cluster Services SDK) accepts only an `NCS_*`
+    /// error that it can return, and no other kind of fault. corosync's functions accept no `NCS_*`
+    /// error.
     fn require_one_library(
         &self,
         raw: &Spanned<RawFault>,
@@ -272,8 +277,9 @@ impl FaultValidator<'_> {
     }
 }
 
-/// Returns the end of the error message about a function that a scenario cannot name, which says
-/// what to use instead.
+/// Returns a hint for the error about a C function that is not permitted in `[[fault]]` or
+/// `on_call`. The hint is appended to the message, and says what to write instead, such as
+/// `cmap_get` for `cmap_get_uint32`.
 fn suggest_function(name: &str) -> String {
     let same_request = match name {
         "cpg_model_initialize" => "cpg_initialize",

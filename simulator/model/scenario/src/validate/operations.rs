@@ -58,8 +58,9 @@ impl Situation {
         self.only_operation(&source, &step, 0..text.len())
     }
 
-    /// Validates a step that must consist of one operation, without a time, an expectation or a
-    /// condition. `whole` is the step's position in the text.
+    /// Validates a step that may only change the cluster, such as a `[[setup]]` table, and returns
+    /// its operation. Keys that time the step, expect something or wait for something are errors.
+    /// `whole` is the step's byte range in the text.
     pub(super) fn only_operation(
         &mut self,
         source: &Source<'_>,
@@ -110,8 +111,9 @@ impl Situation {
         Ok(Some(operation))
     }
 
-    /// Checks what an operation requires apart from the states of its nodes, and loads the file
-    /// that the operation names, if any. `written` gives errors their place in the text.
+    /// Checks an operation's arguments, for example that the link or the fault that it names
+    /// exists. If the operation names a corosync.conf, parses that file and stores it in
+    /// `operation`. The states of the nodes are not checked here. Errors point at `written`.
     fn validate_arguments(
         &mut self,
         source: &Source<'_>,
@@ -243,8 +245,9 @@ impl Situation {
         found.then_some(()).ok_or_else(missing)
     }
 
-    /// Reads the new corosync.conf of a `reload`, and updates the situation's configuration and
-    /// nodes. The parsed file and the node that is to reload it are stored in `reload`.
+    /// Parses the corosync.conf that a `reload` operation names, and makes it the configuration in
+    /// `self`, with nodes added and removed accordingly. Also stores the parsed file in `reload`,
+    /// with the node that is to order the reload.
     fn apply_reload(
         &mut self,
         source: &Source<'_>,

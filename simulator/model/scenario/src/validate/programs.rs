@@ -24,8 +24,9 @@ use crate::toml_values::{Id, Word, ids};
 /// nanoseconds in 63 bits, which overflow in 2262.
 const LAST_DATE: Duration = Duration::from_secs(7_289_654_400);
 
-/// Validates the programs, the properties and the top-level keys about them, and adds them to the
-/// scenario. The scenario must already have its cluster and its steps.
+/// Validates the tables `[main]` and `[[program]]`, the shell commands in `invariant`, `progress`
+/// and `eventually`, and the top-level keys that say how these run, and adds them to the scenario.
+/// The scenario must already have its cluster and its steps.
 pub(super) fn add(
     source: &Source<'_>,
     raw: &RawScenario,
@@ -60,8 +61,9 @@ pub(super) fn add(
     add_programs(source, &raw.program, scenario)
 }
 
-/// Validates and sets the top-level keys that say how programs run: their schedule, random numbers,
-/// libraries and date, and the switches for properties.
+/// Validates the top-level keys that say how programs run, and stores them in `scenario`. They
+/// select the scheduling of threads, the random numbers, the client libraries and the date.
+/// `progress_while_stopped`, `progress_while_ended` and `share_log` are stored here too.
 fn set_environment(
     source: &Source<'_>,
     raw: &RawScenario,
@@ -139,7 +141,10 @@ fn properties(
     };
     let reason = "expected a shell command in quotes, or a list of them; \
                   on several nodes, a table like { command = \"./check\", nodes = \"all\" }";
+    // Validates one entry. Entries have no positions of their own, so errors point at the key's
+    // whole value.
     let property = |value: &Value| {
+        // A table with an unknown key takes the second case, and is refused below as no string.
         let (command, nodes) = match value {
             Value::Table(table) if table.keys().all(|key| key == "command" || key == "nodes") => {
                 (table.get("command"), table.get("nodes"))
@@ -147,6 +152,7 @@ fn properties(
             command => (Some(command), None),
         };
         let command = command.and_then(Value::as_str);
+        // An empty command would always succeed, and no argument of `sh -c` can contain a NUL.
         let command = command.filter(|text| !is_empty_command(text) && !text.contains('\0'));
         Ok(Property {
             command: source.require(command, raw, reason)?.to_owned(),

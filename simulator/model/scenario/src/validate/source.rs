@@ -78,8 +78,8 @@ impl<'a> Source<'a> {
         Err(self.error(at.span(), reason))
     }
 
-    /// Unwraps `read`, which is the result of converting the value `at`. If the conversion has
-    /// failed, returns an error with `reason` that points to the value.
+    /// Returns the value in `read`, or for `None` an error with `reason` that points to the
+    /// scenario's value `at`. `read` is the result of converting or looking up that value.
     pub(super) fn require<T, U>(
         &self,
         read: Option<T>,

@@ -50,8 +50,9 @@ pub(super) fn steps(
     Ok((setup, all))
 }
 
-/// Moves what a step expects of programs into a second step, which waits until the programs have
-/// reacted to the operation. Returns that second step, or `None` if nothing has to wait.
+/// Splits a scenario step in two, so that programs can react to its operation before they are
+/// checked. Moves the checks of programs from `step` into a new step that waits until they are
+/// idle. Returns the new step, or `None` if there is nothing to move.
 ///
 /// A step with `pace = "idle"` postpones its conditions and all its expected events. A step with a
 /// time or a trigger postpones only `callbacks`. For example:
@@ -114,6 +115,7 @@ impl StepValidator<'_> {
         let timed = step.at.is_some() || step.after.is_some() || step.pace.is_some();
         let (source, nodes) = (self.source, &self.situation.nodes);
         let validator = FaultValidator { source, nodes };
+        // A step that waits for a call or an event must have no other key about its time.
         match (&step.on_call, &step.on_event, timed) {
             (None, None, _) => {}
             (Some(call), None, false) => return validator.trigger(call.get_ref()).map(When::Call),
@@ -122,6 +124,8 @@ impl StepValidator<'_> {
             }
             _ => return source.fail(raw, ScenarioErrorKind::When),
         }
+        // Otherwise the step has a time, or waits until all is idle. `earliest` adds up the times
+        // that are known in advance, so that an `at` that is certainly too early can be refused.
         match (&step.at, &step.after, &step.pace) {
             (Some(at), None, None) => {
                 let time = self.source.time(at)?;
