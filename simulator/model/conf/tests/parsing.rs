@@ -121,7 +121,7 @@ const NODE: &str = "node {\nring0_addr: 192.168.0.1\nnodeid: 1\n}\n";
 #[test]
 fn key_that_is_cut_within_character_is_refused() {
     let key = format!("name: alpha\n{}é: 1", "a".repeat(237));
-    assert!(ClusterConfig::parse("f", &FULL.replace("name: alpha", &key)).is_err());
+    assert!(ClusterConfig::parse("f", FULL.replace("name: alpha", &key)).is_err());
 }
 
 #[test]
