@@ -159,8 +159,9 @@ pub(crate) fn parse_summary(line: &[u8]) -> Summary {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
     Request(Request),
-    /// Asks for the crashes and sanitizer reports of programs that the server has not reported yet.
-    /// The notes add what only the test knows about its processes.
+    /// Asks the server for the programs' crashes and sanitizer reports that it has not reported
+    /// yet, without stopping the cluster. Each `Note` adds what only the test knows about one of
+    /// its child processes, such as its exit status.
     Judge(Vec<Note>),
 }
 

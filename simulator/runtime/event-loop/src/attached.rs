@@ -43,11 +43,13 @@ pub(crate) struct Attached {
     examined: BTreeSet<u32>,
     /// Whether the attached programs have been sent SIGTERM, because the cluster is stopping.
     pub(crate) is_stopping: bool,
-    /// Every attached program, by the id of its first process.
+    /// Every program that a test has started and has told the cluster about, by the id of its first
+    /// process. An entry stays after the program's exit, so that the exit can be judged.
     pub(crate) spawned: BTreeMap<u32, Spawned>,
 }
 
-/// A program that a test has started itself, and has announced on the control socket.
+/// A program that a test has started as its own child, and whose process id the test has sent to
+/// the cluster with `Request::Attach`.
 #[derive(Debug)]
 pub(crate) struct Spawned {
     pub(crate) node: NodeId,
@@ -91,8 +93,8 @@ impl Attached {
         self.running.keys().copied()
     }
 
-    /// Returns the node and the process id of each attached program or daemon that is still
-    /// running.
+    /// Returns the node and the process id of each program that a test has started, and of each
+    /// daemon that such a program has forked, if it is still running.
     pub(crate) fn survivors(&self) -> impl Iterator<Item = (NodeId, u32)> {
         self.running.iter().map(|(&id, &(node, _))| (node, id))
     }
@@ -197,8 +199,9 @@ impl Attached {
         self.processes().for_each(terminate);
     }
 
-    /// Returns whether a process with this parent is an orphan, and so a daemon of a test. A daemon
-    /// can crash just before its parent exits, so a parent that has exited since counts too.
+    /// Returns whether a process whose parent had the id `parent` is an orphan, and so a daemon
+    /// that a test's program has forked. That is so if `parent` adopts orphans, as init does. A
+    /// daemon can crash just before its parent exits, so a parent that has exited since counts too.
     pub(crate) fn is_orphaned(&self, node: NodeId, parent: u32) -> bool {
         let has_exited = |run_dir: &PathBuf| !NodeProcesses::of(run_dir).is_alive(parent);
         self.is_adopter(node, parent) || self.run_dirs.get(&node).is_some_and(has_exited)

@@ -34,7 +34,8 @@ const BATCH: usize = 1000;
 /// While time follows the wall clock, the preload library's reports are read at least this often.
 const REPORT_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The real time until the next pass of the loop, unless a descriptor becomes readable earlier.
+/// The real time for which the event loop may sleep before its next iteration. With `None`, it
+/// sleeps until a descriptor becomes readable.
 type Timeout = Option<Duration>;
 
 const AT_ONCE: Timeout = Some(Duration::ZERO);
@@ -57,8 +58,9 @@ pub trait Programs {
     /// if the loop has to stop.
     fn collect(&mut self, testbed: &mut Testbed<'_>, is_readable: bool) -> Result<Option<Stop>>;
 
-    /// Starts and signals programs as the steps and control clients of this pass have asked.
-    /// Returns the real time until the next pass is needed.
+    /// Starts and signals programs as the scenario's steps and the control clients have asked in
+    /// this iteration of the event loop. Returns the real time after which the next iteration is
+    /// needed.
     fn follow(&mut self, testbed: &mut Testbed<'_>) -> Result<Option<Duration>>;
 
     /// Returns the process ids of the running shell commands that examine the programs: a step's
@@ -68,15 +70,16 @@ pub trait Programs {
         Vec::new()
     }
 
-    /// Returns the virtual time of the caller's next action, such as a restart. Time does not pass
-    /// it before [`Self::act`] has been called.
+    /// Returns the virtual time at which the implementer next has something to do, such as
+    /// restarting a program. The event loop does not advance time beyond it before it has called
+    /// [`Self::act`].
     fn next_action(&self, _testbed: &Testbed<'_>) -> Option<Duration> {
         None
     }
 
-    /// Returns the virtual time that the caller needs the cluster to reach even at the manual pace,
-    /// where time otherwise advances only for control clients. An example is the end of the time
-    /// that programs get to exit.
+    /// Returns a virtual time to which the event loop must advance even with `--pace manual`, where
+    /// time otherwise advances only when a control client asks. An example is the deadline by which
+    /// programs have to exit after SIGTERM.
     fn needed_time(&self) -> Option<Duration> {
         None
     }
@@ -87,19 +90,20 @@ pub trait Programs {
         false
     }
 
-    /// Tells the caller that virtual time is about to reach `at`. Returns true if the caller needs
-    /// another pass first, for example to attach a debugger. Doing so must not change what happens
-    /// in the run.
+    /// Announces that virtual time is about to reach `at`. Returning true makes the event loop run
+    /// another iteration first, for example so that a debugger can attach. Doing so must not change
+    /// what happens in the run.
     fn intervenes(&mut self, _at: Duration) -> bool {
         false
     }
 
-    /// Starts, signals or examines one program, if that is due. `is_settled` says that the programs
-    /// have finished reacting to the last change of the cluster. Returns the real time for which
-    /// the programs are then left alone, or `None` if nothing was due.
+    /// Does one thing that is due, such as starting or signalling a program, or starting a command
+    /// that tests the programs. `is_settled` says that the programs have finished reacting to the
+    /// last change of the cluster. Returns the real time for which the event loop may then sleep,
+    /// or `None` if nothing was due.
     ///
-    /// Unless the pace is real, the loop calls this only while all programs are blocked, so the
-    /// action happens at the same point in every run.
+    /// Unless virtual time follows the wall clock, the loop calls this only while all programs are
+    /// blocked, so the action happens at the same point in every run.
     fn act(&mut self, testbed: &mut Testbed<'_>, is_settled: bool) -> Result<Option<Duration>>;
 }
 
@@ -107,8 +111,9 @@ pub trait Programs {
 /// scheduler's decisions.
 #[derive(Debug)]
 pub struct EventLoop<'a> {
-    /// This field comes first, so that the testbed removes its files before the control connections
-    /// are closed. Clients take the closed connection to mean that no file is left.
+    /// The cluster that the loop drives: its nodes, scenario, scheduler and log. This field comes
+    /// first, so that the testbed removes its files before the control connections are closed.
+    /// Clients take the closed connection to mean that no file is left.
     pub testbed: Testbed<'a>,
     control: ControlServer,
     watchdog: Watchdog,
@@ -201,8 +206,9 @@ impl<'a> EventLoop<'a> {
             .wait(timeout.into_iter().chain(limit).min())
     }
 
-    /// Tells the tests that control a served cluster why they hang, if they do. Returns the real
-    /// time until the next check for hangs.
+    /// Looks for tests that are stuck in a call of a client library, and writes the likely reason
+    /// to their standard error. Returns the real time until the next such check, or `None` under
+    /// `quorate run` and with real daemons, where nothing is checked.
     fn explain_hangs(&mut self) -> Timeout {
         if self.control.belongs_to_run() {
             return None;
@@ -325,9 +331,9 @@ impl<'a> EventLoop<'a> {
         Ok(AT_ONCE)
     }
 
-    /// Brings virtual time up to the wall clock at the real pace, and runs the events that have
-    /// become due. Returns true if it has stopped after a step of the scenario, whose signals the
-    /// caller must deliver first.
+    /// Advances virtual time to match the wall clock, for `--pace real`, and runs the cluster's
+    /// events that have become due. Returns true if it has stopped early after a step of the
+    /// scenario, whose signals the caller must deliver to the programs first.
     fn catch_up(&mut self, programs: &dyn Programs) -> Result<bool> {
         for _ in 0..BATCH {
             let agenda = self.agenda(programs);
@@ -341,8 +347,9 @@ impl<'a> EventLoop<'a> {
         Ok(false)
     }
 
-    /// Collects for the scheduler what is due, and what the caller, the control clients and the
-    /// tests wait for.
+    /// Builds the input from which the scheduler decides what happens next: when the cluster's next
+    /// event, the scenario's next step and the next action on a program are due, and how far the
+    /// control clients and the tests need virtual time to advance.
     fn agenda(&self, programs: &dyn Programs) -> Agenda {
         let mut requested = Agenda {
             action: programs.next_action(&self.testbed),

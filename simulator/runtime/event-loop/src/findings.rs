@@ -22,6 +22,8 @@ pub fn warn_of_evicted(testbed: &mut Testbed<'_>) {
     if allowed.contains(&Allowed::LostConnection) {
         return;
     }
+    // Collect the processes that were told that their node has left the cluster, with the time.
+    // Copy them, because adding a warning below needs the testbed again.
     let all = testbed
         .backend
         .daemons()
@@ -30,6 +32,7 @@ pub fn warn_of_evicted(testbed: &mut Testbed<'_>) {
     let evicted =
         Vec::from_iter(all.filter_map(|(key, process)| Some((*key, process.evicted_at?))));
     for ((node, id), at) in evicted {
+        // Excuse a process whose node has no quorum yet, and the test itself.
         let is_quorate = testbed
             .nodes()
             .votequorum(node)
@@ -37,6 +40,7 @@ pub fn warn_of_evicted(testbed: &mut Testbed<'_>) {
         if !is_quorate || testbed.observed.is_test(id) {
             continue;
         }
+        // A process that has exited or is stopped cannot register either.
         let Some(name) = NodeProcesses::of(&testbed.run_dir(node)).name_if_active(id) else {
             continue;
         };
@@ -86,8 +90,9 @@ pub fn take_notices(testbed: &mut Testbed<'_>) -> Vec<String> {
     notices
 }
 
-/// Takes the scheduler's record of what the programs have done. `--check-determinism` uses the
-/// record to explain why two runs differ.
+/// Removes and returns the scheduler's log of what the programs have done and when, such as
+/// connecting to corosync or beginning to wait. `--check-determinism` compares the logs of two runs
+/// to explain why they differ.
 pub fn take_activities(testbed: &mut Testbed<'_>) -> Vec<Activity> {
     let activities = testbed.state.scheduler.findings_mut().activities();
     activities.and_then(Option::take).unwrap_or_default()
@@ -123,8 +128,9 @@ pub fn client_processes(testbed: &mut Testbed<'_>) -> Option<Vec<ClientProcess>>
     Some(testbed.backend.daemons()?.client_processes(since))
 }
 
-/// Begins to record the calls, events and behaviours from which `quorate search` derives further
-/// scenarios to try.
+/// Turns on the recording that `quorate search` needs to derive further scenarios: the calls and
+/// events at which it could inject a failure, and hashes of what the programs have gone through,
+/// which show whether a run has reached something new. Does nothing with real daemons.
 pub fn begin_observations(testbed: &mut Testbed<'_>) {
     if let Some(daemons) = testbed.backend.daemons() {
         daemons.record_behaviours();
@@ -191,7 +197,8 @@ fn oversized_group(group: &[u8], now: Duration) -> Check {
     )
 }
 
-/// Warns that a program's libncssdk is too old to apply faults and `on_call` to a call.
+/// Returns a warning that injected faults and `on_call` steps have had no effect on a program's
+/// call of this function, because the program has the libncssdk of an earlier release.
 fn missed_sdk_call(Call { node, function }: Call, now: Duration) -> Check {
     Check::skipped(
         format!("faults and on_call for {} on node {node}", function.name),

@@ -16,14 +16,16 @@ use quorate_schedule::{Agenda, Findings as _, Pace};
 use crate::advance;
 use crate::testbed::Testbed;
 
-/// The real time after which the user is told that a run waits without a time limit.
+/// The real time for which a run must have waited for something without a time limit, such as a
+/// program's exit, before the user can be warned that the run may never end.
 const REPORT_AFTER: Duration = Duration::from_secs(5);
 
 /// The virtual time that a run may wait at one step of its scenario before the user is warned that
 /// it may never end, even though its cluster or its programs are still active.
 const LONGEST_STEP: Duration = Duration::from_secs(600);
-/// Replaces [`LONGEST_STEP`] while virtual time follows the wall clock. It is shorter, because the
-/// user has to sit through this time.
+/// The time that a run may wait at one step of its scenario before the user is warned that it may
+/// never end, if virtual time follows the wall clock. It is shorter than [`LONGEST_STEP`], because
+/// the user has to sit through this time.
 const LONGEST_REAL_STEP: Duration = Duration::from_secs(60);
 
 /// The interval at which a slow run is examined for signs that it is endless.
@@ -35,11 +37,13 @@ const LISTED_THREADS: usize = 40;
 /// Notices when a scenario has stayed at one step for so long that the run may never end.
 #[derive(Debug, Default)]
 pub struct HangDetector {
-    /// The number of steps that had run when the detector was last called.
+    /// The number of the scenario's steps that had run at the last call of `observe`. A different
+    /// number means progress, which resets the detector.
     step: usize,
     /// The virtual time at which the run reached its present step.
     began_at: Duration,
-    /// The real time since which the run has been waiting without a time limit.
+    /// The real time at which the run began to wait for something that may never happen, such as a
+    /// call of a program. It is `None` if the run is in no such wait.
     unbounded_since: Option<Instant>,
     is_reported: bool,
 }
@@ -55,6 +59,7 @@ impl HangDetector {
         report: impl FnOnce(&str),
     ) -> Option<Duration> {
         let (step, due) = (testbed.player().position(), testbed.player().due());
+        // A new step of the scenario is progress, so start measuring anew.
         if step != self.step {
             *self = Self {
                 step,
@@ -62,6 +67,7 @@ impl HangDetector {
                 ..Self::default()
             };
         }
+        // Note when a wait without a time limit has begun.
         if is_bounded {
             self.unbounded_since = None;
         } else if self.unbounded_since.is_none() && self.is_unbounded(testbed) {
@@ -70,10 +76,13 @@ impl HangDetector {
         if self.is_reported {
             return None;
         }
+        // Find out how much real time is left until the warning. Without such a wait, `?` returns.
         let rest = REPORT_AFTER.saturating_sub(self.unbounded_since?.elapsed());
+        // The wait has lasted long, but may only be due to a slow machine, so look again later.
         if rest.is_zero() && !self.looks_endless(testbed) {
             return Some(RECHECK_INTERVAL);
         }
+        // Warn, and name the option that would end this kind of wait.
         if rest.is_zero() {
             self.is_reported = true;
             let remedy = match due {

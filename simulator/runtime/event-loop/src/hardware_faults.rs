@@ -12,7 +12,8 @@ use quorate_schedule::Scheduler;
 use quorate_schedule::disk::{Disks, Event};
 use rustix::io::Errno as SystemError;
 
-/// The directories that a private node keeps in memory, and so loses completely in a power cut.
+/// The directories, relative to the root, that a node with its own Linux namespaces keeps in
+/// memory. A simulated power cut loses all their files.
 const VOLATILE: [&str; 2] = ["run", "dev/shm"];
 
 /// The state of the scenario's faults of disks and clocks: which writes a power cut loses, which
@@ -28,14 +29,16 @@ pub(crate) struct HardwareFaults {
     pub(crate) skews: BTreeMap<NodeId, i64>,
     /// The error with which each node's disk was last made to fail.
     errors: BTreeMap<NodeId, Errno>,
-    /// Counts the disk errors and the lost writes that programs have met.
+    /// Statistics of the disk errors and the lost writes that have hit programs, from which
+    /// `quorate search` reports what it has tried.
     pub(crate) coverage: Coverage,
     /// The last error in injecting a fault, until [`Self::validate`] returns it.
     error: Option<io::Error>,
 }
 
-/// Returns the reason for refusing an operation that requires virtual time, if the programs do not
-/// run in virtual time.
+/// Returns an error message if `operation` works only on simulated nodes whose programs run in
+/// virtual time, as a disk fault does, and this cluster is not such a one. Returns `None` if the
+/// operation can run.
 pub(crate) fn refusal(operation: &Operation, scheduler: &mut Scheduler) -> Option<String> {
     let is_impossible = operation.requires_virtual_time() && disks(scheduler).is_none();
     let advice = "use 'run --pace idle' or 'serve --pace manual'";
@@ -169,8 +172,8 @@ impl HardwareFaults {
         records.collect()
     }
 
-    /// Turns a lost write or a failed call into an event for the log, and counts it in the
-    /// coverage.
+    /// Turns a write that a power cut has lost, or a file operation that an injected disk error has
+    /// made fail, into an event for the log. Also counts it in the statistics for `quorate search`.
     fn describe(&mut self, node: NodeId, event: Event) -> LogEvent {
         match event {
             Event::Lost(path, loss) => {
@@ -199,8 +202,9 @@ impl HardwareFaults {
         self.error.take().or(failure).map_or(Ok(()), Err)
     }
 
-    /// Returns a skipped check for each disk fault that has hit no file, as when a program keeps
-    /// its files elsewhere.
+    /// Returns a warning (a skipped check) for each `lose_writes` or `disk_error` of the scenario
+    /// that has affected no file, and so has tested nothing, as when a program keeps its files
+    /// elsewhere.
     pub(crate) fn unexamined(&self, now: Duration, scheduler: &mut Scheduler) -> Vec<Check> {
         let Some(disks) = disks(scheduler) else {
             return Vec::new();

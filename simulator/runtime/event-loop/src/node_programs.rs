@@ -22,7 +22,8 @@ pub struct NodeProgram {
 /// out.
 #[derive(Debug, Default)]
 pub struct NodePrograms {
-    /// The caller of the event loop keeps this list of programs up to date.
+    /// Every program on the nodes, whether it is running or not. The caller of the event loop keeps
+    /// this list up to date.
     pub all: Vec<NodeProgram>,
     /// The signals, starts and power cuts that the loop's caller has yet to carry out.
     pub(crate) actions: Vec<(Target, ProgramAction)>,

@@ -87,7 +87,8 @@ fn report_concurrent_sender(testbed: &mut Testbed<'_>) {
     }
 }
 
-/// Counts the calls of fsync that have begun, because a step may be waiting for one.
+/// Passes each call of fsync that a program has begun since the last time on to the scenario,
+/// because a step may be set to run at such a call (`on_event`).
 fn count_syncs(testbed: &mut Testbed<'_>) -> Result<()> {
     let Testbed { backend, state, .. } = testbed;
     let syncs =

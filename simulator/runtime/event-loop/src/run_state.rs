@@ -28,13 +28,14 @@ pub struct RunState<'a> {
     pub(crate) hardware_faults: HardwareFaults,
     pub(crate) limits: Limits,
     pub log: Log<'a>,
-    /// The virtual time at which a program was last started. A step of the scenario that is due at
-    /// this very time lets the program's threads run first. While such a step is due, the start of
-    /// further programs does not change the value.
+    /// The virtual time at which a program was last started. If a step of the scenario is due at
+    /// exactly this time, the new program runs first and the step afterwards. While such a step is
+    /// waiting, the start of further programs does not change the value.
     pub(crate) program_started_at: Option<Duration>,
     /// Whether the user has been told that a program's queue of events has overflowed.
     pub(crate) is_overflow_reported: bool,
-    /// The number of the player's checks that have already been written to the log.
+    /// How many of the run's results so far (`player.checks()`) have been passed to the log, so
+    /// that none is logged twice.
     checks_logged: usize,
 }
 
@@ -61,9 +62,9 @@ impl<'a> RunState<'a> {
         }
     }
 
-    /// Returns whether the scenario's next step is due at the very moment at which a program has
-    /// started. Such a step waits until the runnable threads have run, and does not fail for being
-    /// late.
+    /// Returns whether the scenario's next step is due at exactly the virtual time at which a
+    /// program was last started. The step is then postponed until the programs' runnable threads
+    /// have run, and that delay is not reported as a failure.
     pub(crate) fn is_step_due_at_program_start(&self) -> bool {
         self.program_started_at.map(Due::At) == Some(self.player.due())
     }

@@ -21,9 +21,9 @@
 use std::ops::Range;
 use std::time::Duration;
 
-/// The least virtual time for which a run waits for the programs' messages to pause, before it
-/// takes the programs to have finished reacting anyway. Between this and `LONGEST_TRAFFIC`, the
-/// wait equals the time that programs get to settle.
+/// The least virtual time for which a run waits for the programs to stop sending messages, before
+/// it takes them to have finished reacting to a change anyway. The wait is the programs' time to
+/// react (normally the scenario's `settle`), but at least this and at most `LONGEST_TRAFFIC`.
 const SHORTEST_TRAFFIC: Duration = Duration::from_millis(50);
 /// The upper bound of the virtual time for which a run waits for the programs' messages to pause.
 /// It is needed because many daemons never stop sending.
@@ -39,7 +39,9 @@ pub(crate) struct Settling {
     /// (`slow_children`) since the cluster's last change. It is added to the programs' time to
     /// react.
     held_for: Duration,
-    /// The virtual time until which the scheduler has last delayed a child process.
+    /// The virtual time at which the scheduler's latest delay of a child process's start
+    /// (`slow_children`) ends. It keeps one delay from being added twice to the programs' time to
+    /// react.
     held_until: Duration,
     /// The time since which messages have been in flight without a pause.
     traffic_since: Option<Duration>,
@@ -59,7 +61,8 @@ impl Settling {
         }
     }
 
-    /// Records a change of the cluster, which restarts the programs' time to settle.
+    /// Records that the cluster has changed at the virtual time `now`. The time that programs get
+    /// to react starts anew.
     pub(crate) fn changed(&mut self, now: Duration) {
         self.changed_at = now;
         self.held_for = self.held_until.saturating_sub(now);
@@ -85,8 +88,9 @@ impl Settling {
         self.held_until = held.end;
     }
 
-    /// Records whether messages are in flight at a moment when all programs are blocked. `delayed`
-    /// is the time at which the last request that a fault delays will be served.
+    /// Records since when messages have been in flight without a pause, because the run waits for a
+    /// pause only for a limited time. Call this while all programs are blocked. `delayed` is the
+    /// virtual time by which all requests that an injected fault delays will have been served.
     pub(crate) fn observe(&mut self, now: Duration, has_traffic: bool, delayed: Option<Duration>) {
         self.traffic_since = has_traffic.then(|| self.traffic_since.unwrap_or(now));
         if self.traffic_end().is_some_and(|end| now < end) {
@@ -94,8 +98,8 @@ impl Settling {
         }
     }
 
-    /// Returns the virtual time at which the run stops waiting for uninterrupted messages to pause,
-    /// or `None` if no message is in flight.
+    /// Returns the virtual time at which the programs count as having finished reacting even if
+    /// they keep sending messages, or `None` if no message is in flight.
     fn traffic_end(&self) -> Option<Duration> {
         let awaited = self.time.clamp(SHORTEST_TRAFFIC, LONGEST_TRAFFIC);
         Some(self.end().max(self.traffic_since? + awaited))

@@ -32,13 +32,17 @@ use crate::test_process::TestProcesses;
 /// Everything that the programs under test run against: the simulated or real nodes of a cluster,
 /// with the state of their scenario, scheduler and log.
 pub struct Testbed<'a> {
-    /// This field comes first, so that the processes of tests are killed before the daemons end.
+    /// The programs that tests have started on the nodes themselves. This field comes first, so
+    /// that dropping the testbed kills their processes before the daemons end.
     pub(crate) attached: Attached,
     pub backend: Box<dyn Backend>,
     pub state: RunState<'a>,
-    /// The tests that use libncssdk in their own process.
+    /// Tracks the tests that call libncssdk in their own process, because virtual time has to wait
+    /// for the library's threads there.
     pub(crate) tests: TestProcesses,
-    /// What a served cluster knows about the processes that it has not started.
+    /// What the cluster has learnt about the processes that tests and shells have started on its
+    /// nodes: which have connected to corosync, and which have failed. `quorate run` does not need
+    /// this.
     pub(crate) observed: Observations,
 }
 
@@ -125,9 +129,9 @@ impl<'a> Testbed<'a> {
         Ok(self.backend.server().watch(fd).map_err(DaemonError::from)?)
     }
 
-    /// Runs an operation that is not a step of the scenario, such as a repair. The inner result is
-    /// an error if the operation is impossible. If the operation is a request to votequorum, the
-    /// inner result contains votequorum's answer.
+    /// Applies an operation, such as healing a partition, to the cluster outside the scenario's
+    /// steps. The inner result is an error if the operation is impossible. If the operation is a
+    /// request to votequorum, the inner result contains votequorum's answer.
     pub fn operate(
         &mut self,
         operation: &Operation,
@@ -154,8 +158,9 @@ impl<'a> Testbed<'a> {
         Ok(())
     }
 
-    /// Answers the requests of programs, and returns whether there were any. A step that waits for
-    /// a call runs before the call is served.
+    /// Answers the programs' pending requests to corosync, and returns whether there were any. If a
+    /// step of the scenario is triggered by such a call (`on_call`), the step runs before the call
+    /// is answered.
     pub(crate) fn serve(&mut self) -> Result<bool> {
         self.read_reports()?;
         let has_served = self.backend.serve(&mut self.state)?;
@@ -175,8 +180,9 @@ impl<'a> Testbed<'a> {
         }
     }
 
-    /// Reads the preload library's new reports: logs the calls that client libraries have refused,
-    /// and records the limits that programs have met, and how they have ended.
+    /// Processes the new lines that the preload library has written from inside the programs. Logs
+    /// the calls that have failed in a client library, and records what programs have needed that
+    /// the simulation cannot do, and which processes have failed.
     pub(crate) fn read_reports(&mut self) -> Result<()> {
         let lines = self.state.limits.read_reports()?;
         let mut refusals = Vec::new();
@@ -195,9 +201,10 @@ impl<'a> Testbed<'a> {
         Ok(())
     }
 
-    /// Fails if a disk fault or a `clock_step` could not be simulated. `is_end` says that the event
-    /// loop is about to return. It then also fails if a program has run whose syncs of files the
-    /// simulation cannot see.
+    /// Returns an error if a disk fault or a jump of a node's date (`clock_step`) could not be
+    /// simulated. `is_end` says that the event loop is about to return. Then it is also an error if
+    /// power cuts are to lose unsynced writes, but a program has run whose calls of fsync the
+    /// preload library cannot see.
     pub(crate) fn validate_hardware(&mut self, is_end: bool) -> Result<()> {
         let scheduler = &mut self.state.scheduler;
         if is_end {
@@ -227,9 +234,10 @@ impl<'a> Testbed<'a> {
         self.state.scheduler.note(influence);
     }
 
-    /// Records that a program on `node` has exited with `status`. This logs the last calls that its
-    /// client libraries have refused, and decides whether a crashed worker or a port in use still
-    /// deserves a warning.
+    /// Records that a program on `node` has exited with `status`, and logs the last calls that have
+    /// failed in its client libraries. The status also decides two warnings: a child's crash that
+    /// it passes on is not reported twice, and a port that was in use is reported only if the
+    /// program has failed.
     pub fn program_ended(&mut self, node: NodeId, status: i32) {
         // An error can be ignored here, because the next pass of the event loop meets it again.
         let _ = self.read_reports();
@@ -243,7 +251,8 @@ impl<'a> Testbed<'a> {
         self.state.log_new_checks(now);
     }
 
-    /// Adds a result of the caller, such as that of a property, to the verdict and to the log.
+    /// Adds the outcome of something that the event loop's caller has tested, such as an invariant,
+    /// to the run's results. It is also logged if it has failed or has run a shell command.
     pub fn add_check(&mut self, check: Check) {
         self.state.player.add_check(check);
         self.state.log_new_checks(self.backend.nodes().now());

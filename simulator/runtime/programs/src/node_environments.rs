@@ -41,12 +41,15 @@ pub(crate) struct NodeEnvironments {
     /// The files that tell each node's programs whether the run is at its steps, at `progress` or
     /// at `eventually`.
     pub(crate) phases: PhaseFiles,
-    /// Whether each node's programs see the node's name as their host name, as in a seeded run.
+    /// Whether each node's programs see the node's name as their host name. That is so in a
+    /// deterministic run (a seeded schedule).
     has_host_names: bool,
-    /// The seed of the programs' random numbers.
+    /// The seed from which each process gets a seed for repeatable random numbers, in
+    /// `QUORATE_RANDOM_SEED`. It is `None` unless the scenario asks for such numbers.
     seed: Option<u64>,
-    /// Whether each launcher must keep its program from reaching the machine's own corosync. That
-    /// is needed if this process is not confined itself, so that programs inherit no confinement.
+    /// Whether each program is separately cut off from a real corosync on this machine, by
+    /// `quorate launch --confine`. That is needed if this process is not cut off itself, so that
+    /// programs do not inherit the restriction.
     pub(crate) confines: bool,
     pub(crate) has_real_daemons: bool,
     variables: BTreeMap<NodeId, Vec<Variable>>,
@@ -72,12 +75,15 @@ pub(crate) struct Start<'a> {
     /// commands, if the launcher is to be reused.
     pub(crate) repeat: Option<OwnedFd>,
     pub(crate) role: Role,
-    /// How the launcher follows and stops the process. The node adds its own options.
+    /// The options for `quorate launch`, the process's parent, such as what becomes of the daemons
+    /// that the process forks. `NodeEnvironments::spawn` fills in those that depend on the node and
+    /// the run.
     pub(crate) options: Options,
-    /// Distinguishes the program from the node's other programs, so that each gets its own random
-    /// numbers.
+    /// A number that differs between the programs of a node, such as the program's index. It is
+    /// mixed into the process's random seed, so that each program gets its own random numbers.
     pub(crate) program_key: u64,
-    /// Distinguishes this start from the program's other starts, so that each gets its own random
+    /// A number that differs between the starts of one program, such as the count of its earlier
+    /// starts. It is mixed into the process's random seed, so that each start gets its own random
     /// numbers.
     pub(crate) start_key: u64,
 }
@@ -85,9 +91,11 @@ pub(crate) struct Start<'a> {
 /// The purpose of a process in a run, which decides how it is launched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
-    /// A program of the command line, which shares the standard input.
+    /// A program that the user has named on the command line. It inherits the standard input of
+    /// `quorate`.
     Foreground,
-    /// A `[[program]]`, which need not use corosync.
+    /// A program from a `[[program]]` table of the scenario, which runs in the background like a
+    /// service. It need not use corosync.
     Service,
     /// The command of a check or a property.
     Check,
@@ -186,8 +194,9 @@ impl NodeEnvironments {
         self.files.join(node_dir(node))
     }
 
-    /// Returns a shortage of disk space if a directory that programs commonly write to is on a full
-    /// file system.
+    /// Checks whether the nodes' files, the working directory or the temporary directory are on a
+    /// full file system, and if so, describes that. A program may then have failed through no fault
+    /// of its own.
     pub(crate) fn shortage(&self) -> Option<Shortage> {
         let directories = [
             self.files.clone(),

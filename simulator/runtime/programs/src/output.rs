@@ -22,8 +22,8 @@ pub(crate) const MAX_REPORTED: usize = 10_000;
 /// is printed in parts.
 const MAX_UNLABELLED: usize = 1 << 20;
 
-/// The interface through which a run prints. The command `quorate` implements it, and escapes and
-/// formats the text.
+/// The interface through which a run prints its messages and the programs' output for the user. The
+/// command `quorate` implements it, and escapes and formats the text.
 pub trait Console: std::fmt::Debug {
     /// Tells the user something about the run.
     fn report(&self, message: &str);
@@ -58,7 +58,8 @@ pub enum Mode {
     Labelled,
 }
 
-/// Reads the pipes of all programs, and forwards or labels their output.
+/// Reads the standard output and standard error of all programs from pipes. It passes the output on
+/// unchanged, or prints each line with its node and virtual time, and keeps the end for reports.
 #[derive(Debug)]
 pub(crate) struct ProgramOutput {
     mode: Mode,
@@ -76,8 +77,8 @@ struct Pipe {
     stream: Stream,
 }
 
-/// What is kept of one program's output, through all its restarts: its end, for the report of a
-/// failure, and the bytes that have yet to be logged as lines.
+/// The stored output of one program, through all its restarts: the last bytes, which the report of
+/// a failure quotes, and the bytes that have yet to be logged as lines.
 #[derive(Debug)]
 struct Printed {
     node: NodeId,
@@ -106,6 +107,8 @@ impl ProgramOutput {
         (node, name): (NodeId, &str),
         testbed: &Testbed<'_>,
     ) -> io::Result<Option<[OwnedFd; 2]>> {
+        // Creates a pipe and returns its writing end. Only the reading end is non-blocking, so that
+        // a full pipe blocks the program but an empty one never blocks the event loop.
         let mut pipe = |stream| {
             let (reader, writer) = pipe2(OFlag::O_CLOEXEC)?;
             fcntl(&reader, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
@@ -129,6 +132,7 @@ impl ProgramOutput {
         } else {
             pipe(Stream::Error)?
         };
+        // A restarted program keeps the output of its earlier starts.
         self.programs.entry(program).or_insert_with(|| Printed {
             node,
             name: name.to_owned(),

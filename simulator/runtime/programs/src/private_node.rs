@@ -10,16 +10,17 @@ use quorate_real::{Disk, Machine};
 use quorate_scenario::Private;
 use quorate_spawn::{cache, preload};
 
-/// The name of the socket in a private node's directory that is mounted as the node's `/dev/log`.
+/// The file name of the socket that receives the syslog messages of a node with its own Linux
+/// namespaces. The socket is in the node's directory, and is mounted as the node's `/dev/log`.
 pub(crate) const SYSLOG: &str = "syslog";
 
 /// The path of Quorate's fence agent on a node. Pacemaker looks for fence agents only in
 /// `/usr/sbin`.
 const FENCE_AGENT: &str = "/usr/sbin/fence_quorate";
 
-/// Describes the disk and the mounts of a node that runs in its own namespaces. `private` lists the
-/// paths and users that the node has for itself. `directory` stores the node's files, and `run_dir`
-/// contains its sockets.
+/// Sets up the files and the mounts of a node that runs in its own Linux namespaces, including its
+/// fence agent and its `/dev/log`. `private` lists the paths and users that the node has for
+/// itself. `directory` stores the node's files, and `run_dir` contains its sockets.
 pub(crate) fn machine(
     private: &Private,
     hostname: String,

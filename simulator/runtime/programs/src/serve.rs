@@ -19,7 +19,9 @@ use crate::syslog::Syslog;
 
 type Result<T> = std::result::Result<T, DriverError>;
 
-/// The settings of a served cluster, in addition to those in its [`Setup`](crate::Setup).
+/// The settings for keeping a cluster running for tests and shells, as `quorate serve` does: what
+/// makes it stop, and whether it logs syslog messages. Its other settings are in
+/// [`Setup`](crate::Setup).
 #[derive(Clone, Copy, Debug)]
 pub struct ServeOptions<'a> {
     /// The descriptor that receives SIGCHLD, and the signals that terminate the command.

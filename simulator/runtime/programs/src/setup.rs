@@ -29,18 +29,20 @@ pub struct Setup<'a> {
     /// The name by which tests and `quorate ctl` find the cluster. The cluster of `quorate run` has
     /// no name.
     pub name: Option<&'a ClusterName>,
-    /// How virtual time passes, unless the daemons are real.
+    /// Whether virtual time follows the wall clock, skips ahead while all programs sleep, or
+    /// advances only on request. Real daemons ignore this, and follow the wall clock.
     pub pace: Pace,
     /// The corosync to run for `--real`. Without it, the nodes are simulated.
     pub corosync: Option<&'a Corosync>,
     /// The corosync.conf that simulated nodes read when a program makes them reload.
     pub config_file: Option<&'a Path>,
-    /// Whether simulated nodes admit the users that corosync.conf names.
+    /// Whether simulated nodes accept connections from the other users and groups that `uidgid` in
+    /// corosync.conf names. That requires root.
     pub allows_users: bool,
     /// The directory for the nodes' files, if they are to outlast the cluster.
     pub keep: Option<&'a Path>,
-    /// Where the output of programs goes in a run without a seeded schedule. A seeded run always
-    /// labels each line with its node and virtual time.
+    /// Whether the programs' output is inherited, forwarded or also logged. A deterministic run (a
+    /// seeded schedule) ignores this, and prints each line with its node and virtual time.
     pub plain_output: Mode,
     /// Whether the scheduler records what programs do, to explain why two runs differ.
     pub records_activities: bool,

@@ -66,8 +66,9 @@ pub(crate) fn note(info: &siginfo) -> Option<Signal> {
     Some(signal)
 }
 
-/// Makes the command stop waiting for a reader that does not read its output, as the command does
-/// after a signal to terminate.
+/// Makes later writes to a full standard output or standard error fail instead of blocking, so that
+/// a reader that does not read cannot keep `quorate` from exiting. A signal to terminate has the
+/// same effect.
 pub fn begin_termination() {
     TERMINATING.store(true, Ordering::Relaxed);
 }

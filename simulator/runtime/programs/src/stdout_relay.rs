@@ -123,8 +123,9 @@ impl Relay {
         Ok(())
     }
 
-    /// Returns whether the original standard output stays full for [`STALL`]. The wait bypasses the
-    /// C library, whose timeouts are virtual if the command runs on a simulated node.
+    /// Waits up to [`STALL`] for the original standard output to become writable, and returns true
+    /// if it does not, because its reader does not read. The wait bypasses the C library, whose
+    /// timeouts are virtual if the command runs on a simulated node.
     fn has_stalled(&self) -> bool {
         use rustix::event::{PollFd, PollFlags, poll};
         poll(

@@ -56,7 +56,9 @@ impl Syslog {
         }
     }
 
-    /// Keeps reading the syslog sockets in a thread while `work` runs outside the event loop.
+    /// Calls `work` and returns its result, while another thread keeps reading the nodes' syslog
+    /// sockets. The event loop does not read them meanwhile, and senders block once a socket is
+    /// full.
     pub(crate) fn receive_during<T>(
         all: &mut BTreeMap<NodeId, Self>,
         work: impl FnOnce() -> T,

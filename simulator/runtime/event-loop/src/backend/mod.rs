@@ -46,13 +46,16 @@ pub enum Change {
 pub struct PendingWork {
     /// The virtual time of the cluster's next event.
     pub event: Option<Duration>,
-    /// Whether the cluster's next event can change anything that a program sees.
+    /// Whether the cluster's next internal event, such as a timer or the arrival of a message, can
+    /// change anything that a program sees. If not, the run need not wait for that event.
     pub is_event_awaited: bool,
-    /// Whether the cluster is idle, apart from messages in flight and delayed requests.
+    /// Whether the cluster has finished changing: its membership has formed, and no timeout is
+    /// about to change a node. Messages may still be in flight, and requests delayed.
     pub is_stable: bool,
     /// Whether a message is in flight, or a fault delays a request.
     pub has_traffic: bool,
-    /// The virtual time at which the last request that a fault delays will be served.
+    /// The virtual time by which all programs' requests that an injected fault is delaying will
+    /// have been served.
     pub delayed_until: Option<Duration>,
 }
 
@@ -83,9 +86,9 @@ pub trait Backend {
     /// Lets virtual time pass on the nodes, or runs the scenario's next step.
     fn change(&mut self, run: &mut RunState<'_>, change: Change) -> Result<()>;
 
-    /// Runs an operation that is no step of the scenario, such as a control client's partition. The
-    /// inner result is a `Refusal` if the operation is impossible, and otherwise corosync's return
-    /// code.
+    /// Applies an operation, such as a partition that a control client has asked for, to the nodes
+    /// outside the scenario's steps. The inner result is a `Refusal` if the operation is
+    /// impossible, and otherwise corosync's return code.
     fn operate(
         &mut self,
         run: &mut RunState<'_>,
@@ -139,8 +142,8 @@ pub trait Backend {
         Ok(false)
     }
 
-    /// Counts a program's fsync, or the stall of one of its threads, because a step may be waiting
-    /// for that event.
+    /// Records that a program on a node has called fsync, or that the scheduler has paused one of
+    /// its threads (a *stall*). A step of the scenario may be waiting for such an event.
     fn count_program_event(
         &mut self,
         _run: &mut RunState<'_>,
@@ -150,15 +153,16 @@ pub trait Backend {
         Ok(())
     }
 
-    /// Returns the id of a process that the IPC server has woken without the scheduler, for example
-    /// by completing a handshake. A seeded run must wait until that process blocks again.
+    /// Returns the id of a process that the IPC server has woken although the scheduler had not
+    /// chosen it, for example by completing a handshake. A deterministic run lets only one process
+    /// run at a time, and so must wait until that process sleeps again.
     fn take_woken(&mut self) -> Option<u32> {
         None
     }
 
-    /// Sends a program the replies or events that the scheduler has chosen to deliver next. With a
-    /// seeded schedule the daemons hold back all their output, so that only one process wakes at a
-    /// time.
+    /// Sends a program the replies or events that the scheduler has chosen to deliver next. In a
+    /// deterministic run (a seeded schedule) the daemons hold back all their output until this
+    /// call, so that only one process wakes at a time.
     fn release(&mut self, _run: &mut RunState<'_>, _release: &Release) -> Result<()> {
         Ok(())
     }

@@ -27,7 +27,8 @@ const INTERVAL: Duration = Duration::from_millis(20);
 /// real time.
 #[derive(Debug)]
 pub struct Real {
-    /// This field comes first, so that the daemons end before the server removes their directory.
+    /// The real corosync daemons and their nodes. This field comes first, so that the daemons end
+    /// before the server removes their directory.
     cluster: RealCluster,
     /// An IPC server without listeners. It only provides the cluster's directory and waits for
     /// descriptors.

@@ -74,9 +74,9 @@ impl Simulated {
         Ok(result)
     }
 
-    /// Does what `apply` does, for a change from outside the cluster, such as a step of the
-    /// scenario. The programs' time to react starts anew, and the scheduler is told that any thread
-    /// may have been woken.
+    /// Calls `change` on the simulated cluster, for a change that comes from outside, such as a
+    /// step of the scenario. Beyond what `apply` does, this restarts the time that programs get to
+    /// react, and tells the scheduler that any thread may have been woken.
     fn disturb<'a, R>(
         &mut self,
         run: &mut RunState<'a>,
@@ -88,7 +88,8 @@ impl Simulated {
         Ok(result)
     }
 
-    /// Updates the run's state after requests of programs may have changed the cluster.
+    /// Brings the log, the programs' clocks and disks, and the scenario's expectations up to date
+    /// after requests of programs, which may have changed the cluster.
     fn follow_programs(&mut self, run: &mut RunState<'_>) -> Result<()> {
         self.apply(run, |_, _| ())
     }

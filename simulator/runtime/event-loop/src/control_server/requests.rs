@@ -40,6 +40,7 @@ impl ControlServer {
         let until = match request {
             Request::Change { step, files } => return change(testbed, &step, &files).map(Some),
             Request::Reboot { node } => {
+                // A reboot is a power cut, followed by `power_on` unless the cut was refused.
                 let mut change =
                     |key| change(testbed, &format!("{key} = {node}"), &BTreeMap::new());
                 return Ok(Some(match change("power_off")? {
@@ -48,6 +49,7 @@ impl ControlServer {
                 }));
             }
             Request::Status { events_after } => {
+                // Update the file from which the client reads the warnings after this reply.
                 findings::publish_warnings(testbed)?;
                 return Ok(Some(self.status(testbed, events_after)));
             }
@@ -62,6 +64,7 @@ impl ControlServer {
                 );
             }
             Request::Stop => {
+                // The reply is sent once the cluster has stopped and its verdict is known.
                 self.stop_clients.push(client);
                 self.begin_stop(testbed, process);
                 return Ok(None);
@@ -88,6 +91,7 @@ impl ControlServer {
                 if let Err(error) = testbed.attached.add(NodeId(node), run_dir, child, process) {
                     return refuse(ErrorKind::Invalid, &format!("process {child}: {error}"));
                 }
+                // Reply only when the new program has run until it blocks.
                 Until::Blocked { process: None }
             }
             Request::AdvanceUntil { us, exit } => Until::Exit {
@@ -108,6 +112,7 @@ impl ControlServer {
                 limit: Duration::from_millis(limit_ms),
             },
         };
+        // Store the wait. The event loop replies once its condition holds or it times out.
         self.waits.insert(client, ClientWait::new(until, process));
         Ok(None)
     }
@@ -119,6 +124,7 @@ impl ControlServer {
         let player = testbed.player();
         let run = &testbed.state;
         let ids = |group: Vec<NodeId>| group.iter().map(|node| node.0).collect();
+        // Describe each node. One that corosync.conf does not list is named by its id.
         let names = cluster.config().nodes().iter();
         let names: BTreeMap<_, _> = names.map(|node| (node.id, node.name.as_str())).collect();
         let nodes = cluster.ids().into_iter().map(|node| {
@@ -131,6 +137,7 @@ impl ControlServer {
                 ..node_status(cluster, node, name)
             }
         });
+        // The client also gets each check that has failed so far.
         let failed = player
             .checks()
             .iter()

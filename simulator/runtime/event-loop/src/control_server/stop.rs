@@ -26,12 +26,15 @@ pub(super) enum StopStage {
     /// Nobody has asked the cluster to stop.
     #[default]
     Serving,
-    /// The programs may finish what they are doing, before their use of corosync is checked.
+    /// A stop has been requested. If a program seems not to reconnect or not to read its events,
+    /// the cluster first waits until all programs are asleep, because the program may be about to
+    /// do so.
     AwaitingBlocked,
     /// The programs that tests have started have been sent SIGTERM. `has_time` says whether virtual
     /// time may advance while they exit.
     Terminating { has_time: bool },
-    /// The event loop has returned, and the verdict is due.
+    /// The programs that tests have started have exited, or their time to exit is over. The event
+    /// loop has returned, and its caller computes the verdict.
     Over,
 }
 

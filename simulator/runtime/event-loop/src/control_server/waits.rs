@@ -29,9 +29,9 @@ const BLOCKING_LIMIT: Duration = Duration::from_secs(5);
 /// time. `quorate run` gives its programs the same time by default.
 pub(super) const TIME_TO_STOP: Duration = Duration::from_secs(10);
 
-/// The most real time that one iteration of the event loop uses up of [`BLOCKING_LIMIT`], the time
-/// for which a control client waits for programs to go to sleep. A longer iteration is due to a
-/// busy machine, and must not end the wait early.
+/// The most real time that one iteration of the event loop can count towards [`BLOCKING_LIMIT`],
+/// the timeout of a control client's wait for the programs to go to sleep. A longer iteration is
+/// due to a busy machine, and must not end the wait early.
 const LONGEST_PASS: Duration = POLL.saturating_mul(2);
 
 /// The interval at which virtual time catches up while a client has asked it to follow the wall
@@ -45,10 +45,12 @@ pub(super) struct ClientWait {
     until: Until,
     /// The requesting process and its ancestors.
     clients: Vec<u32>,
-    /// The real time at which the request arrived or its condition last changed. While the
-    /// condition is [`Until::Blocked`], this is the time of the last poll.
+    /// The real time from which the wait's timeout is measured: when the request arrived, or its
+    /// condition last changed. While the condition is [`Until::Blocked`], this is when the
+    /// condition was last checked.
     since: Instant,
-    /// The real time for which the request will still wait for programs to block.
+    /// The real time for which the request will still wait for all programs to go to sleep. At
+    /// zero, the client gets its reply although some program is awake.
     time_left: Duration,
 }
 
@@ -90,8 +92,9 @@ pub(super) enum Polled {
     Over(Reply),
 }
 
-/// Combines the waits of all control clients into one goal for virtual time, and writes it to the
-/// scheduler's agenda `requested`. Virtual time must not skip past the end of any wait.
+/// Tells the scheduler, by writing to `requested`, how far virtual time should advance for the
+/// pending requests of all control clients. If several requests wait until a fixed time, the
+/// earliest time wins, because virtual time must not skip past the end of any wait.
 pub(super) fn add_time_requests<'a>(
     waits: impl Iterator<Item = &'a ClientWait>,
     testbed: &Testbed<'_>,

@@ -58,10 +58,11 @@ struct Subject {
     collection: Collection,
     /// The exit status as a shell shows it, if it is known.
     status: Option<i32>,
-    /// The line that stands for a sanitizer's report about the process, if there is a report.
+    /// One line of a sanitizer's report about the process, if there is a report: its summary, or
+    /// else its first line that is known.
     report: Option<String>,
-    /// Whether it deserves a warning if the process exits with an error status. That is so for a
-    /// client of corosync, unless it has an excuse such as having lost its corosync.
+    /// Whether an error status of the process causes a warning. That is so for a client of
+    /// corosync, unless it has an excuse such as having lost its corosync.
     must_succeed: bool,
 }
 
@@ -69,13 +70,16 @@ struct Subject {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Severity {
     Failure,
-    /// A warning, which the scenario can turn off with this entry in `allow`.
+    /// The exit causes a warning, but does not fail the test. The value is the entry of the
+    /// scenario's `allow` list that turns the warning off.
     Warning(Allowed),
 }
 
 impl Subject {
-    /// Applies the table at the top of this file: returns how the process has failed, and whether
-    /// that fails the test or is a warning. Returns `None` if there is nothing to report.
+    /// Returns how the process has failed (a crash, a sanitizer's report or an error status), and
+    /// whether that fails the test or is a warning. That depends on whether the test has seen the
+    /// exit status; see the table at the top of this file. Returns `None` if there is nothing to
+    /// report.
     fn judge(&self) -> Option<(ProgramEnd, Severity)> {
         use Collection::{Asked, Uncollected, Unseen};
         let warning = Severity::Warning(Allowed::WorkerCrash);
@@ -333,9 +337,10 @@ fn printed_report(output: &Path) -> Option<String> {
     lines.find(|line| is_sanitizer_summary(line))
 }
 
-/// Returns whether the test has collected the exit status of a process that it has not announced to
-/// the cluster. `is_attached` says that the process descends from a program that the test has
-/// announced.
+/// Works out whether and how the test has collected the exit status of a failed process, from who
+/// its parent was and whether it is still in `/proc`. This is for processes that the test has not
+/// registered with `Request::Attach`. `is_attached` says that the process descends from a
+/// registered program.
 fn collection_of(testbed: &Testbed<'_>, end: &ReportedEnd, is_attached: bool) -> Collection {
     let (test, adopters) = match testbed.observed.test_lineage.split_first() {
         Some((test, ancestors)) => (Some(*test), ancestors),

@@ -28,8 +28,9 @@ use rustix::process::Signal;
 /// stops.
 #[derive(Debug)]
 pub(crate) struct Observations {
-    /// Whether the cluster runs under a name, for tests and shells to use. The cluster of `quorate
-    /// run` needs no observations, because it has started all its programs itself.
+    /// Whether the cluster runs under a name, as with `quorate serve`, so that tests and shells can
+    /// start processes on it. Only then are their failures recorded here: `quorate run` starts all
+    /// its programs itself, and gets their exit statuses.
     pub(crate) is_served: bool,
     /// The process that has started the cluster, if the cluster ends with that process.
     pub(crate) owner: Option<u32>,
@@ -50,7 +51,8 @@ pub(crate) struct Observations {
     pub(super) daemon_crashes: Vec<(Death, String)>,
     /// The node and the id of each process whose failure has already been reported to a test.
     pub(super) reported: BTreeSet<(NodeId, u32)>,
-    /// The warnings that have arisen while the cluster was stopping.
+    /// The problems that were found while the cluster was stopping, such as a program that has
+    /// ignored SIGTERM. The verdict shows them as warnings, which do not fail the test.
     pub(crate) tolerated: Vec<Check>,
 }
 
@@ -93,7 +95,8 @@ pub(super) struct ReportedEnd {
     pub(super) cause: EndCause,
     /// Whether the process uses corosync, and is not one of corosync's own tools.
     pub(super) is_client: bool,
-    /// Whether corosync was gone, or the cluster was stopping, so that an error is to be expected.
+    /// Whether an error status of the process deserves no warning, because its node's corosync was
+    /// gone or the cluster was stopping when it failed.
     pub(super) is_excused: bool,
 }
 
@@ -130,8 +133,9 @@ impl Observations {
             .is_some_and(|it| it.family.is_none())
     }
 
-    /// Records that a process has asked for a verdict. If that process has also started the
-    /// cluster, it is taken to be the test.
+    /// Identifies the test: if `process`, which has just asked the cluster for its failures or to
+    /// stop, has also started the cluster, stores it and its ancestors in `test_lineage`. Otherwise
+    /// does nothing.
     pub(crate) fn note_requester(&mut self, process: u32) {
         if self.owner == Some(process) {
             self.test_lineage = ancestors(process);
@@ -140,8 +144,9 @@ impl Observations {
 }
 
 impl Family {
-    /// Returns the family of a process, or `None` if the process has ended or was not started on a
-    /// node.
+    /// Reads from `/proc` the node, the program and the executable of a process, which identify the
+    /// group of processes that count as one client of corosync. Returns `None` if the process has
+    /// ended or was not started on a node.
     pub(super) fn of(process: u32) -> Option<Self> {
         let run_dir = run_dir_of(process)?;
         let [attached, first] = [ATTACHED, FIRST_PROCESS]
@@ -207,7 +212,9 @@ impl Testbed<'_> {
         }
     }
 
-    /// Records the preload library's report that a process is failing.
+    /// Stores a process's crash, sanitizer report or error status, which the preload library has
+    /// reported from inside the process, so that the verdict can judge it. An error status is
+    /// ignored unless the process uses corosync or is a program's first process.
     pub(crate) fn observe_ending(&mut self, node: NodeId, ending: Ending<'_>) {
         let has_connected = self.observed.clients.contains_key(&ending.process);
         let is_client = (ending.is_linked || has_connected) && !is_tool(ending.name);
@@ -232,10 +239,10 @@ impl Testbed<'_> {
         });
     }
 
-    /// Returns whether a process that fails on `node` has the excuse that the node's corosync is
-    /// not serving. `is_known` says that the daemon has recorded the connections of the process. If
-    /// not, a recent restart of corosync counts too, because the process may only just be noticing
-    /// it.
+    /// Returns whether the corosync of `node` is not serving clients, which excuses a process that
+    /// fails there now. `is_known` says that the daemon has recorded the connections of the
+    /// process. If not, a recent restart of corosync counts too, because the process may only just
+    /// be noticing it.
     fn lacks_corosync(&self, node: NodeId, is_known: bool) -> bool {
         let is_recent = |since| {
             let is_restart = since > self.observed.began_at;

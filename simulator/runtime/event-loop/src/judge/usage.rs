@@ -17,7 +17,8 @@ use super::observations::Family;
 use crate::testbed::Testbed;
 use crate::{advance, findings};
 
-/// The advice that is appended to a warning about a program that does not follow virtual time.
+/// The advice that is appended to the warning that a program has not reconnected or does not read
+/// its events, if the program's timers run in real time while the cluster's time is simulated.
 const REAL_TIME: &str = ". This program waits in real time, so it may only have been too late; to give \
     it virtual time, start the test with libquorate_preload.so in LD_PRELOAD";
 
@@ -29,9 +30,10 @@ fn have_settled(testbed: &Testbed<'_>) -> bool {
     !may_sleep && advance::agenda(testbed, Agenda::default()).is_settled
 }
 
-/// Returns a failed check for each living client of a served cluster that does not reconnect or
-/// does not read its events, unless the scenario allows that. Returns nothing until the programs
-/// have settled.
+/// Returns a failed check for each running program that has not reconnected to corosync or does not
+/// read its events, unless the scenario allows that. This is for the programs that tests or shells
+/// have started. Returns nothing until they have had their time to react to the last change of the
+/// cluster.
 pub(crate) fn misuses(testbed: &mut Testbed<'_>) -> Vec<Check> {
     if !have_settled(testbed) {
         return Vec::new();
@@ -74,14 +76,16 @@ pub(crate) fn misuses(testbed: &mut Testbed<'_>) -> Vec<Check> {
     checks
 }
 
-/// Returns each [`Family`] of processes of which at least one has neither exited nor been stopped.
+/// Returns each group of processes that counts as one client of corosync (a [`Family`]) and still
+/// has a process that has neither exited nor been stopped by a signal.
 fn active_families() -> BTreeSet<Family> {
     let active = process::all().filter(|id| !process::is_stopped(*id));
     active.filter_map(Family::of).collect()
 }
 
-/// Warns of the libncssdk clients that have not registered again, as [`findings::warn_of_evicted`]
-/// does, but only if the programs have had their time to react.
+/// Warns of each libncssdk client that was told that its node has left the cluster, and has not
+/// registered again (see [`findings::warn_of_evicted`]). Does nothing until the programs have had
+/// their time to react to the last change of the cluster.
 pub(crate) fn warn_of_evicted_if_settled(testbed: &mut Testbed<'_>) {
     if have_settled(testbed) {
         findings::warn_of_evicted(testbed);

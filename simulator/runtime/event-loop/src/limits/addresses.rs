@@ -36,8 +36,8 @@ impl Addresses {
         Ok(addresses)
     }
 
-    /// Adds the names and addresses of a configuration's nodes and of its corosync-qnetd to the
-    /// forbidden hosts.
+    /// Adds the names and addresses of a corosync.conf's nodes and of its corosync-qnetd to the
+    /// file of hosts to which programs may not connect, because they may belong to a live cluster.
     pub(super) fn add(&mut self, config: &ClusterConfig) {
         let keys = config.keys();
         let mut hosts = Vec::from_iter(keys.str("quorum.device.net.host").map(str::to_owned));

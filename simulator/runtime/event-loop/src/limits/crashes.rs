@@ -24,9 +24,11 @@ pub(crate) struct Death {
 pub(crate) struct Crashes {
     /// The crashes, each with its virtual time and the name of the process.
     deaths: BTreeMap<Death, (Duration, String)>,
-    /// The new crashes that no parent has waited for, each with the id of the parent.
+    /// The new crashes of processes whose parent has not collected their exit status, each with the
+    /// parent's process id. Such a process may be a daemon that has lost its parent.
     unawaited: BTreeMap<Death, u32>,
-    /// The signals that another process has sent on purpose, which therefore are no crashes.
+    /// The processes that another process has sent a signal such as SIGABRT on purpose, with that
+    /// signal. Dying of it is no crash.
     sent: BTreeSet<Death>,
 }
 
@@ -60,9 +62,9 @@ impl Crashes {
             .retain(|death, _| death.node != node || death.signal != signal);
     }
 
-    /// Takes the new crashes of daemons, each with a message for the user. `counts` is called with
-    /// each crash that no parent has waited for and with the parent's id, and says whether the
-    /// process is a daemon.
+    /// Removes and returns the new crashes of daemons, each with a message for the user. The
+    /// candidates are the crashed processes whose parent has not collected their exit status.
+    /// `counts` gets each of them with its parent's id, and says whether the process is a daemon.
     pub(crate) fn take_daemon_crashes(
         &mut self,
         counts: impl Fn(Death, u32) -> bool,

@@ -133,16 +133,20 @@ impl Limits {
         self.reports.read()
     }
 
-    /// Processes one report of the preload library, and records any limit of the simulation that
-    /// the report reveals.
+    /// Processes one thing that the preload library has seen a program on `node` do, such as
+    /// listening at a port or crashing. Records a warning if the program has needed something that
+    /// the simulation cannot do, such as an address for each node.
     pub(crate) fn note(&mut self, node: NodeId, fact: Fact<'_>, nodes: &dyn Nodes) {
         let now = nodes.now();
         match fact {
             Fact::Listens(socket) => self.network.add_listener(node, socket),
             Fact::Sends(socket) => {
+                // Look for traffic that a simulated fault should have cut.
                 if let Some(occasion) = self.network.add_sender(node, socket, nodes) {
                     self.meet(Limit::UncutTraffic, now, occasion);
                 }
+                // A server outside the run matters only if virtual time skips, because a client's
+                // timeout can then expire before the server answers.
                 if self.skips_time {
                     if let Some(occasion) = self.network.look_for_outside_server(node, socket) {
                         self.meet(Limit::OutsideServer, now, occasion);
@@ -170,6 +174,8 @@ impl Limits {
             }
             Fact::PortInUse(socket) if !self.network.is_private(node) => {
                 let occasion = format!("node {node} found port {} in use", socket.address.port());
+                // If another node has listened at the port, the nodes have collided. Otherwise the
+                // program may only be looking for a free port, so warn only if it fails later.
                 if self.network.has_other_listener(node, socket) {
                     self.meet(Limit::SharedPorts, now, occasion);
                 } else {
@@ -228,9 +234,10 @@ impl Limits {
         files.into_iter().for_each(|file| self.addresses.add(file));
     }
 
-    /// Records a program's exit status. If the status stands for a signal, a crash with that signal
-    /// is no longer reported as a worker's. If the program has failed after finding a port in use,
-    /// the run warns of the shared ports.
+    /// Updates the pending warnings after a program on `node` has exited with `status`. If the
+    /// status stands for a signal, a crash with that signal is the program's own, and is not
+    /// reported again as that of a child process. If the program has failed after finding a port in
+    /// use, the run warns that all nodes share their ports.
     pub(crate) fn program_ended(&mut self, node: NodeId, status: i32) {
         self.crashes.forget(node, status - 128);
         let has_failed = (1..128).contains(&status) || status == 128 + Signal::SIGABRT as i32;
@@ -246,7 +253,9 @@ impl Limits {
         self.met.entry(limit).or_insert((at, occasion));
     }
 
-    /// Returns a skipped check for each limit of the simulation that a program has met.
+    /// Returns a warning (a skipped check) for each thing that a program has needed and the
+    /// simulation cannot do. Adds one for a child process that has crashed while its program
+    /// continued, unless the scenario allows that.
     pub(crate) fn checks(&self, scenario: &Scenario) -> Vec<Check> {
         let mut checks = Vec::from_iter(self.met.iter().map(|(limit, (at, occasion))| {
             let [name, reason] = limit.words();

@@ -25,12 +25,13 @@ use quorate_schedule::{Agenda, ChosenThreads, StepDue, TimeRequest, read_of_thre
 
 pub(crate) use watchdog::Watchdog;
 
-/// The most virtual time that passes automatically while a test waits for a lock that a program
-/// holds.
+/// The most virtual time that passes automatically while a test waits in `NCS_Lock` for a lock that
+/// a program holds. The test cannot advance time itself during the call, so the cluster does.
 const LONGEST_LOCK_WAIT: Duration = Duration::from_secs(600);
 
-/// The longest real time for which a sleeping thread of libncssdk counts as busy. The time is
-/// limited, because a callback may be waiting for the test itself.
+/// The longest real time for which the cluster waits for a background thread of libncssdk that has
+/// reported unfinished work but is asleep. The time is limited, because a callback may be waiting
+/// for the test itself.
 const BUSY_LIMIT: Duration = Duration::from_secs(2);
 
 /// Tracks the tests that call libncssdk in their own process. Virtual time has to wait for the
@@ -123,8 +124,9 @@ fn is_alive(process: u32) -> bool {
     std::fs::read_link(format!("/proc/{process}/exe")).is_ok()
 }
 
-/// Returns whether a process is a test, which selects its node while it runs. A program under test
-/// has its node in its initial environment.
+/// Returns whether a living process is a test that controls the cluster, as opposed to a program
+/// under test. A program is started with a node's directory below `cluster` in its environment,
+/// whereas a test selects its node while it runs.
 fn is_test(process: u32, cluster: &Path) -> bool {
     is_alive(process) && run_dir_of(process).is_none_or(|run_dir| !run_dir.starts_with(cluster))
 }
@@ -169,8 +171,8 @@ impl TestProcesses {
             .filter_map(|(id, test)| Some((*id, test.as_ref()?)))
     }
 
-    /// Returns the tests that are inside a call of libncssdk, and their ancestors. Virtual time
-    /// does not wait for these processes.
+    /// Returns the process ids of the tests that are inside a call of libncssdk, and of their
+    /// ancestors. Virtual time may advance although these processes are not asleep.
     pub(crate) fn waiting_processes(&self) -> impl Iterator<Item = u32> {
         let waiting = self.all().filter(|(_, test)| !test.work.callers.is_empty());
         waiting.flat_map(|(_, test)| test.lineage.iter().copied())

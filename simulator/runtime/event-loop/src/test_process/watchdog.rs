@@ -19,8 +19,8 @@ use rustix::fs::OFlags;
 
 use super::is_test;
 
-/// The real time between two checks for hangs. A test is told that it hangs if two checks in a row
-/// find it in the same wait.
+/// The real time between two checks for tests that hang in a client library. If two checks in a row
+/// find a test in the same wait, an explanation is written to the test's standard error.
 const INTERVAL: Duration = Duration::from_secs(2);
 
 /// The environment variable with the number of the descriptor that leads to the test's real
@@ -35,17 +35,19 @@ const LIBRARY_WAITS: [&str; 3] = ["futex", "poll", "unix_stream"];
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Clone)]
 struct PossibleHang {
     process: u32,
-    /// A virtual time that identifies the wait, so that two checks can tell whether the process is
-    /// still in the same wait.
+    /// The virtual time at which the waiting call began, or the present virtual time if that is not
+    /// known. Two checks compare it to tell whether the process is still in the same wait.
     since: Duration,
     message: String,
 }
 
-/// Checks periodically whether a test hangs in a client library, and tells the test why.
+/// Checks periodically whether a test is stuck in a call of a client library, as when it waits for
+/// an event while virtual time stands still. Writes the likely reason to the test's standard error.
 #[derive(Debug)]
 pub(crate) struct Watchdog {
     checked_at: Instant,
-    /// The waits that the last check has found.
+    /// The processes that the last check has found waiting in a client library. The next check
+    /// reports those that are still in the same wait.
     hangs: BTreeSet<PossibleHang>,
     /// The waits that have been reported as hangs, and had not ended at the last check.
     reported: BTreeSet<PossibleHang>,
@@ -60,9 +62,10 @@ impl Watchdog {
         }
     }
 
-    /// Tells each hanging test why it hangs, if the next check is due. `is_time_stopped` says that
-    /// virtual time cannot advance until a test asks for that. Returns the real time until the next
-    /// check.
+    /// Looks for processes that wait in a client library, if `INTERVAL` has passed since the last
+    /// check. If a process is in the same wait as then, writes the likely reason to its standard
+    /// error, once. `is_time_stopped` says that virtual time cannot advance until a test asks for
+    /// that. Returns the real time until the next check.
     pub(crate) fn check(
         &mut self,
         daemons: &mut SimDaemons,
@@ -136,13 +139,16 @@ fn hangs_in_ncssdk(
     hangs
 }
 
-/// Returns the connected tests all of whose threads seem to wait in a client library, each with
-/// advice.
+/// Returns the test processes that seem stuck in one of corosync's client libraries: they are
+/// connected to a node, and `/proc` shows all their threads waiting as those libraries do. Each
+/// comes with a message that tells the user how to avoid the hang.
 fn hangs_in_client_library(daemons: &SimDaemons) -> BTreeSet<PossibleHang> {
     let cluster = daemons.cluster();
     let mut hangs = BTreeSet::new();
     for client in daemons.clients() {
         let process = client.pid;
+        // A test is stuck only if all its threads wait, and if it has started no program on a node,
+        // because it may be waiting for that program instead.
         let is_waiting = |wchan: &String| LIBRARY_WAITS.iter().any(|part| wchan.contains(part));
         let has_program = || {
             children(process)
@@ -155,6 +161,7 @@ fn hangs_in_client_library(daemons: &SimDaemons) -> BTreeSet<PossibleHang> {
         {
             continue;
         }
+        // Choose the advice by what keeps the reply or the event from coming.
         let node = client.node;
         let advice = if is_paused(cluster, node) {
             "the node is paused; resume it before you call its corosync"
@@ -164,6 +171,8 @@ fn hangs_in_client_library(daemons: &SimDaemons) -> BTreeSet<PossibleHang> {
             "virtual time stands still; call quorate_wait_idle() before you wait for an event, or start the cluster with --pace real"
         };
         let message = format!("the test is blocked on node {node}, and {advice}");
+        // The start of the wait is not known. With the present virtual time in its place, two
+        // checks find the same hang only if no time has passed between them.
         hangs.insert(PossibleHang {
             process,
             since: cluster.now(),

@@ -40,7 +40,8 @@ pub struct Debugging {
 }
 
 impl Debugging {
-    /// Fails unless the node has a program and the debugger exists.
+    /// Checks the values of `--debug` and `--debugger`. Fails if none of `programs` runs on the
+    /// chosen node, or if the debugger's executable is not found.
     pub fn validate(&self, programs: &[Spec]) -> anyhow::Result<()> {
         if !programs.iter().any(|spec| spec.node == self.node) {
             bail!("--debug: node {} has no program", self.node);
@@ -112,8 +113,8 @@ fn is_alive(process: u32) -> bool {
 enum AttachState {
     /// The virtual time at which the debugger attaches has not come.
     Early,
-    /// The time to attach has just come, so the debugger may take a process that is already
-    /// running.
+    /// Virtual time has just reached the moment that `--debug` names. In this state only, the
+    /// debugger may attach to a running process that has not connected to corosync.
     Due,
     /// The debugger will take the next suitable process that starts or connects to corosync.
     Seeking,
@@ -145,8 +146,9 @@ pub(crate) struct Debugger<'a> {
 }
 
 impl<'a> Debugger<'a> {
-    /// Opens the socket at which new processes wait for the debugger. Must be called before the
-    /// programs start.
+    /// Prepares for `--debug` without starting the debugger yet: listens on a socket to which each
+    /// new process of the node connects, and at which it waits until it may run. Must be called
+    /// before the programs start.
     pub(crate) fn new(
         wanted: &'a Debugging,
         testbed: &Testbed<'_>,
@@ -184,8 +186,9 @@ impl<'a> Debugger<'a> {
         self.session.is_some()
     }
 
-    /// Notes that virtual time is about to reach `at`. Returns true if the debugger has to attach
-    /// first.
+    /// Checks whether `at`, the virtual time that the run is about to reach, is at or past the
+    /// moment that `--debug` names. Returns true the first time that it is, so that the debugger
+    /// can attach before time advances.
     pub(crate) fn approach(&mut self, at: Duration) -> bool {
         let is_due = matches!(self.state, AttachState::Early) && at >= self.wanted.at;
         if is_due {

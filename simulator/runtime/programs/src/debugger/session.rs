@@ -74,7 +74,8 @@ impl Session {
         fs::rename(new, next).map(|()| true)
     }
 
-    /// Withdraws the command that was prepared for gdb's next `continue`.
+    /// Removes the file with the command, such as `attach 4711`, that gdb would run before the
+    /// user's next `continue`. Call this once gdb has attached.
     pub(super) fn withdraw(&self) {
         self.next
             .iter()

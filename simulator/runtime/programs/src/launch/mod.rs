@@ -133,18 +133,21 @@ pub enum Leftovers {
 /// Returns the command line that runs a program under `quorate launch`, as a child of this process.
 pub fn command_line(options: Options, variables: &[Variable], words: &[OsString]) -> Vec<OsString> {
     let mut line: Vec<OsString> = vec![SELF.into(), LAUNCH.into()];
+    // The launcher compares `--parent` with getppid(2) to notice that this process has died.
     let parent = if options.is_private {
         PARENT_OF_PRIVATE_NODE
     } else {
         std::process::id()
     };
     line.push(format!("--parent={parent}").into());
+    // Give the program the user's limit of open files, if this process has raised its own.
     line.extend(open_files::original().map(|limit| format!("--open-files={limit}").into()));
     line.extend(
         options
             .stop_timeout
             .map(|time| format!("--stop-timeout={time}").into()),
     );
+    // clap spells the variants of `Leftovers` in lower case.
     line.push(
         format!("--leftovers={:?}", options.leftovers)
             .to_lowercase()
@@ -160,6 +163,7 @@ pub fn command_line(options: Options, variables: &[Variable], words: &[OsString]
     line.extend(options.confine.then(|| "--confine".into()));
     line.extend(options.repeat.then(|| "--repeat".into()));
     line.extend(options.same_addresses.then(|| "--same-addresses".into()));
+    // Pass the variables as arguments, so that they apply to the program and not to the launcher.
     for (name, value) in variables {
         let mut variable = OsString::from(format!("--env={name}="));
         variable.push(value);
@@ -178,7 +182,8 @@ pub fn command(options: Options, variables: &[Variable], words: &[OsString]) -> 
     command
 }
 
-/// The exit status of a program that could not be run to its end, as in env(1).
+/// The exit status of `quorate launch` if it has no status of its program to pass on, because the
+/// program was not started or could not be killed. env(1) uses the same number.
 const NOT_RUNNABLE: u8 = 126;
 
 /// Implements `quorate launch`: runs the program in `arguments`, ends the processes that it leaves

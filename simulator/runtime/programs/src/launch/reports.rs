@@ -25,7 +25,8 @@ pub(crate) enum Report {
     Client { process: u32 },
 }
 
-/// The named pipe through which all launchers of a run report to the supervisor.
+/// The named pipe through which each `quorate launch`, the parent process of a program, tells the
+/// run how the program's processes have exited and which of them use corosync.
 #[derive(Debug)]
 pub(crate) struct Pipe(pub(crate) File);
 
@@ -53,7 +54,8 @@ impl Pipe {
         (&self.0).write_all(line.as_bytes())
     }
 
-    /// Takes the new reports, each with the index of its program.
+    /// Reads what the programs' parents (`quorate launch`) have written to the pipe since the last
+    /// call, such as that a process has exited. Each report comes with the index of its program.
     pub(crate) fn take(&self) -> Vec<(usize, Report)> {
         let lines = BufReader::new(&self.0).lines().map_while(Result::ok);
         lines

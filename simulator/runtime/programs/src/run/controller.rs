@@ -31,16 +31,18 @@ use crate::supervisor::{Program, Supervisor, usage};
 
 type Result<T> = std::result::Result<T, DriverError>;
 
-/// The real time for which the loop waits before it inspects the threads of a property's command,
-/// because inspecting them costs as much as running the command. The wait ends early if the command
-/// calls corosync, sleeps or exits. The output of commands is trimmed at the same interval.
+/// The real time for which the event loop lets a property's shell command run before it checks in
+/// `/proc` whether the command's threads are asleep, because that check costs as much as running
+/// the command. The wait ends early if the command calls corosync, sleeps or exits. The stored
+/// output of commands is trimmed at the same interval.
 const COMMAND_TIME: Duration = Duration::from_millis(20);
 
 /// The interval at which the run checks whether the debugger still holds the program.
 const DEBUGGER_POLL: Duration = Duration::from_millis(3);
 
-/// A run in progress, with its phase, programs, properties and timeout. The event loop calls it in
-/// every pass.
+/// The state of one `quorate run`: its phase, its programs, the commands that test them, and its
+/// timeout. The event loop calls it in every iteration, to start and signal programs and to ask
+/// whether the run is over.
 pub(super) struct Run<'a, 'b> {
     scenario: &'a Scenario,
     pub(super) options: &'b RunOptions,
@@ -49,7 +51,8 @@ pub(super) struct Run<'a, 'b> {
     signals: &'b SignalFd,
     console: &'b dyn Console,
     phase: Phase,
-    /// Tracks the signals that end the programs, once the scenario is over.
+    /// Decides when each program gets SIGTERM and SIGKILL at the end of the run. It is `None` until
+    /// the run begins to end its programs.
     termination: Option<Termination>,
     /// The running command of a step's `check`.
     command: Option<RunningCommand>,
@@ -345,8 +348,10 @@ impl<'a, 'b> Run<'a, 'b> {
         Ok(has_acted)
     }
 
-    /// Returns whether a program that seems to misuse corosync, for example by not reading its
-    /// events, may only be waiting out the delay before it fences a peer.
+    /// Returns whether the run should give its programs more time before it ends, because one may
+    /// be waiting out the delay before it fences a peer. That is assumed, once, if the scenario
+    /// relies on fencing and a program seems to misuse corosync, for example by not reading its
+    /// events.
     fn may_be_fencing(&self, testbed: &mut Testbed<'_>) -> bool {
         self.scenario.relies_on_fencing
             && !testbed.state.is_fencing_awaited
@@ -522,10 +527,11 @@ impl<'a, 'b> Run<'a, 'b> {
         steps.or(Some(rest.to_owned()))
     }
 
-    /// Describes what a signal to `quorate run` has kept the run from examining. That is normally
-    /// what was unexamined when the signal came, because the signal ends the programs and the
-    /// properties. Only if a main program runs alone and without properties can the run still
-    /// examine more afterwards.
+    /// Returns a text for the user that says what the run has left untested because a signal has
+    /// interrupted `quorate run`, as in `progress had not held`, or `None` if nothing is missing.
+    /// That is normally what was untested when the signal came, because the signal ends the
+    /// programs and the properties. Only if a main program runs alone and without properties can
+    /// the run still test more afterwards.
     pub(super) fn left_unexamined(&self, testbed: &Testbed<'_>) -> Option<String> {
         let at_signal = self.interrupt.as_ref()?.unexamined.clone();
         let can_catch_up = self.lasts_as_long_as_main()
@@ -537,9 +543,9 @@ impl<'a, 'b> Run<'a, 'b> {
         at_signal
     }
 
-    /// Returns whether a step of the scenario has ended the main program, and the run continues
-    /// nevertheless. That is so if the run may start the program again, or does not wait for its
-    /// exit status.
+    /// Returns whether the run continues without its main program, although the program's exit
+    /// normally ends a run. That is so if a step of the scenario has ended the program, and the run
+    /// may start it again or does not wait for its exit status.
     fn may_return(&self, main: &Program) -> bool {
         let acts = |operation: &Operation| {
             operation.target().is_some() || matches!(operation, Operation::PowerOn(_))
@@ -551,8 +557,8 @@ impl<'a, 'b> Run<'a, 'b> {
                 || self.scenario.operations().any(acts))
     }
 
-    /// Delivers the signals and starts that the latest steps have requested, and schedules the
-    /// invariants.
+    /// Signals and starts programs as the scenario's latest steps have requested. If a step has run
+    /// or the membership has changed, also schedules a check of the invariants.
     fn follow_steps(&mut self, testbed: &mut Testbed<'_>) -> Result<()> {
         self.programs.follow(testbed)?;
         // With `progress_while_ended`, the programs that steps have ended must not restart by
@@ -572,9 +578,9 @@ impl<'a, 'b> Run<'a, 'b> {
         self.next_action(testbed).is_some_and(|at| at <= now)
     }
 
-    /// Does one thing that is due: starts or signals a program, or else starts or polls the command
-    /// of a property. Returns the real time for which the event loop need not examine the
-    /// processes.
+    /// Does one thing that is due: starts or signals a program, or else starts or polls the shell
+    /// command of a property. Returns the real time for which the event loop may sleep before it
+    /// checks whether the processes are blocked again.
     fn run_action(&mut self, testbed: &mut Testbed<'_>) -> Result<Duration> {
         if self.programs.wake_next(testbed)? {
             return Ok(Duration::ZERO);
@@ -594,9 +600,10 @@ impl<'a, 'b> Run<'a, 'b> {
         })
     }
 
-    /// Restarts the programs that steps have ended, and continues those that steps have stopped.
-    /// The run repeats this, because a stopped or slow program may obey a step's SIGTERM only after
-    /// the first repair.
+    /// Restarts the programs that the scenario's steps have ended, and sends SIGCONT to those that
+    /// steps have stopped, so that the `progress` or `eventually` commands can succeed. The run
+    /// calls this repeatedly, because a stopped or slow program may obey a step's SIGTERM only
+    /// after the first call.
     fn repair_programs(&mut self, testbed: &mut Testbed<'_>, goal: Goal) -> Result<()> {
         self.repair(
             testbed,
@@ -654,8 +661,8 @@ impl<'a, 'b> Run<'a, 'b> {
         Ok(true)
     }
 
-    /// Passes the result of a step's `check` to the player, or kills the command if its time is
-    /// over.
+    /// Records the exit status and the output of the shell command of a step's `check`, if the
+    /// command has ended. Kills the command if its time is over.
     fn collect_command(&mut self, testbed: &mut Testbed<'_>) -> Result<()> {
         if !testbed.player().expects_command() {
             self.command = None;

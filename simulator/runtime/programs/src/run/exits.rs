@@ -25,7 +25,8 @@ pub(super) struct RunEnd {
     pub(super) is_cut_short: bool,
     /// The signal with which the user has interrupted `quorate run`.
     pub(super) interrupted: Option<Signal>,
-    /// What the run had yet to examine, as text for the user.
+    /// A text for the user that says what the run has left untested because a signal has
+    /// interrupted it, as in `progress had not held`.
     pub(super) unexamined: Option<String>,
     /// Whether the main program should have kept running until the scenario was over, as with
     /// `--stop-at-end`.
@@ -109,8 +110,9 @@ impl RunEnd {
         }
     }
 
-    /// Returns the status to compare with the scenario's `exit_code`, or `None` if no program has
-    /// run to its end.
+    /// Returns the exit status that is compared with the scenario's `exit_code`: that of the main
+    /// program, or without one, that of the first program to fail, or else 0. Returns `None` if no
+    /// program has run to its end.
     pub(super) fn exit_code(&self, programs: &[Program]) -> Option<i32> {
         if Program::main_of(programs).is_some() {
             return self.main_exit.map(|ended| ended.code);
@@ -156,7 +158,7 @@ impl RunEnd {
     }
 
     /// Decides whether the exit of the main program is a failure. Returns `None` if the program has
-    /// not ended, or if the scenario player judges the status by comparing it with `exit_code`.
+    /// not ended, or if its status is left to the separate check of the scenario's `exit_code`.
     fn judge_main<'a>(&self, main: &'a Program) -> Option<JudgedExit<'a>> {
         let ended = self.main_exit.or(main.failure)?;
         let is_judged_here = match self.expected_code {
@@ -173,8 +175,9 @@ impl RunEnd {
         })
     }
 
-    /// Fails a run that a signal has left incomplete. A main program that has ended by itself still
-    /// decides the exit status, unless that would make the run look successful.
+    /// Adds a failure to the verdict if `signal` has interrupted `quorate run` before the run was
+    /// complete, and sets the exit status to 128 plus the signal. A main program that has ended by
+    /// itself still decides the exit status, unless that would make the run look successful.
     fn judge_interrupt(&self, signal: Signal, verdict: &mut Verdict) {
         let has_main_ended = self.main_exit.is_some();
         let rest = match &self.unexamined {
@@ -205,6 +208,7 @@ impl RunEnd {
         let Some(ended) = exit.failure else {
             return;
         };
+        // Say which process has failed, how and when, and append what may explain the failure.
         let subject = ended.subject().map(|it| format!("{it} "));
         let mut message = format!(
             "{}: {}{} at {:?}",
@@ -219,10 +223,14 @@ impl RunEnd {
         );
         message.extend(program.core_file.as_ref().map(|core| format!("; {core}")));
         message.extend(program.stop_advice());
+        // A process in the background that has not crashed may be a helper that a script has
+        // forgotten, so tell the user how to end it.
         if ended.is_of_orphan && ended.signal().is_none_or(|signal| !is_crash(signal)) {
             message +=
                 "; a script that leaves such a process behind can `kill` it and `wait` for it";
         }
+        // Only the first failure that is recorded gets a backtrace, and can set the run's exit
+        // status.
         if verdict.failed_program.is_none() {
             let evidence = evidence(program, ended);
             message += format!("\n{}", evidence.backtrace).trim_end();

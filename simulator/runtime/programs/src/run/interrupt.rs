@@ -32,8 +32,8 @@ impl Interrupt {
         }
     }
 
-    /// Starts the time that the programs get to react to the signal, unless an earlier signal has
-    /// started that time.
+    /// Sets the real time at which the interrupted run stops waiting for its programs to exit, to
+    /// `TERMINATION_TIMEOUT` from now. A deadline from an earlier signal is kept.
     pub(super) fn set_deadline(&mut self) {
         self.deadline
             .get_or_insert_with(|| Instant::now() + TERMINATION_TIMEOUT);

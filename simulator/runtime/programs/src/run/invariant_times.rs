@@ -13,8 +13,9 @@ use quorate_event_loop::Testbed;
 use quorate_random::Rng;
 use quorate_scenario::Scenario;
 
-/// The upper bound for the random interval between two checks of the invariants. Once more time
-/// than this has passed since the last step, the time that has passed is the bound.
+/// The upper bound for the random interval between two checks of the invariants. If the scenario's
+/// last step is longer ago than this, the time since that step is the bound, so checks become rarer
+/// while nothing happens.
 const LONGEST_INTERVAL: Duration = Duration::from_secs(10);
 const SHORTEST_INTERVAL: Duration = Duration::from_millis(1);
 
@@ -31,13 +32,16 @@ const AFTER_CHANGE: [Duration; 3] = [
     Duration::from_secs(2),
 ];
 
-/// Draws the virtual times at which a run checks its invariants.
+/// Chooses at random, from the run's seed, the virtual times at which the run executes the
+/// scenario's `invariant` commands, which must succeed whenever they are run.
 #[derive(Debug)]
 pub(super) struct InvariantTimes {
     rng: Rng,
-    /// The number of steps that have run.
+    /// The number of the scenario's steps that had run when that was last looked up. A different
+    /// number means that a new step has run.
     steps: usize,
-    /// The virtual time of the last step, or of the run's start.
+    /// The virtual time of the scenario's last step, or of the run's start. The intervals between
+    /// the checks of the invariants grow with the time since then.
     since: Duration,
     /// The cluster's count of installed memberships (rings) when it was last read. A different
     /// count means a new membership.
@@ -61,7 +65,8 @@ impl InvariantTimes {
         times
     }
 
-    /// Draws the next time at which the invariants are checked.
+    /// Sets `next`, the virtual time of the next check of the invariants, to a random time after
+    /// `now`. Sets it to `None` if the scenario's last step is at least `HORIZON` ago.
     pub(super) fn choose(&mut self, now: Duration) {
         let passed = now.saturating_sub(self.since);
         let interval = SHORTEST_INTERVAL + self.rng.below(LONGEST_INTERVAL.max(passed));

@@ -27,8 +27,9 @@ use super::properties::Goal;
 pub(super) enum Phase {
     /// The programs are running, and each step waits for them to react.
     Running(Part),
-    /// The programs are done or the run is cut short, so the scenario's remaining steps and
-    /// properties run without waiting for programs.
+    /// The run no longer waits for its programs, because the main program has ended or the run is
+    /// cut short, as by a timeout. What is left of the scenario's steps and properties runs without
+    /// that wait.
     Remainder(Part),
     /// The verdict is known. The programs that are left get SIGTERM, and SIGKILL if they do not end
     /// in time.
@@ -39,14 +40,14 @@ pub(super) enum Phase {
 /// The part of the scenario that a run has reached: its steps, its properties, or the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Part {
-    /// The scenario's steps are running, or the programs are settling after the last step.
+    /// The scenario's steps are running, or the programs are still reacting to the last step.
     Steps,
     /// The scenario's faults have been undone for `progress` or `eventually`, and the programs are
     /// still reacting to that.
     Repaired(Goal),
     /// The commands of `progress` or `eventually` are retried until they succeed.
     Awaiting(Goal),
-    /// The invariants are examined for the last time.
+    /// The scenario's `invariant` commands run one last time, before the programs get SIGTERM.
     Concluding,
     /// The scenario is over, and one process after another gets SIGTERM.
     Terminating,
@@ -56,7 +57,7 @@ pub(super) enum Part {
 /// iteration of the event loop, and when the programs have finished reacting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Moment {
-    /// The event loop begins a pass.
+    /// The event loop begins an iteration. The programs may be running or blocked.
     Pass,
     /// The cluster is stable, and all programs are blocked without a timeout in the near future.
     Settled,
@@ -86,18 +87,21 @@ pub(super) enum AllPrograms {
 /// Says whether the scenario has steps left, and whether waiting for them takes real time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Steps {
-    /// Steps are left, and virtual time can skip ahead to them.
+    /// The scenario has steps left, and the run can reach them at once by skipping virtual time.
     #[default]
     InVirtualTime,
-    /// Steps are left, and the run has to wait for them in real time.
+    /// The scenario has steps left, and the run has to wait for them in real time, because time
+    /// cannot skip, as with real daemons.
     InRealTime,
     Finished,
 }
 
-/// How far the run has come with its goals, which are the properties `progress` and `eventually`.
+/// How far the run has come with the scenario's `progress` and `eventually` commands (its *goals*),
+/// which are retried after the last step until they succeed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Goals {
-    /// The run has yet to repair the cluster for this kind of property, and to try it.
+    /// The run has yet to try these commands, `progress` or `eventually`, and to undo the
+    /// scenario's faults beforehand.
     Next(Goal),
     /// A `progress` or `eventually` property is being tried, and has not held yet.
     Unmet,
@@ -121,7 +125,8 @@ pub(super) struct Facts {
     /// Whether the main program gets SIGTERM when the scenario is over, as with `--stop-at-end` or
     /// `[main]`.
     pub(super) stops_at_end: bool,
-    /// Whether the command of a property runs, or is about to.
+    /// Whether an `invariant`, `progress` or `eventually` command is running, or an invariant is
+    /// due now.
     pub(super) is_examining: bool,
     /// Whether a program that a step has killed is about to restart.
     pub(super) awaits_restart: bool,
@@ -135,9 +140,9 @@ pub(super) struct Facts {
 }
 
 impl Phase {
-    /// Returns the phase that the run has to enter at this `moment`, or `None` if the run stays as
-    /// it is. A run that is ending its programs enters its phase again for each process that gets
-    /// SIGTERM.
+    /// Returns the phase that the run has to enter now, or `None` if the run stays as it is.
+    /// `moment` says whether the programs have just finished reacting. While the run is ending its
+    /// programs, the result can be the present phase, which makes the caller send the next SIGTERM.
     pub(super) fn next(self, moment: Moment, facts: &Facts) -> Option<Self> {
         match (self, moment) {
             (Self::Running(part), Moment::Pass) => {
@@ -189,8 +194,9 @@ impl Part {
         }
     }
 
-    /// Returns the part of the scenario that follows once the programs have finished reacting, or
-    /// `None` if the present part is not over.
+    /// Returns what the run does next now that the programs have finished reacting. The order is:
+    /// the scenario's steps, `progress`, `eventually`, a last check of the invariants, and ending
+    /// the programs. Returns `None` if the present part is not over.
     fn after_settling(self, facts: &Facts) -> Option<Self> {
         match self {
             Self::Terminating => Some(Self::Terminating),

@@ -149,9 +149,9 @@ fn start_programs<'a>(
     Ok(debugger)
 }
 
-/// Adds the run's own checks to the verdict: the timeout, the use of corosync, and what was not
-/// tested. A property that has failed is already there, because it was recorded like a step's
-/// expectation.
+/// Adds to the verdict whether the run has ended within `--timeout`, whether the programs have used
+/// corosync correctly, which invariants have held, and warnings about what was not tested. A
+/// property that has failed is not added here, because it was recorded like a step's expectation.
 fn add_run_checks(
     verdict: &mut Verdict,
     run: Run<'_, '_>,

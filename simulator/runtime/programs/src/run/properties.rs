@@ -30,11 +30,13 @@ const FIRST_RETRY: Duration = Duration::from_millis(500);
 /// intervals are longer.
 const FIRST_POLL: Duration = Duration::from_millis(1);
 
-/// A kind of property whose command must come to succeed after the scenario's last step. A run
-/// tries `progress` first, and then `eventually`.
+/// One of the scenario's keys `progress` and `eventually`. Each lists shell commands that are
+/// retried after the scenario's last step until they succeed, to show that the programs recover. A
+/// run tries `progress` first, and then `eventually`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Goal {
-    /// The quorate nodes must work while partitions and lost nodes remain.
+    /// The scenario's `progress` commands. They must succeed on the nodes that have quorum, while
+    /// partitions remain and lost nodes stay down.
     Progress,
     /// The programs must recover once the whole cluster has been repaired.
     Eventually,
@@ -90,13 +92,15 @@ impl Task<'_> {
     }
 }
 
-/// Schedules the commands of a run's properties, one at a time, and judges their results.
+/// Runs a scenario's *properties*, the shell commands under `invariant`, `progress` and
+/// `eventually` that test the programs' state. It starts one command at a time, and records whether
+/// each has succeeded in time.
 #[derive(Debug)]
 pub(super) struct Properties<'a> {
     scenario: &'a Scenario,
     options: RunOptions,
     invariant_times: InvariantTimes,
-    /// The invariants that are due now.
+    /// The `invariant` commands that are to run now, one entry for each command and node.
     due: VecDeque<Task<'a>>,
     /// The kinds of property, `progress` and `eventually`, that the run has not begun to try.
     goals: VecDeque<Goal>,
@@ -104,15 +108,17 @@ pub(super) struct Properties<'a> {
     unmet: VecDeque<Task<'a>>,
     attempts: Attempts,
     running: Option<RunningTask<'a>>,
-    /// No command of a property starts before this virtual time.
+    /// The virtual time until which the next command of a property is postponed, so that the
+    /// programs' threads that are waiting to run can finish first.
     not_before: Duration,
     check_delay: CheckDelay,
-    /// The last command that has ended. Reusing its launcher is faster than starting one.
+    /// The last shell command that has ended. It is kept because its `quorate launch` process can
+    /// run the next command too, which is faster than starting a new one.
     ended: Option<RunningCommand>,
     /// For each property that has been due, by name, whether its command has run on any node.
     examined: BTreeMap<String, bool>,
-    /// Whether the run ends early, because a property has failed or the search needs no further
-    /// property.
+    /// Whether the run ends early: the command of a property has failed, or `progress` has held and
+    /// `quorate search` has asked to skip `eventually`.
     ends_run: bool,
 }
 
@@ -162,17 +168,20 @@ impl<'a> Properties<'a> {
         self.ends_run
     }
 
-    /// Returns whether the command of any property has run.
+    /// Returns whether any `invariant`, `progress` or `eventually` command has been started in this
+    /// run, which shows that the run has tested something.
     pub(super) fn has_examined(&self) -> bool {
         self.examined.values().any(|has_run| *has_run)
     }
 
-    /// Returns the command of the property that is being examined.
+    /// Returns the `invariant`, `progress` or `eventually` command that is running now, if there is
+    /// one.
     pub(super) fn command(&self) -> Option<&RunningCommand> {
         Some(&self.running.as_ref()?.command)
     }
 
-    /// Reads the exit statuses that the launchers of properties have sent.
+    /// Reads the exit status of a property's shell command, if the `quorate launch` process that
+    /// runs the command has sent it. Does not block.
     pub(super) fn collect(&mut self) {
         let running = self.running.iter_mut().map(|running| &mut running.command);
         running
@@ -190,7 +199,8 @@ impl<'a> Properties<'a> {
         !self.unmet.is_empty()
     }
 
-    /// Returns the first of `progress` and `eventually` that has yet to hold.
+    /// Returns which of the scenario's `progress` and `eventually` commands the run is trying now,
+    /// or will try next. Returns `None` if all have succeeded.
     pub(super) fn awaited(&self) -> Option<Goal> {
         let present = self.unmet.front().and_then(|task| task.goal);
         present.or(self.goals.front().copied())
@@ -230,14 +240,14 @@ impl<'a> Properties<'a> {
         self.list(goal).iter().flat_map(of_property).collect()
     }
 
-    /// Queues every invariant to be examined now.
+    /// Queues each of the scenario's `invariant` commands to run now on each of its nodes.
     pub(super) fn examine_invariants(&mut self) {
         self.due = self.tasks(None);
     }
 
-    /// Begins to try `progress` or `eventually`, whichever is next, and starts the scenario's time
-    /// limit `within`. The first attempt is at the end of that time, unless [`Self::attempt`]
-    /// brings it forward.
+    /// Queues the scenario's `progress` or `eventually` commands, whichever are next, and starts
+    /// the time limit `within` in which they must succeed. They first run at the end of that time,
+    /// unless [`Self::attempt`] brings that forward.
     pub(super) fn begin_attempts(&mut self, now: Duration) {
         if let Some(goal) = self.goals.pop_front() {
             let next = now + self.scenario.properties.within;
@@ -246,8 +256,9 @@ impl<'a> Properties<'a> {
         }
     }
 
-    /// Makes the first attempt of `progress` or `eventually` due now, because the programs have
-    /// finished reacting to the cluster's repair.
+    /// Lets the queued `progress` or `eventually` commands run now, and not only at the end of
+    /// their time limit. Call this once the scenario's faults have been undone and the programs
+    /// have finished reacting to that.
     pub(super) fn attempt(&mut self, now: Duration) {
         self.attempts.next = self.attempts.next.min(now);
     }
@@ -340,16 +351,18 @@ impl<'a> Properties<'a> {
         Ok(())
     }
 
-    /// Returns whether `task` was the last `progress` that had to hold, in a run that a search
-    /// wants to end there without trying `eventually`.
+    /// Returns whether the run is to end after `task`: it was the last `progress` command that had
+    /// to succeed, and the option `ends_after_progress` says to skip the `eventually` commands.
     fn was_last(&self, task: Task<'_>) -> bool {
         self.options.ends_after_progress
             && task.goal == Some(Goal::Progress)
             && self.unmet.is_empty()
     }
 
-    /// Records a property as held or failed, or schedules its next attempt. `result` is `None` if
-    /// the command has timed out.
+    /// Handles the result of an `invariant`, `progress` or `eventually` command. A failed invariant
+    /// fails the run at once. The other two are scheduled again until they succeed or their time
+    /// limit is over, and the outcome goes to the verdict. `result` is `None` if the command has
+    /// timed out.
     fn judge(&mut self, testbed: &mut Testbed<'_>, task: Task<'_>, result: Option<CommandResult>) {
         let (now, within) = (testbed.now(), self.scenario.properties.within);
         let mut failure = match &result {
@@ -415,7 +428,8 @@ impl<'a> Properties<'a> {
         checks
     }
 
-    /// Explains why a property of this kind could not be run on any of its nodes.
+    /// Returns the reason to show the user if a property's command has run on none of its nodes,
+    /// such as `none of its nodes was quorate`. `goal` is `None` for an invariant.
     fn skip_reason(&self, goal: Option<Goal>) -> &'static str {
         if goal != Some(Goal::Progress) {
             "none of its nodes had power"

@@ -53,9 +53,10 @@ pub(super) fn repairs(
     repairs
 }
 
-/// Returns the operations that restart ended programs and continue stopped programs. For
-/// `progress`, the result leaves out nodes whose corosync is down or whose programs are meant to
-/// stay absent.
+/// Returns the operations that restart the programs which the scenario's steps have ended, and
+/// continue those which steps have stopped. For `progress`, the result leaves out nodes whose
+/// corosync is down, or whose programs stay away because of `progress_while_stopped` or
+/// `progress_while_ended`.
 pub(super) fn program_repairs(
     goal: Goal,
     cluster: &dyn Nodes,

@@ -11,8 +11,9 @@ use quorate_event_loop::Testbed;
 use crate::launch::TERMINATION_TIMEOUT;
 use crate::supervisor::{Supervisor, Timestamp};
 
-/// The real time for which a busy program may delay the next program's SIGTERM, unless the run has
-/// to be deterministic.
+/// Programs get SIGTERM one after another, each when the previous one has finished reacting. This
+/// is the longest real time for which the run waits for that, unless the run has to be
+/// deterministic.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The state of a run that is ending its programs. It decides when the next process gets SIGTERM,
@@ -20,8 +21,8 @@ const BUSY_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(super) struct Termination {
     began: Timestamp,
-    /// The moment at which virtual time was last seen to advance, which tells a slow machine from a
-    /// run that is stuck.
+    /// The latest virtual time, with the real time at which it was first seen. It shows whether
+    /// virtual time still advances, which tells a slow machine from a run that is stuck.
     clock: Timestamp,
     last_signal: Option<Instant>,
 }
@@ -59,9 +60,9 @@ impl Termination {
         }
     }
 
-    /// Kills the programs whose time to stop has passed in real time. A program is spared while
-    /// virtual time is still advancing and has not reached the limit, because on a busy machine
-    /// virtual time can pass more slowly than real time.
+    /// Kills the programs that have not exited within their timeout after SIGTERM, measured in real
+    /// time. A program is spared while virtual time is still advancing and has not reached the
+    /// timeout, because on a busy machine virtual time can pass more slowly than real time.
     pub(super) fn kill_late_programs(&mut self, programs: &mut Supervisor<'_>, now: Duration) {
         if now != self.clock.virtual_time {
             self.clock = Timestamp::at(now);
@@ -73,15 +74,17 @@ impl Termination {
         });
     }
 
-    /// Kills all programs once the default time to stop has passed, whatever their `stop_timeout`.
-    /// This is for runs that have timed out or were interrupted.
+    /// Kills all programs if `TERMINATION_TIMEOUT` of real time has passed since the run began to
+    /// end them, whatever their own `stop_timeout`. This is for runs that have timed out or were
+    /// interrupted.
     pub(super) fn kill_all_if_late(&self, programs: &mut Supervisor<'_>) {
         programs.kill_late_programs(self.began, |_, _| {
             self.began.real.elapsed() > TERMINATION_TIMEOUT
         });
     }
 
-    /// Restarts the programs' time to stop, because time in a debugger does not count.
+    /// Restarts the real-time timeouts between SIGTERM and SIGKILL. Call this after a debugger has
+    /// held up the run, because that time must not count against the programs.
     pub(super) fn restart_timeouts(&mut self) {
         self.began.real = Instant::now();
         self.clock.real = self.began.real;

@@ -15,12 +15,13 @@ use crate::launch::TERMINATION_TIMEOUT;
 const MIN_ADVANCE: Duration = Duration::from_secs(1);
 
 /// A run that waits at one step of its scenario for this much virtual time, in addition to the
-/// scenario's `settle`, is taken to be endless. Further virtual time then no longer restarts its
-/// timeout.
+/// scenario's `settle`, is taken to hang. `quorate search` restarts a run's `--timeout` whenever
+/// virtual time advances, but not beyond this point.
 const ENDLESS_AFTER: Duration = Duration::from_secs(120);
 
-/// Programs are deadlocked if they stay blocked after SIGTERM for this many passes of the loop.
-/// Unlike real time, passes do not add up while the machine gives the run no processor.
+/// The number of iterations of the event loop for which all programs must stay blocked after
+/// SIGTERM to count as deadlocked. Unlike real time, iterations do not add up while the machine
+/// gives the run no processor.
 const DEADLOCK_PASSES: u32 = 200;
 
 /// A snapshot of how far a run has come in its scenario and in virtual time. Comparing snapshots
@@ -32,7 +33,8 @@ pub(super) struct Position {
     /// The virtual time, or `None` if it follows the wall clock and so says nothing about the
     /// programs' progress.
     pub(super) virtual_time: Option<Duration>,
-    /// Whether the scenario limits the present wait, as `after` and `within` do.
+    /// Whether the run waits for something with a time limit in the scenario, such as a step's
+    /// `after` or a property's `within`. Such a wait is no sign of a hang, however long it is.
     pub(super) is_wait_bounded: bool,
     /// Whether all programs are blocked, and nothing is due that would wake one of them.
     pub(super) are_programs_blocked: bool,
@@ -44,13 +46,15 @@ pub(super) struct Position {
 pub(super) struct Deadline {
     timeout: Duration,
     end: Instant,
-    /// The virtual time at one step after which the run is taken to be endless.
+    /// How much virtual time the run may wait at one step of its scenario before it is taken to
+    /// hang.
     endless_after: Duration,
     step: usize,
     part: Part,
     /// The virtual time since which the run has waited at its present step without a time limit.
     waiting_since: Duration,
-    /// The virtual time at which the run's progress has last restarted the timeout.
+    /// The virtual time at which `--timeout` was last restarted because the run had made progress.
+    /// Further progress in virtual time is measured from here.
     advanced_at: Duration,
     has_waited_too_long: bool,
     /// For how many passes of the event loop in a row all programs have been blocked after SIGTERM.
@@ -113,7 +117,9 @@ impl Deadline {
         }
     }
 
-    /// Returns whether a run that has timed out would not have ended on a faster machine either.
+    /// Returns whether a run that has timed out really hangs, and was not merely slow: it has
+    /// waited at one step of its scenario for minutes of virtual time, or its programs stay blocked
+    /// after SIGTERM.
     pub(super) fn is_run_endless(&self) -> bool {
         self.has_waited_too_long || self.blocked_passes >= DEADLOCK_PASSES
     }

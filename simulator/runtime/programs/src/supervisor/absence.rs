@@ -10,14 +10,16 @@ use quorate_scenario::{NodeId, Nodes};
 use super::{Program, Supervisor};
 
 impl Supervisor<'_> {
-    /// Returns whether a node's stopped or ended programs are left as they are while `progress` is
-    /// tried. `progress` is then not required on that node.
+    /// Returns whether the programs that the scenario's steps have stopped or ended on this node
+    /// stay so while the `progress` commands are tried, as `progress_while_stopped` and
+    /// `progress_while_ended` ask. `progress` is then not required on that node.
     pub(crate) fn stays_absent(&self, node: NodeId, cluster: &dyn Nodes) -> bool {
         self.stays_stopped(node) || (self.may_stay_ended(node) && self.can_spare(node, cluster))
     }
 
-    /// Cancels the automatic restarts of the programs that steps have ended. The run's repairs
-    /// start these programs instead.
+    /// Cancels the pending automatic restart (`restart_after`) of each program that a step of the
+    /// scenario has ended. The run starts these programs later, when it undoes the scenario's
+    /// faults.
     pub(crate) fn cancel_restarts_after_steps(&mut self) {
         for program in &mut self.all {
             if program.awaits_restart_after_step() {

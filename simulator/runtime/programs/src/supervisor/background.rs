@@ -36,14 +36,16 @@ pub(super) struct Background {
     /// The exit status of a daemon that has failed. It replaces the launcher's status as the status
     /// of the program.
     pub(super) status: Option<i32>,
-    /// A successful exit that is presumed to be the end of the program, because no process has used
-    /// corosync since, so that only helpers seem to be left.
+    /// The successful exit of one of the program's processes that counts as the exit of the whole
+    /// program, because the remaining processes seem to be mere helpers such as `tail -f`. It is
+    /// reset to `None` if one of them turns out to use corosync.
     pub(super) last_exit: Option<Ended>,
     /// The processes that have loaded a client library, and the processes that have connected to
     /// corosync together with their ancestors.
     pub(super) clients: BTreeSet<u32>,
-    /// The launcher's children at the time when the program was sent SIGTERM. A process that is
-    /// orphaned later is not a new daemon.
+    /// The children that the program's parent (`quorate launch`) had when the program was sent
+    /// SIGTERM, which include the program's daemons. A process that is orphaned later is a worker,
+    /// and not a new daemon.
     before_sigterm: Option<BTreeSet<u32>>,
     has_warned: bool,
 }
@@ -71,16 +73,18 @@ impl Background {
 }
 
 impl Program {
-    /// Returns whether the program is running, unless its first process has succeeded and only
-    /// processes in the background are left.
+    /// Returns whether the program is running, and has not put itself in the background. It has
+    /// done that if its first process has exited with 0, and the run goes on with the processes
+    /// that are left.
     pub(crate) fn is_in_foreground(&self) -> bool {
         let is_followed = self.spec.leftovers == Leftovers::Follow;
         self.child.is_some() && !(is_followed && self.life.background.first_status == Some(0))
     }
 
-    /// Takes the successful exit `ended` of one of its processes as the end of a program of the
-    /// command line, because only helpers such as `tail -f` may be left. That is withdrawn if
-    /// another of the program's processes turns out to use corosync.
+    /// Records `ended`, the successful exit of one of the program's processes, as the exit of the
+    /// whole program, because only helpers such as `tail -f` may be left. This applies only to a
+    /// program from the command line that has connected to corosync. It is undone if another of the
+    /// program's processes turns out to use corosync.
     fn presume_end(&mut self, ended: Ended) {
         let background = &mut self.life.background;
         if self.spec.role == Role::Foreground
@@ -92,9 +96,9 @@ impl Program {
         }
     }
 
-    /// Returns whether the exit of an orphan that the launcher has adopted ends the program as a
-    /// failure. Warns of some exits that are ignored. `awaits_client` says that the program has yet
-    /// to connect to corosync, so that any orphan may be its daemon.
+    /// Returns whether the exit of an orphaned process of the program, such as a daemon that it has
+    /// forked, ends the program as a failure. Warns of some exits that are ignored. `awaits_client`
+    /// says that the program has yet to connect to corosync, so that any orphan may be its daemon.
     fn judge_orphan(
         &mut self,
         testbed: &mut Testbed<'_>,
@@ -208,9 +212,9 @@ impl Supervisor<'_> {
         }
     }
 
-    /// Reads the launchers' reports, and corrects each program that was presumed to have ended
-    /// although one of its processes in the background still uses corosync. Call this while the
-    /// programs are blocked.
+    /// Processes the new exits of the programs' processes. Then, for each program that was taken to
+    /// have ended with one of those processes, undoes that if another of its processes is still
+    /// connected to corosync. Call this while the programs are blocked.
     pub(crate) fn follow_background(&mut self, testbed: &mut Testbed<'_>) {
         self.read_reports(testbed);
         for program in &mut self.all {

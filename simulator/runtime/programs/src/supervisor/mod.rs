@@ -59,16 +59,18 @@ use crate::syslog::{Syslog, label_syslog};
 use exit_kind::NOT_EXECUTED;
 use program::Life;
 
-/// A queued start of a program, or a queued signal to it. Either makes the program run, so with a
-/// seeded schedule it has to wait until all programs are blocked (asleep in the kernel).
+/// A start of a program, or a signal to it, that waits in the supervisor's queue. Either makes the
+/// program run. A deterministic run (a seeded schedule) lets only one process run at a time, and so
+/// waits until all programs are blocked (asleep in the kernel).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Wake {
     Start,
-    /// Delivers the signal of a step that ran while the program's start was still queued.
+    /// Sends a signal that a step of the scenario has requested before the program had been
+    /// started. The signal follows the program's start in the queue.
     AfterStart(scenario::Signal),
-    /// Sends the SIGTERM of a step.
+    /// Sends the program SIGTERM, as a step of the scenario has requested.
     Terminate,
-    /// Sends the SIGCONT of a step.
+    /// Sends SIGCONT to a stopped program, as a step of the scenario has requested.
     Continue,
     /// Terminates the processes that are left after a program's daemon has failed.
     End,
@@ -91,7 +93,9 @@ pub struct Supervisor<'a> {
     /// The signals that have been used to end the run. Once there is such a signal, no program
     /// starts.
     shutdown_signals: Vec<Signal>,
-    /// The virtual time at which the connections to real daemons are next looked up.
+    /// The virtual time at which the supervisor next asks which processes are connected to a real
+    /// corosync (`--real`). That has to be polled, because a real daemon does not report new
+    /// clients.
     next_lookup: Duration,
     /// Whether a step of the scenario has run an operation, such as a partition, while a program
     /// under test was running. That shows that the run has tested something. This is updated when a
@@ -128,8 +132,9 @@ pub fn specs(scenario: &Scenario, mut specs: Vec<Spec>) -> anyhow::Result<Vec<Sp
 }
 
 impl<'a> Supervisor<'a> {
-    /// Queues the start of all programs. With a seeded schedule, the seed chooses the order of the
-    /// nodes.
+    /// Creates the supervisor, and queues the start of all programs without starting any. In a
+    /// deterministic run (a seeded schedule), the seed chooses the order in which the nodes start
+    /// their programs.
     pub(crate) fn new(
         scenario: &'a Scenario,
         specs: &[Spec],
@@ -161,8 +166,9 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Opens the pipe for the launchers' reports, and starts the programs. With a seeded schedule
-    /// the starts stay queued, and `wake_next` carries them out one by one.
+    /// Starts the programs, after opening the pipe through which their parents (`quorate launch`)
+    /// report exits. In a deterministic run (a seeded schedule) the starts stay queued, and
+    /// `wake_next` carries them out one by one.
     pub(crate) fn begin(&mut self, testbed: &mut Testbed<'_>) -> io::Result<()> {
         // The programs of a node wait for `power_on` if only a later corosync.conf lists the node,
         // or if the setup has powered it off.
@@ -269,8 +275,9 @@ impl<'a> Supervisor<'a> {
         Ok(())
     }
 
-    /// Returns the exit status of the program with this index, whose launcher has ended with
-    /// `status`. The status of a daemon that has failed takes precedence over the launcher's.
+    /// Returns the exit status that counts for the program with this index, whose parent
+    /// (`quorate launch`) has ended with `status`. If a daemon that the program has forked has
+    /// failed, the result is that daemon's status instead.
     fn exit_code(&mut self, testbed: &mut Testbed<'_>, index: usize, status: ExitStatus) -> i32 {
         self.read_reports(testbed);
         self.queue.retain(|queued| *queued != (index, Wake::End));
@@ -371,12 +378,15 @@ impl<'a> Supervisor<'a> {
         action: ProgramAction,
     ) -> io::Result<()> {
         let program = &mut self.all[index];
+        // Handle everything but a signal to a running program here.
         let signal = match action {
             ProgramAction::Start => {
                 self.queue.push_back((index, Wake::Start));
                 return Ok(());
             }
             ProgramAction::PowerOff => {
+                // A power cut also cancels the program's queued starts and signals, and its
+                // restart.
                 self.queue.retain(|(queued, _)| *queued != index);
                 self.kill(testbed, index)?;
                 self.all[index].restart_at = None;
@@ -384,6 +394,8 @@ impl<'a> Supervisor<'a> {
             }
             ProgramAction::Configure => return Ok(()),
             ProgramAction::Signal(signal) if program.child.is_none() => {
+                // The program does not run. Keep the signal for later if its start is queued, and
+                // otherwise drop it.
                 if self.queue.contains(&(index, Wake::Start)) {
                     self.queue.push_back((index, Wake::AfterStart(signal)));
                 }
@@ -397,6 +409,8 @@ impl<'a> Supervisor<'a> {
         };
         testbed.log_event(program.spec.node, event);
         program.life.is_stopped |= signal == scenario::Signal::Stop;
+        // SIGTERM and SIGCONT make the program run, so they wait in the queue. For SIGSTOP the
+        // program is already frozen, and only a queued SIGCONT must not undo that.
         match signal {
             scenario::Signal::Kill => self.kill(testbed, index)?,
             scenario::Signal::Term => self.queue.push_back((index, Wake::Terminate)),
@@ -464,11 +478,13 @@ impl<'a> Supervisor<'a> {
     fn spawn(&mut self, testbed: &mut Testbed<'_>, index: usize) -> io::Result<()> {
         let program = &mut self.all[index];
         let Spec { node, role, .. } = program.spec;
+        // Tell the sanitizers and the preload library where to leave the details of a failure.
         let mut variables = sanitizers::variables(&sanitizer_log(testbed, index));
         variables.push((
             BACKTRACE.to_str().unwrap_or_default(),
             backtrace_file(testbed, index).into(),
         ));
+        // Create the pipes for the program's output, and describe the process to start.
         let output = self
             .output
             .borrow_mut()
@@ -493,10 +509,12 @@ impl<'a> Supervisor<'a> {
             program_key: index as u64,
             start_key: program.starts,
         };
+        // Read the wall clock before the start, so that no core file of the program is older.
         let launched = SystemTime::now();
         program.child = Some(self.environments.spawn(testbed, start)?);
         program.starts += 1;
         program.restart_at = None;
+        // Forget what was known about the program's previous execution.
         program.life = Life {
             began_at: testbed.now(),
             steps_before: testbed.player().position(),
@@ -508,6 +526,7 @@ impl<'a> Supervisor<'a> {
             let program = program.spec.name.clone();
             testbed.log_event(node, LogEvent::ProgramStarted { program });
         }
+        // Give the event loop the new process id, so that virtual time waits for the program.
         self.register(testbed);
         Ok(())
     }
@@ -601,8 +620,9 @@ impl<'a> Supervisor<'a> {
             })
     }
 
-    /// Returns a skipped check for each program beside the main one that never started, or that
-    /// ended before the first step.
+    /// Returns a warning (a skipped check) for each program that the scenario cannot have tested,
+    /// because it never started, or exited with 0 before the scenario's first step. The main
+    /// program is left out.
     pub(crate) fn untested(&self, now: Duration) -> impl Iterator<Item = Check> {
         let others = self.all.iter().skip(self.main().is_some().into());
         others.filter_map(move |program| {
@@ -618,8 +638,9 @@ impl<'a> Supervisor<'a> {
         })
     }
 
-    /// Returns a skipped check for each rule about the use of corosync that the run could not
-    /// examine.
+    /// Returns warnings (skipped checks) if the run could not verify that the programs connect to
+    /// corosync, reconnect, and read their events: because the daemons are real, or because no
+    /// program under test has connected. `allows_no_connection` turns off the latter warning.
     pub(crate) fn unexamined_usage(
         &self,
         testbed: &mut Testbed<'_>,

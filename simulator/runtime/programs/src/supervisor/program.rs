@@ -77,7 +77,8 @@ pub(crate) struct Program {
     pub(super) reported_at: Option<Duration>,
     /// How many times in a row the program has failed soon after its start.
     pub(super) failures_in_a_row: u32,
-    /// The program's first exit, unless the end of the run has caused it.
+    /// The status and the time of the program's first exit, which restarts do not overwrite. It
+    /// stays `None` if the program exits only once the run has begun to end its programs.
     pub(super) first_end: Option<Ended>,
 }
 
@@ -156,8 +157,9 @@ impl Ended {
         Signal::try_from(self.code - 128).ok()
     }
 
-    /// Returns the words by which a message names the exited process, if that is not the program's
-    /// first process.
+    /// Returns `a process in its background` if the exit status comes from a process that the
+    /// program has left behind, for use in a message. Returns `None` for the program's first
+    /// process.
     pub(crate) fn subject(self) -> Option<&'static str> {
         self.is_of_orphan.then_some("a process in its background")
     }
@@ -235,8 +237,8 @@ impl Program {
         self.restart_at.is_some() && self.was_ended_by_step()
     }
 
-    /// Returns whether the program's failure is a crash or a sanitizer's report. Unlike an error
-    /// status, those count even if the cleanup has ended the program.
+    /// Returns whether the program has failed by a crash or a sanitizer's report. Unlike an error
+    /// status, those fail the run even if they happen while the run is terminating the program.
     pub(crate) fn has_crashed(&self) -> bool {
         self.failure
             .is_some_and(|ended| self.report.is_some() || crash_of(ended.code).is_some())
@@ -260,9 +262,9 @@ impl Program {
         format!("node {}: {}", self.spec.node, self.spec.name)
     }
 
-    /// Returns the program's entry in the verdict, such as `node 2: daemon: exits successfully`.
-    /// The check fails if `failure` is given. `now`, the end of the run, is its time if the program
-    /// has not exited.
+    /// Returns the program's entry in the run's results, named like
+    /// `node 2: daemon: exits successfully`. The entry is a failure if `failure` is given. Its time
+    /// is that of the program's exit, or `now` if the program has not exited.
     pub(crate) fn check(&self, failure: Option<Ended>, now: Duration) -> Check {
         let at = failure.or(self.ended()).map_or(now, |ended| ended.at);
         let end = failure.map(|ended| self.describe(ended));

@@ -80,8 +80,9 @@ impl Program {
 }
 
 impl Supervisor<'_> {
-    /// Records which processes are connected to real daemons, which do not announce their clients.
-    /// A process that has connected counts as its program's main process, and so gets the SIGTERM.
+    /// Finds out which processes of each program are connected to a real corosync (`--real`), and
+    /// records them. That has to be polled, because real daemons do not report new clients. When
+    /// the program is to end, SIGTERM goes to the processes that have connected.
     pub(super) fn look_up_real_connections(&mut self, testbed: &Testbed<'_>) {
         if !self.environments.has_real_daemons || !self.has_running() {
             return;

@@ -44,7 +44,8 @@ pub(super) fn has_corosync(testbed: &Testbed<'_>, node: NodeId) -> bool {
         && testbed.backend.serves_since(node).is_some()
 }
 
-/// Selects the records of the processes that belong to a program since its last start.
+/// Selects from `all`, the daemons' records of how each process has used corosync, those of the
+/// processes that `program` has had since its last start.
 fn processes_of<'a>(all: &'a [ClientProcess], program: &Program) -> Vec<&'a ClientProcess> {
     let own = all
         .iter()
@@ -122,8 +123,9 @@ pub(super) fn ignored_corosync(programs: &[Program], at: Duration) -> Option<Che
     Some(Check::skipped("the programs use corosync", at, reason))
 }
 
-/// Returns a skipped check for each rule about the use of corosync, because real daemons do not
-/// show how programs use them.
+/// Returns a warning (a skipped check) for each rule that a run with real daemons cannot verify:
+/// that programs connect to corosync, reconnect, and read their events. Only simulated daemons
+/// record that. Rules that the scenario waives are left out.
 pub(super) fn unexamined_on_real_daemons(
     programs: &[Program],
     scenario: &Scenario,
