@@ -5,31 +5,40 @@
 
 use crate::corotypes::{CsError, cs_error_t};
 
-/// A `cs_error_t` argument.
+/// An error code that a C program passes in: the C enum `cs_error_t` as a plain integer.
 pub type ErrorNumber = u32;
-/// A `cs_dispatch_flags_t` argument.
+/// Selects how many events a `*_dispatch` function delivers, and whether it waits for them: the C
+/// enum `cs_dispatch_flags_t` as a plain integer.
 pub type DispatchFlags = u32;
-/// A `votequorum_model_t` within a structure.
+/// The version of libvotequorum's callback interface, as a field of a program's structure: the C
+/// enum `votequorum_model_t` as a plain integer.
 pub type ModelNumber = u32;
-/// A `quorum_model_t`.
+/// The version of libquorum's callback interface: the C enum `quorum_model_t` as a plain integer.
 pub type QuorumModelNumber = u32;
-/// A `cmap_value_types_t`.
+/// The type of a cmap key's value, such as a string or a 32-bit number: the C enum
+/// `cmap_value_types_t` as a plain integer.
 pub type ValueType = u32;
-/// A `cmap_map_t`.
+/// Selects cmap's configuration keys or its statistics: the C enum `cmap_map_t` as a plain integer.
 pub type MapNumber = u32;
-/// A `corosync_cfg_shutdown_flags_t`.
+/// Selects whether programs are told of a shutdown of corosync, and may veto it: the C enum
+/// `corosync_cfg_shutdown_flags_t` as a plain integer.
 pub type ShutdownFlags = u32;
-/// A `corosync_cfg_shutdown_reply_flags_t`.
+/// A program's yes or no to a shutdown of corosync: the C enum
+/// `corosync_cfg_shutdown_reply_flags_t` as a plain integer.
 pub type ShutdownReplyFlags = u32;
-/// A `corosync_cfg_node_status_version_t`.
+/// The version of the structure in which a program receives the state of the links to a node: the C
+/// enum `corosync_cfg_node_status_version_t` as a plain integer.
 pub type NodeStatusVersion = u32;
-/// A `cpg_model_t`.
+/// The version of libcpg's callback interface: the C enum `cpg_model_t` as a plain integer.
 pub type CpgModelNumber = u32;
-/// A `cpg_guarantee_t`.
+/// The delivery order that a program requests for a multicast: the C enum `cpg_guarantee_t` as a
+/// plain integer.
 pub type Guarantee = u32;
-/// A `cpg_iteration_type_t`.
+/// Selects whether an iteration lists the names of groups, the members of one group, or all
+/// members: the C enum `cpg_iteration_type_t` as a plain integer.
 pub type IterationType = u32;
-/// A `cpg_flow_control_state_t`.
+/// Tells a program whether its multicasts are being throttled: the C enum
+/// `cpg_flow_control_state_t` as a plain integer.
 pub type FlowControlState = u32;
 
 /// Runs `compute` and, if it succeeds, writes the result to the program's output argument.

@@ -8,13 +8,14 @@ use std::ffi::{CStr, OsString};
 use std::ops::Deref;
 use std::os::unix::ffi::OsStringExt;
 
-/// The options of the process's first connection. A `OnceBox` would abort if allocation fails.
+/// The options that the process's first connection has read from the environment, kept for later
+/// connections. This is no `OnceBox`, which would abort if allocation fails.
 static CACHED_OPTIONS: OnceRef<'static, Options> = OnceRef::new();
 
 pub(crate) enum CowOptions {
-    /// Read once, for all connections of the process.
+    /// Options that were read from the environment once, and are kept for the life of the process.
     Cached(&'static Options),
-    /// Read again for this connection.
+    /// Options that were read from the environment anew, for one connection.
     Fresh(Options),
 }
 
@@ -46,7 +47,8 @@ pub(crate) fn options() -> Result<CowOptions, Failure> {
     }
 }
 
-/// Applies `QUORATE_BLOCK_SIGNALS`.
+/// Sets whether the library blocks signals while it works on a call. It does so unless the
+/// environment variable `QUORATE_BLOCK_SIGNALS` is 0.
 pub(crate) fn configure_guard() {
     let is_zero = with_variable(c"QUORATE_BLOCK_SIGNALS", |value| value == Some(b"0"));
     // SAFETY: the variable is documented as the program's promise that meets this contract.
@@ -74,8 +76,8 @@ fn variable(name: &CStr) -> Result<Option<OsString>, Failure> {
     })
 }
 
-/// Passes a variable to `read`. In a set-user-ID or set-group-ID program every variable counts as
-/// unset.
+/// Calls `read` with the value of an environment variable, or with `None` if it is unset. In a
+/// set-user-ID or set-group-ID program every variable counts as unset.
 fn with_variable<T>(name: &CStr, read: impl FnOnce(Option<&[u8]>) -> T) -> T {
     if process::is_privileged() {
         return read(None);

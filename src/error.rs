@@ -6,17 +6,19 @@ use quorate_client::{Error, IpcError, OptionsError};
 /// Why a function of the C API failed.
 #[derive(Debug)]
 pub(crate) enum Failure {
-    /// The handle is not in use.
+    /// The program has passed a handle that was never issued, or that is already finalized.
     BadHandle,
     NoMemory,
     /// An environment variable has an invalid value.
     Environment,
-    /// An error of `quorate-client`, which may only mean that the step has to wait.
+    /// An error of the connection or of a request, from `quorate-client`. This includes
+    /// `IpcError::Pending`, which only means that the caller must wait and try again.
     Session(Error),
 }
 
 impl Failure {
-    /// Whether the function must wait and run again.
+    /// Returns whether this is no real failure, but means that a non-blocking attempt must be
+    /// repeated after a wait.
     pub(crate) fn is_pending(&self) -> bool {
         matches!(self, Self::Session(Error::Ipc(IpcError::Pending(_))))
     }

@@ -23,36 +23,44 @@ use std::ffi::c_void;
 use std::ops::Deref;
 use std::ptr;
 
-/// The table grows by segments, each with twice as many slots as the previous segment.
+/// The number of slots that the table of handles has before it allocates memory. The table grows by
+/// arrays of slots (segments), each twice as long as the previous one.
 const FIRST_SEGMENT_LEN: usize = if cfg!(loom) { 1 } else { 64 };
-/// Enough segments for every index.
+/// The most arrays of slots (segments) that the table of handles allocates as it grows. They hold
+/// about 2³² slots, which is as many as a handle's 32-bit index can select.
 const HEAP_SEGMENTS: usize = 25;
 
-/// The handles of one library.
+/// A lock-free table that maps the 64-bit handles of a C library to reference-counted values, such
+/// as sessions.
 pub(crate) struct Handles<T: 'static> {
     first: [Slot<T>; FIRST_SEGMENT_LEN],
-    /// The segments after `first`. They are allocated on demand, and never freed.
+    /// The arrays of slots by which the table grows when `first` is full. They are allocated on
+    /// demand, and never freed.
     segments: [AtomicPtr<Slot<T>>; HEAP_SEGMENTS],
 }
 
 struct Slot<T> {
-    /// The upper 32 bits are the check of the open handle, or [`FREE`], [`RESERVED`] or
-    /// [`CLOSING`]. The lower 32 bits count the [`HandleRef`]s.
+    /// The slot's state and reference count, in one atomic. The upper 32 bits are the random check
+    /// number that a valid handle must contain, or [`FREE`], [`RESERVED`] or [`CLOSING`]. The lower
+    /// 32 bits count the [`HandleRef`]s.
     word: AtomicU64,
     value: AtomicPtr<T>,
-    /// The program's private pointer. Callbacks often ask for the pointer, so it is stored here,
-    /// where reading needs no guard.
+    /// The pointer that the program has attached to the handle, as by `cpg_context_set`. Callbacks
+    /// often ask for the pointer, so it is stored here, where it can be read without blocking
+    /// signals and cancellation.
     context: AtomicPtr<c_void>,
-    /// The descriptors that a dispatch polls, packed by `EventWait::to_bits`.
+    /// The two descriptors that a `*_dispatch` call polls for this handle's events, packed into one
+    /// number by `EventWait::to_bits`.
     event_fds: AtomicU64,
     /// Whether the last attempt to take an event has found none.
     is_idle: AtomicBool,
 }
 
 const FREE: u64 = 0;
-/// One thread has exclusive access to the slot, to insert or drop a value.
+/// The state of a table slot to which one thread has exclusive access, to insert or drop a value.
 const RESERVED: u64 = 1 << 63;
-/// The handle has been removed, and the last [`HandleRef`] will drop the value.
+/// The state of a table slot whose handle has been removed, but whose value may still be in use.
+/// The last [`HandleRef`] will drop the value.
 const CLOSING: u64 = RESERVED | 1 << 62;
 
 /// A counted reference, which keeps the value of a handle alive.
@@ -89,7 +97,8 @@ impl<T> Handles<T> {
         self.add_ref(handle, |word| word + 1)
     }
 
-    /// Invalidates a handle. The value is dropped with its last reference, which may be the result.
+    /// Makes a handle invalid, and returns a reference to its value. The value is dropped with its
+    /// last reference, which may be the returned one.
     pub(crate) fn remove(&'static self, handle: u64) -> Result<HandleRef<T>, Failure> {
         self.add_ref(handle, |word| CLOSING | (word as u32 + 1) as u64)
     }
@@ -110,7 +119,9 @@ impl<T> Handles<T> {
         self.read_slot(handle, |slot| slot.is_idle.load(Relaxed)) == Some(true)
     }
 
-    /// Reads the slot of an open handle. This takes no reference, so it needs no guard.
+    /// Applies `read` to the table slot of a handle, and returns the result, or `None` if the
+    /// handle is not open. This takes no reference, so signals and cancellation need not be
+    /// blocked.
     #[inline(always)]
     fn read_slot<V>(&'static self, handle: u64, read: fn(&Slot<T>) -> V) -> Option<V> {
         let slot = self.find(handle)?;
@@ -120,7 +131,8 @@ impl<T> Handles<T> {
         is_open.then_some(value)
     }
 
-    /// [`Self::remove`] for all values that meet a condition.
+    /// Invalidates the handles of all values that meet a condition, as [`Self::remove`] does for
+    /// one.
     pub(crate) fn remove_if(&'static self, condition: impl Fn(&T) -> bool) {
         for index in 0.. {
             let Some(slot) = self.slot(index) else { break };
@@ -142,7 +154,9 @@ impl<T> Handles<T> {
         }
     }
 
-    /// Returns the slot that a well-formed handle selects. The caller must still compare the check.
+    /// Returns the table slot that a handle's lower 32 bits select, or `None` if there is no such
+    /// slot or the handle is malformed. The handle may be stale, so the caller must still compare
+    /// its upper 32 bits (the check) with those in the slot.
     #[inline(always)]
     fn find(&'static self, handle: u64) -> Option<&'static Slot<T>> {
         let is_well_formed = handle >> 32 != 0 && handle & RESERVED == 0;
@@ -152,8 +166,9 @@ impl<T> Handles<T> {
         self.slot(handle as u32)
     }
 
-    /// Takes a reference if the handle is open. `next` computes the slot's new word, and must add
-    /// 1 to the reference count.
+    /// Returns a new counted reference to a handle's value, or fails if the handle is not open.
+    /// `next` computes the slot's new `word` (state and reference count), and must add 1 to the
+    /// count.
     #[inline(always)]
     fn add_ref(&'static self, handle: u64, next: fn(u64) -> u64) -> Result<HandleRef<T>, Failure> {
         let slot = self.find(handle).ok_or(Failure::BadHandle)?;
@@ -168,7 +183,8 @@ impl<T> Handles<T> {
         Err(Failure::BadHandle)
     }
 
-    /// Sets the lowest free slot to [`RESERVED`], and returns the slot with its index.
+    /// Takes the lowest free slot of the table for a new value, by marking it as [`RESERVED`], and
+    /// returns the slot with its index. Grows the table if no slot is free.
     fn reserve(&'static self) -> Result<(u32, &'static Slot<T>), Failure> {
         for index in 0..u32::MAX {
             let slot = match self.slot(index) {
@@ -203,7 +219,8 @@ impl<T> Handles<T> {
         Some(unsafe { &*slots.add(offset) })
     }
 
-    /// Allocates the segment that contains `index`, and returns the slot at `index`.
+    /// Enlarges the table by the array of slots (segment) that contains `index`, and returns the
+    /// slot at `index`.
     #[cold]
     fn grow(&'static self, index: u32) -> Result<&'static Slot<T>, Failure> {
         let (segment, _) = position(index as usize);
@@ -229,6 +246,7 @@ impl<T> Handles<T> {
     }
 }
 
+/// Locates a slot in the table of handles, which consists of arrays (segments) of doubling length.
 /// Returns the number of the segment that contains `index`, and the offset in that segment.
 #[inline(always)]
 fn position(index: usize) -> (usize, usize) {
@@ -311,8 +329,9 @@ pub(crate) fn try_box<T>(value: T) -> Result<Box<T>, Failure> {
     }
 }
 
-/// Returns an unpredictable check. It is not 0 and its top bit is clear, so that it differs from
-/// [`FREE`], [`RESERVED`] and [`CLOSING`].
+/// Returns a random number for the upper 32 bits of a new handle (the check), by which stale
+/// handles are detected. It is not 0 and its top bit is clear, so that it differs from the slot
+/// states [`FREE`], [`RESERVED`] and [`CLOSING`].
 fn random_check() -> u32 {
     loop {
         let check = u32::from_ne_bytes(process::random()) & 0x7fff_ffff;

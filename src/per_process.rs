@@ -6,7 +6,7 @@ use crate::sync::{AtomicPtr, AtomicU32, Ordering::*, const_fn};
 use quorate_client::process;
 use std::ptr;
 
-/// A value per process.
+/// A container for a static variable of which each process has its own value.
 ///
 /// A forked child gets a new value, so that it inherits neither its parent's state nor locks that
 /// other threads held during the fork.
@@ -19,7 +19,8 @@ pub(crate) struct PerProcess<T: 'static> {
 }
 
 struct Entry<T: 'static> {
-    /// The process's [`process::generation`]; 0 until the first use.
+    /// Identifies the process that owns `value`, by its [`process::generation`] (its depth in the
+    /// tree of forks). It is 0 until the first use.
     generation: AtomicU32,
     value: T,
 }
@@ -39,7 +40,8 @@ impl<T> Entry<T> {
 
 impl<T> PerProcess<T> {
     const_fn! {
-        /// `make` creates the value of a forked child.
+        /// Creates a container whose value is `first` in the first process that uses it. Forked
+        /// children of that process get a new value from `make`.
         pub(crate) const fn new(first: T, make: fn() -> T) -> Self {
             Self {
                 first: Entry {

@@ -27,27 +27,34 @@ use std::os::fd::AsRawFd;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-/// The parts in which the client libraries differ.
+/// Adapts the shared code for handles, requests and dispatching to one C library, such as libcpg.
+/// An implementation names the library's corosync service and callback types, decodes its events,
+/// and runs the program's callbacks.
 pub(crate) trait Service: Sized + 'static {
     /// The type of `quorate-client` whose methods send the service's requests.
     type Client<L: Link>: From<L>;
-    /// The program's callbacks. A dispatch copies them, to call them without the session.
+    /// The function pointers that the C program has registered for events. A `*_dispatch` call
+    /// copies them, because the session may be freed while a callback runs.
     type Callbacks: Copy;
-    /// A decoded event, which may point into a [`Self::Buffer`] or into the [`Batch`].
+    /// A decoded event, ready for the program's callback. It may borrow from a [`Self::Buffer`], or
+    /// from the [`Batch`], the library's cache of events that were decoded in advance.
     type Event<'a>;
     /// Storage for one event, on the stack of the dispatch. The buffer never moves. It must have no
     /// destructor, because the thread may never return from the callback.
     type Buffer: Default;
-    /// Additional state of each session, which only libcpg needs.
+    /// The data that the library keeps for each handle, besides the connection and the callbacks.
+    /// Only libcpg needs any.
     type State: Default;
 
     /// The service of corosync that the library connects to.
     const SERVICE: DaemonService;
 
-    /// Whether a dispatch that finds several events queued uses the library's [`Batch`].
+    /// Whether a `*_dispatch` call that finds several events queued decodes them in advance, into
+    /// the library's [`Batch`]. That saves two system calls for each further event.
     const HAS_BATCHES: bool;
 
-    /// Returns the library's own static, because Rust has no generic statics.
+    /// Returns the library's global table of open handles. Each library defines that table itself,
+    /// because Rust has no generic statics.
     fn sessions() -> &'static Sessions<Self>;
 
     /// Lists the callbacks that are not NULL, so that a simulated node can tell whether an event
@@ -61,32 +68,37 @@ pub(crate) trait Service: Sized + 'static {
     }
 
     /// Copies the next queued event into `buffer` and decodes it, without blocking. Runs inside the
-    /// guard. The buffer does not move until [`Self::call_back`] has returned for the event.
+    /// guard (with signals and cancellation blocked). The buffer does not move until
+    /// [`Self::call_back`] has returned for the event.
     fn take_event<'a>(
         handle: u64,
         session: &Session<Self>,
         buffer: &'a mut Self::Buffer,
     ) -> Result<Taken<Self::Event<'a>>, Error>;
 
-    /// Decodes a copy of a queued event for the [`Batch`]. Returns `None` for an event that must go
-    /// through [`Self::take_event`], because it is unknown or malformed, or needs the session's
-    /// state. The batch then ends before that event.
+    /// Decodes a copy of an event that is still queued, for the [`Batch`], the cache from which a
+    /// backlog is delivered. Returns `None` for an event that must go through [`Self::take_event`],
+    /// because it is unknown or malformed, or needs the session's state. The batch then ends before
+    /// that event.
     fn decode_ahead(_bytes: &mut [u8]) -> Option<Self::Event<'_>> {
         None
     }
 
-    /// Runs the program's callback for an event. Runs outside of the guard.
+    /// Runs the program's callback for an event. Runs outside of the guard, so the program's own
+    /// signal mask and cancellation state apply.
     fn call_back(handle: u64, callbacks: &Self::Callbacks, event: Self::Event<'_>);
 }
 
-/// An event in the [`Batch`], with all that is needed to deliver it without its session.
+/// An event that was decoded in advance and waits in the [`Batch`] cache, with a copy of the
+/// program's callbacks. It can thus be delivered without access to its session.
 pub(crate) struct Batched<S: Service> {
     pub(crate) event: S::Event<'static>,
     pub(crate) callbacks: S::Callbacks,
     pub(crate) is_simulated: bool,
 }
 
-/// The sessions of one library, by handle.
+/// The global state of one C library: the table that maps its open handles to their sessions, and
+/// its cache of events that were decoded in advance.
 pub(crate) struct Sessions<S: Service> {
     handles: Handles<Session<S>>,
     pub(crate) batch: Batch<Batched<S>>,
@@ -108,7 +120,8 @@ extern "C" fn reset_ref_counts<S: Service>() {
     S::sessions().handles.reset_ref_counts();
 }
 
-/// The progress of [`Session::connect`], which must survive the waits between its steps.
+/// A connection to the daemon that is being set up: the state of the handshake and of the first
+/// request. [`Session::connect`] keeps it while it waits between its non-blocking attempts.
 struct Opening {
     connecting: Connecting,
     /// The established connection, while the first request awaits its reply.
@@ -117,8 +130,9 @@ struct Opening {
 }
 
 impl Opening {
-    /// Runs one step of connecting and sending the first request. The last step returns the
-    /// connection and the reply.
+    /// Continues the handshake and then the first request, as far as is possible without blocking.
+    /// Returns the connection and the reply, or fails with `IpcError::Pending` if the caller must
+    /// wait and call again. The first call starts to connect, and stores the progress in `opening`.
     fn advance<S: Service, T>(
         opening: &mut CleanupBox<Self>,
         callbacks: &S::Callbacks,
@@ -148,7 +162,8 @@ impl Opening {
     }
 }
 
-/// The state behind a handle.
+/// What a handle of the C API refers to: the connection to the daemon, the program's callbacks, and
+/// the library's own data for that handle.
 pub(crate) struct Session<S: Service> {
     pub(crate) connection: Connection,
     pub(crate) callbacks: S::Callbacks,
@@ -156,7 +171,8 @@ pub(crate) struct Session<S: Service> {
 }
 
 impl<S: Service> Session<S> {
-    /// Connects, sends the library's first request and writes the new handle. Returns the reply.
+    /// Does the work of a `*_initialize` function: connects to the daemon, sends a first request by
+    /// `send_request`, creates a session, and stores its handle in `*handle`. Returns the reply.
     ///
     /// # Safety
     ///
@@ -188,8 +204,10 @@ impl<S: Service> Session<S> {
         })
     }
 
-    /// Connects, sends a first request and returns the reply. The connection has a destructor and
-    /// so cannot be returned out of the guard: `store` receives it inside the guard.
+    /// Connects to the daemon, sends a first request by `send_request`, passes the connection to
+    /// `store`, and returns the reply. `store` runs inside the guard (with signals and cancellation
+    /// blocked). The connection cannot be returned instead, because outside of the guard the thread
+    /// may be ended without running destructors.
     #[inline(always)]
     pub(crate) fn connect<T>(
         callbacks: &S::Callbacks,
@@ -222,33 +240,38 @@ impl<S: Service> Session<S> {
         })
     }
 
-    /// Whether the handle is open. Needs no guard.
+    /// Returns whether the handle was initialized and has not been finalized. Takes no lock or
+    /// reference, so it needs no guard against signals and cancellation.
     pub(crate) fn exists(handle: u64) -> bool {
         S::sessions().handles.contains(handle)
     }
 
-    /// Whether the last attempt to take an event has found none. Needs no guard.
+    /// Returns whether the handle's last attempt to take an event found the queue empty. Takes no
+    /// lock or reference, so it needs no guard against signals and cancellation.
     pub(crate) fn is_idle(handle: u64) -> bool {
         S::sessions().handles.is_idle(handle)
     }
 
-    /// Waits until the daemon announces an event or ends. Returns `None` after the timeout or a
-    /// signal, and for a finalized handle. Needs no guard, and is a cancellation point.
+    /// Polls the handle's sockets until an event arrives or the daemon ends, and returns what
+    /// `poll` has reported. Returns `None` after the timeout or a signal, and for a finalized
+    /// handle. Needs no guard against signals and cancellation, and is a cancellation point.
     pub(crate) fn poll(handle: u64, timeout: Duration) -> Option<PollResult> {
         let fds = S::sessions().handles.event_fds(handle)?;
         let polled = EventWait::from_bits(fds)?.wait(timeout);
         (!polled.is_nothing()).then_some(polled)
     }
 
-    /// Looks up the session of a handle. Needs the guard, and the reference must be dropped before
-    /// the step ends.
+    /// Returns a counted reference to the session of a handle. Needs the guard: call this only in a
+    /// closure that `guarded` runs with signals and cancellation blocked, and drop the reference
+    /// before that closure returns.
     #[inline(always)]
     pub(crate) fn of(handle: u64) -> Result<HandleRef<Self>, Failure> {
         S::sessions().handles.get(handle)
     }
 
-    /// Sends a request and returns its reply. `send_request` runs once in each step, but the
-    /// request is not repeated, because the [`Call`] records that it has been sent.
+    /// Sends a request on the handle's connection, waits for the reply, and returns it.
+    /// `send_request` must not block, and runs again after each wait. The request is still sent
+    /// only once, because the [`Call`] records that it has been sent.
     #[inline(always)]
     pub(crate) fn request<T>(
         handle: u64,
@@ -263,7 +286,8 @@ impl<S: Service> Session<S> {
         })
     }
 
-    /// [`Self::request`] for functions that return nothing but their error code.
+    /// Sends a request and waits for the reply like [`Self::request`], but returns only `CS_OK` or
+    /// the error code, as most C functions do.
     #[inline(always)]
     pub(crate) fn status(
         handle: u64,
@@ -281,14 +305,16 @@ impl<S: Service> Session<S> {
         guarded(|| Ok(S::event_connection(&*Self::of(handle)?).fd().as_raw_fd()))
     }
 
-    /// The program's private pointer, or NULL.
+    /// Returns the pointer that the program has attached to the handle for its own use, as by
+    /// `cpg_context_set`, or NULL if there is none.
     #[inline(always)]
     pub(crate) fn context(handle: u64) -> Result<*mut c_void, CsError> {
         let context = S::sessions().handles.context(handle);
         context.ok_or(CsError::CS_ERR_BAD_HANDLE)
     }
 
-    /// Replaces the program's private pointer.
+    /// Attaches a pointer to the handle for the program's own use, in place of the previous one.
+    /// This does the work of functions such as `cpg_context_set`.
     #[inline(always)]
     pub(crate) fn set_context(handle: u64, context: *mut c_void) -> CsError {
         status(|| {

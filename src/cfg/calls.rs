@@ -163,7 +163,8 @@ pub unsafe extern "C-unwind" fn corosync_cfg_ring_status_get(
     })
 }
 
-/// Allocates an array of strings that the program frees.
+/// Copies the string that `text` selects from each network link into a new C array of strings. The
+/// array and the strings come from `calloc`, because the program frees them.
 fn copy_texts(
     links: &[CfgLink<'_>],
     text: impl for<'a> Fn(&CfgLink<'a>) -> &'a [u8],
@@ -195,6 +196,8 @@ fn copy_texts(
     Ok(array)
 }
 
+/// Frees a C array of `len` strings, and the strings in it.
+///
 /// # Safety
 ///
 /// `array` must come from [`copy_texts`] with `len` links.

@@ -19,7 +19,8 @@ impl Service for LibCfg {
     type State = ();
 
     const SERVICE: DaemonService = DaemonService::Cfg;
-    /// A batch would gain nothing, because corosync sends one event at a time.
+    /// libcfg does not decode queued events in advance. That would gain nothing, because corosync
+    /// sends one event at a time.
     const HAS_BATCHES: bool = false;
 
     fn sessions() -> &'static Sessions<Self> {

@@ -15,7 +15,8 @@ use quorate_client::{Cmap, Error, ReplyError};
 use std::ffi::CStr;
 use std::{ptr, slice};
 
-/// The buffer size that corosync's library requests for a number of any type.
+/// The buffer size in bytes that a request for a key's numeric value states. Corosync's library
+/// states this size for numbers of every type.
 const NUMBER_LEN: usize = 16;
 
 /// Connects to the cmap service.
@@ -146,14 +147,16 @@ pub unsafe extern "C-unwind" fn cmap_context_get(
     unsafe { store(context, || Ok(Session::context(handle)?.cast_const())) }
 }
 
-/// Whether a key or prefix may be NULL. NULL then stands for the empty string.
+/// Says how a C function treats NULL in place of a key's name or prefix: as an error (`Required`),
+/// or as the empty string (`Optional`).
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum KeyArg {
     Required,
     Optional,
 }
 
-/// The bytes of a key or prefix.
+/// Returns a key's name or prefix, which a C program has passed as a string, as a slice without the
+/// NUL. Fails if it has more than 255 bytes, or is NULL although `kind` requires it.
 ///
 /// # Safety
 ///
@@ -173,7 +176,8 @@ pub(super) unsafe fn read_key<'a>(text: *const c_char, kind: KeyArg) -> Result<&
     }
 }
 
-/// Sends a request about a key.
+/// Checks the key name that a C program has passed, and lets `send_request` make a request with
+/// that name on the handle's connection. Returns the code for the C function to return.
 ///
 /// # Safety
 ///
@@ -361,6 +365,8 @@ pub unsafe extern "C-unwind" fn cmap_get(
     unsafe { with_key(handle, key_name, get) }
 }
 
+/// Copies a key's value into the C program's buffer `target`.
+///
 /// # Safety
 ///
 /// `target` must be writable for the length of `value`.

@@ -7,7 +7,7 @@ use libc::c_char;
 use quorate_client::raw::value_type;
 use std::ptr;
 
-/// A type of number in cmap.
+/// A Rust integer or floating-point type that a cmap key can hold, such as `u32`.
 pub(super) trait Number {
     /// The `cmap_value_types_t` that stands for this type.
     const TYPE: u8;
@@ -22,6 +22,9 @@ macro_rules! numbers {
 }
 numbers!(i8: I8, u8: U8, i16: I16, u16: U16, i32: I32, u32: U32, i64: I64, u64: U64, f32: F32, f64: F64);
 
+/// Stores a number under a cmap key, with the cmap type that corresponds to `T`. This does the work
+/// of `cmap_set_uint32` and its siblings.
+///
 /// # Safety
 ///
 /// `key_name` must be NULL or a string.

@@ -14,15 +14,18 @@ pub(super) type Session = session::Session<LibCmap>;
 
 impl Service for LibCmap {
     type Client<L: Link> = Cmap<L>;
-    /// Callbacks belong to trackers, not to the session.
+    /// Empty, because libcmap has no callbacks per handle: the program passes one to each
+    /// `cmap_track_add`.
     type Callbacks = ();
-    /// The event and its tracker's callback, which is `None` if the tracker was deleted.
+    /// A change of a key, and the callback that the program has passed to `cmap_track_add` for it.
+    /// The callback is `None` if the program has deleted that subscription meanwhile.
     type Event<'a> = (CmapEvent<'a>, Option<Callback>);
     type Buffer = CmapBuffer;
     type State = ();
 
     const SERVICE: DaemonService = DaemonService::Cmap;
-    /// Events cannot be prepared ahead, because an earlier callback may delete their tracker.
+    /// libcmap does not decode queued events in advance, because an earlier event's callback may
+    /// delete the subscription (tracker) that a later event belongs to.
     const HAS_BATCHES: bool = false;
 
     fn sessions() -> &'static Sessions<Self> {

@@ -358,7 +358,8 @@ pub unsafe extern "C-unwind" fn cpg_context_get(
     unsafe { store(context, || Session::context(handle)) }
 }
 
-/// The bytes of a name.
+/// Returns the group name in a C program's `cpg_name` as a slice. Fails if the pointer is NULL, or
+/// the stated length exceeds 128 bytes.
 ///
 /// # Safety
 ///

@@ -26,7 +26,8 @@ extern "C" fn reset_ref_counts() {
     ITERATIONS.reset_ref_counts();
 }
 
-/// Frees the iterations of a finalized session.
+/// Invalidates and frees the iteration handles (from `cpg_iteration_initialize`) that belong to a
+/// session which has been finalized.
 pub(super) fn free_iterations(session: cpg_handle_t) {
     status(|| {
         ITERATIONS.remove_if(|iteration| iteration.session == session);

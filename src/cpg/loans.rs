@@ -26,7 +26,8 @@ use crate::per_process::PerProcess;
 static LOANS: PerProcess<Mutex<Vec<Loan>>> =
     PerProcess::new(Mutex::new(Vec::new()), || Mutex::new(Vec::new()));
 
-/// Identifies a dispatch by its handle, and by the address of its small buffer on the stack.
+/// Identifies a `cpg_dispatch` call that borrows a heap buffer for a large message. It consists of
+/// the call's handle, and the address of the call's own small receive buffer on the stack.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Borrower {
     handle: u64,
@@ -39,7 +40,9 @@ impl Borrower {
         Self { handle, address }
     }
 
-    /// Whether this dispatch has reused the stack of `earlier`, which shows that `earlier` is over.
+    /// Returns whether the `cpg_dispatch` call `earlier` is known to be over, because this call
+    /// occupies the same stack memory. Returns false if `earlier` has another handle that is still
+    /// open, because it may then be a suspended coroutine.
     fn replaces(self, earlier: Self, is_open: fn(u64) -> bool) -> bool {
         let overlaps = self.address.abs_diff(earlier.address) < size_of::<CpgSmallBuffer>();
         overlaps && (self.handle == earlier.handle || !is_open(earlier.handle))
@@ -48,8 +51,9 @@ impl Borrower {
 
 struct Loan {
     borrower: Borrower,
-    /// A raw pointer, because the loan may move while the borrower uses the buffer. Moving a `Box`
-    /// would invalidate the borrower's reference.
+    /// The heap buffer that is lent to a `cpg_dispatch` call for a large message. It is a raw
+    /// pointer, because the loan may move while the borrower uses the buffer. Moving a `Box` would
+    /// invalidate the borrower's reference.
     buffer: NonNull<CpgBuffer>,
 }
 
@@ -63,8 +67,10 @@ impl Drop for Loan {
     }
 }
 
-/// Frees the buffers of the dispatches that `borrower` replaces, and returns a new buffer, or
-/// `None` if allocation fails. `is_open` tells whether a handle is open. Needs the guard.
+/// Lends a new heap buffer for a large message to the `cpg_dispatch` call `borrower`, or returns
+/// `None` if allocation fails. First frees the buffers of abandoned calls whose stack memory
+/// `borrower` now occupies. `is_open` tells whether a handle is open. Needs the guard, which blocks
+/// signals and cancellation.
 ///
 /// # Safety
 ///
@@ -83,7 +89,8 @@ pub(super) unsafe fn borrow<'a>(
     Some(unsafe { buffer.as_mut() })
 }
 
-/// Frees the borrower's buffer. Needs the guard.
+/// Frees the heap buffer that `borrow` has lent to a `cpg_dispatch` call. Needs the guard, which
+/// blocks signals and cancellation.
 ///
 /// # Safety
 ///

@@ -14,7 +14,8 @@ use quorate_ffi::{CleanupBox, cancellation_point};
 use std::slice;
 use std::time::Duration;
 
-/// How often a thread with a large message tries the sender lock while another thread holds it.
+/// The interval between a thread's attempts to start sending a message in fragments, while another
+/// thread is doing so on the same handle and holds its `SenderLock`.
 const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(1);
 
 /// Sends a message to all members of the group, including the sender.
@@ -72,7 +73,8 @@ pub unsafe extern "C-unwind" fn cpg_mcast_joined(
     multicast_large(handle, cpg::Guarantee(guarantee), parts)
 }
 
-/// The progress of a large message. Holds the session's sender lock until it is dropped.
+/// The progress of a message that is being sent in fragments. Until it is dropped, it holds the
+/// session's `SenderLock`, so that no other thread sends fragments in between.
 struct Sending {
     handle: cpg_handle_t,
     message: CpgOutgoing,

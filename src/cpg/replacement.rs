@@ -19,7 +19,8 @@ use std::cell::OnceCell;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// The second connection of a handle, if it has one.
+/// Holds the second connection that a cpg handle gets if its first one can no longer join a group.
+/// That happens after a forked child has joined by the first connection, and then finalized it.
 #[derive(Default)]
 pub(super) struct Replacement {
     connection: OnceLock<Box<Connection>>,
@@ -34,13 +35,16 @@ impl Replacement {
         self.connection.get().map(Box::as_ref)
     }
 
-    /// Keeps the handle on its present connection.
+    /// Prevents the handle from getting a new connection from now on. That is needed once the
+    /// program knows the present connection's descriptor, which it would go on polling.
     pub(super) fn forbid(&self) {
         self.is_final.store(true, Ordering::Relaxed);
     }
 }
 
-/// Connects again if the handle's connection is retired and may be replaced.
+/// Gives the handle a second connection if the first can no longer join a group, because a forked
+/// child has joined by it and then finalized it. Does nothing if the handle already has a second
+/// connection, or the program knows the first one's descriptor.
 #[inline(always)]
 pub(super) fn replace_if_retired(handle: u64) -> Result<(), CsError> {
     let is_needed = guarded(|| {
@@ -70,9 +74,10 @@ pub(super) fn replace_if_retired(handle: u64) -> Result<(), CsError> {
     )
 }
 
-/// A call that joins, leaves or sends to the group. All of its steps use one connection, even if
-/// another thread installs a replacement meanwhile. The type has no destructor, so it can live
-/// outside of the guard.
+/// The progress of a request that joins, leaves or sends to a group, and which of the handle's two
+/// connections it uses. All non-blocking attempts at the request use the same connection, even if
+/// another thread installs a replacement meanwhile. The type has no destructor, so a thread that
+/// holds it may be cancelled.
 #[derive(Default)]
 pub(super) struct GroupCall {
     call: Call,
@@ -80,7 +85,8 @@ pub(super) struct GroupCall {
 }
 
 impl GroupCall {
-    /// Returns a link to the connection that the call's first step has chosen.
+    /// Returns the non-blocking connection for the next attempt at this request: the handle's
+    /// second connection if that existed at the first attempt, and otherwise its original one.
     #[inline(always)]
     pub(super) fn link<'a>(&'a self, session: &'a Session) -> Resumable<'a> {
         let replacement = session.state.replacement.get();

@@ -59,15 +59,17 @@ impl SenderLock {
     }
 }
 
-/// An owner's id is the thread's address, which has 47 bits, with the process's generation above.
+/// The number of low bits that identify the thread in the owner id of a `SenderLock`. They hold the
+/// thread's address, which has 47 bits. The bits above identify the process, by its depth in the
+/// tree of forks.
 const THREAD_BITS: u32 = 48;
 
 impl Service for LibCpg {
     type Client<L: Link> = Cpg<L>;
     type Callbacks = cpg_model_v1_data;
-    /// The event and, for a large event, the borrower whose buffer must be freed after the
-    /// callback. The event is always initialized. `MaybeUninit` only permits [`Self::call_back`] to
-    /// free the memory to which its own argument refers.
+    /// A decoded event and, if it is large, the key by which its heap buffer must be freed after
+    /// the callback. The event is always initialized. `MaybeUninit` only permits
+    /// [`Self::call_back`] to free the memory to which its own argument refers.
     type Event<'a> = (MaybeUninit<CpgEvent<'a>>, Option<Borrower>);
     type Buffer = CpgSmallBuffer;
     type State = State;

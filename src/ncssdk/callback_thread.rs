@@ -21,7 +21,8 @@ use quorate_ncs::{Callback, Code, Dispatch, Sdk, Wait};
 use std::ptr;
 use std::sync::OnceLock;
 
-/// Callbacks get as much stack as a program can expect in its main thread.
+/// The stack size in bytes of the thread that runs the program's callbacks. It is as much as a
+/// program can expect in its main thread.
 const STACK_SIZE: usize = 8 << 20;
 
 /// The signal mask with which a callback thread begins its first callback.
@@ -29,7 +30,9 @@ static CALLBACK_MASK: PerProcess<OnceLock<u64>> = PerProcess::new(OnceLock::new(
 
 static MARK: ThreadMark = ThreadMark::new(on_thread_exit);
 
-/// Records a thread that calls `NCS_Register`. Callbacks run with the first caller's signal mask.
+/// Counts the thread that calls `NCS_Register` as a living thread of the program, unless it is the
+/// library's callback thread. Also stores the first caller's signal `mask`, with which the
+/// program's callbacks will run.
 pub(super) fn add_caller(mask: u64) -> Result<(), Code> {
     if !MARK.is_set() {
         program_threads::add_current();
@@ -41,7 +44,8 @@ pub(super) fn add_caller(mask: u64) -> Result<(), Code> {
     Ok(())
 }
 
-/// Starts a callback thread. The caller holds the SDK's lock.
+/// Starts the library's thread that runs the program's callbacks, with all signals blocked. Returns
+/// `None` on failure. The caller holds the SDK's lock.
 pub(super) fn start() -> Option<Thread> {
     MARK.key()?;
     // SAFETY: `main` ignores its argument.
@@ -87,7 +91,9 @@ extern "C-unwind" fn main(_: *mut c_void) -> *mut c_void {
 
 enum Task {
     Run(Callback<EpochChange>),
-    /// From now on, block only these signals and the signals in the callbacks' mask.
+    /// Changes the signal mask with which the callback thread waits: from now on, it blocks only
+    /// these signals and those that callbacks run with blocked. The thread can so handle the
+    /// process's signals after the program's own threads have ended.
     Reserve(u64),
 }
 
@@ -103,7 +109,9 @@ fn next_task(sdk: &'static Sdk<EpochChange>, reserved: u64) -> Result<Step<Task,
     })
 }
 
-/// Runs at the end of a callback thread, whatever ended it.
+/// Tells the SDK that the thread which runs the program's callbacks has ended, so that a new thread
+/// can take over. This is the destructor of a pthread key, so it runs whatever has ended the
+/// thread.
 extern "C" fn on_thread_exit(mark: *mut c_void) {
     let _ = catch_panic(|| {
         if ThreadMark::is_of_this_process(mark) {

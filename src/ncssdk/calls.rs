@@ -255,7 +255,9 @@ pub unsafe extern "C-unwind" fn NCS_UnLock(
     unsafe { lock_request(Handle, Key, KeyLen, LockCall::Unlock, None) }.0
 }
 
-/// Locks, tries to lock or unlocks `Key`. Returns the code, and the node bit of the lock's holder.
+/// Locks, tries to lock or unlocks the cluster-wide lock named `Key`, as `call` selects. Returns
+/// the C return code, and a bit mask of nodes: the node of the lock's holder if the code is
+/// `NCS_TRYLOCK_HELD`, and otherwise 0.
 ///
 /// # Safety
 ///

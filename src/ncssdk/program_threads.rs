@@ -38,8 +38,9 @@ extern "C" fn quorate_sdk_loaded() {
     add_current();
 }
 
-/// Counts the calling thread as a thread of the program. Returns `None` if the process is out of
-/// memory or of pthread keys.
+/// Adds the calling thread to the count of the program's living threads, until it ends. By that
+/// count, the library notices when it must handle the process's signals itself. Returns `None` if
+/// the process is out of memory or of pthread keys.
 pub(super) fn add_current() -> Option<()> {
     let threads = THREADS.get().ok()?;
     if !MARK.is_set() {

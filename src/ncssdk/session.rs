@@ -7,7 +7,9 @@ use quorate_client::process;
 use quorate_ffi::{Panicked, Step, catch_panic, complete};
 use quorate_ncs::{Callback, Code, Sdk, Wait};
 
-/// A program's epoch callback.
+/// The C function that a program registers with libncssdk to learn of each new epoch (a new
+/// membership). Its arguments are the handle, the epoch's number, and the bit masks of the members,
+/// the failed nodes and the master.
 pub(super) type EpochChange =
     unsafe extern "C-unwind" fn(NCS_HANDLE, UINT32, UINT32, UINT32, UINT32);
 
@@ -15,8 +17,10 @@ static SDK: PerProcess<Sdk<EpochChange>> = PerProcess::new(Sdk::new(), Sdk::new)
 
 type Progress<T, E> = Result<Step<T, Wait>, E>;
 
-/// Runs `step` inside the guard, and repeats it after each wait until it returns a final result.
-/// The waits are outside of the guard, so a thread may leave there: see [`quorate_ffi`].
+/// Runs the non-blocking closure `step` on the process's SDK state, and repeats it after each wait
+/// that it asks for, until it returns a final result. `step` runs inside the guard, which blocks
+/// signals and cancellation, and turns a panic into an error. The waits are outside of the guard,
+/// so the thread may be cancelled there: see [`quorate_ffi`].
 #[inline(always)]
 pub(super) fn guarded<T, E: From<Code>>(
     mut step: impl FnMut(&'static Sdk<EpochChange>) -> Progress<T, E>,
@@ -32,7 +36,8 @@ pub(super) fn guarded<T, E: From<Code>>(
     }
 }
 
-/// [`guarded`] for functions that return nothing but their code.
+/// Runs a non-blocking closure to completion like [`guarded`], and converts its result to the code
+/// that a C function returns: `NCS_SUCCESS` or an error.
 #[inline(always)]
 pub(super) fn status(
     step: impl FnMut(&'static Sdk<EpochChange>) -> Progress<(), Code>,
@@ -47,8 +52,9 @@ pub(super) fn sdk() -> Result<&'static Sdk<EpochChange>, Code> {
     SDK.get().map_err(|_| Code::AllocError)
 }
 
-/// Runs a callback. Returns false in a child that the callback has forked. Must be called outside
-/// of the guard, because the callback may throw an exception or end the thread.
+/// Calls the program's callback with a new membership. Returns true, except in a child process that
+/// the callback has forked. Must be called outside of the guard that blocks signals and
+/// cancellation, because the callback may throw an exception or end the thread.
 #[inline(always)]
 pub(super) fn run_callback(callback: Callback<EpochChange>) -> bool {
     let before = catch_panic(process::generation);

@@ -5,8 +5,10 @@ use quorate_client::process;
 use std::ptr;
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 
-/// A pthread key whose destructor is `on_thread_exit`. A marked thread's value is the process's
-/// [generation](process::generation), so that a forked child can recognize an inherited mark.
+/// Makes the function `on_thread_exit` run at the end of each thread that has called `set`, as the
+/// destructor of a pthread key. The key's value in such a thread (its mark) is the process's
+/// [generation](process::generation), its depth in the tree of forks, so that a forked child can
+/// recognize an inherited mark.
 pub(super) struct ThreadMark {
     /// The pthread key plus 1, or 0 until the key is created. A forked child inherits the key.
     key: AtomicU32,
@@ -21,8 +23,8 @@ impl ThreadMark {
         }
     }
 
-    /// Returns the key, and creates it on first use. Takes no lock, which a fork could leave
-    /// locked.
+    /// Returns the pthread key whose destructor reports the end of a thread, and creates it on
+    /// first use. Returns `None` if that fails. Takes no lock, which a fork could leave locked.
     pub(super) fn key(&self) -> Option<pthread_key_t> {
         if self.key.load(SeqCst) == 0 {
             let mut key = 0;
@@ -40,7 +42,8 @@ impl ThreadMark {
         Some(self.key.load(SeqCst) - 1)
     }
 
-    /// Marks the calling thread.
+    /// Makes `on_thread_exit` run when the calling thread ends, by giving the pthread key a value
+    /// in this thread. Returns `None` if the process is out of memory or of pthread keys.
     pub(super) fn set(&self) -> Option<()> {
         let generation = ptr::without_provenance(process::generation() as usize);
         // SAFETY: the key exists.
@@ -56,7 +59,8 @@ impl ThreadMark {
         mark.is_some_and(Self::is_of_this_process)
     }
 
-    /// Whether a mark was set in this process, and not inherited through a fork.
+    /// Returns whether `mark`, a thread's value of the pthread key, was set in this process, and
+    /// not inherited through a fork.
     pub(super) fn is_of_this_process(mark: *mut c_void) -> bool {
         mark.addr() == process::generation() as usize
     }

@@ -92,7 +92,9 @@ pub unsafe extern "C-unwind" fn quorum_model_initialize(
     unsafe { open(handle, model, callbacks, quorum_type, context) }
 }
 
-/// Connects, and writes the results on success.
+/// Connects to the quorum service, and selects `model`, the version of the callback interface. On
+/// success, stores the new handle in `*handle`, and in `*quorum_type` whether a quorum provider is
+/// configured (`QUORUM_SET`) or not (`QUORUM_FREE`).
 ///
 /// # Safety
 ///

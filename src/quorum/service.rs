@@ -14,7 +14,9 @@ pub(super) struct LibQuorum;
 
 pub(super) type Session = session::Session<LibQuorum>;
 
-/// The callbacks of models 0 and 1. The daemon sends only the events of the session's model.
+/// The C program's callbacks, for both versions (models) of libquorum's interface: `notification`
+/// for model 0, and the other two for model 1. The daemon sends only the events of the model that
+/// the session has selected.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Callbacks {
     pub(super) notification: quorum_notification_fn_t,
@@ -110,7 +112,7 @@ impl Service for LibQuorum {
     }
 }
 
-/// The length and the address of a list.
+/// Splits a list of node ids into the count and the pointer that a C callback takes.
 fn list(nodes: &[u32]) -> (u32, *const u32) {
     (nodes.len() as u32, nodes.as_ptr())
 }

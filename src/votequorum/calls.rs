@@ -64,7 +64,8 @@ pub unsafe extern "C-unwind" fn votequorum_model_initialize(
     unsafe { open(handle, callbacks) }
 }
 
-/// Connects, and writes the handle on success.
+/// Connects to the votequorum service, creates a session with the program's callbacks, and on
+/// success stores its new handle in `*handle`.
 ///
 /// # Safety
 ///
@@ -252,7 +253,8 @@ pub extern "C-unwind" fn votequorum_dispatch(
     dispatch::<LibVoteQuorum>(handle, dispatch_types)
 }
 
-/// Fills the caller's structure, which may be uninitialized.
+/// Copies the daemon's reply about a node's votes into the C program's `struct votequorum_info`,
+/// which may be uninitialized.
 ///
 /// # Safety
 ///

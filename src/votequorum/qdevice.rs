@@ -28,7 +28,9 @@ unsafe fn name_bytes<'a>(name: *const c_char) -> Result<&'a [u8], CsError> {
     Ok(unsafe { std::slice::from_raw_parts(name.cast(), len) })
 }
 
-/// Sends a request for the device of this name.
+/// Checks the quorum device's name that a C program has passed, and lets `send_request` make a
+/// request with that name on the handle's connection. Returns the code for the C function to
+/// return.
 ///
 /// # Safety
 ///

@@ -127,7 +127,8 @@ impl Service for LibVoteQuorum {
     }
 }
 
-/// The callbacks of a program that passes NULL when it initializes the handle.
+/// A set of callbacks that are all NULL. It is used if a program passes NULL in place of its
+/// callbacks when it initializes a handle.
 pub(super) const NO_CALLBACKS: votequorum_model_v1_data = votequorum_model_v1_data {
     model: VOTEQUORUM_MODEL_V1,
     votequorum_quorum_notify_fn: None,

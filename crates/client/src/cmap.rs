@@ -30,8 +30,9 @@ const KEYS_MAX: usize = 1 << 16;
 /// statistic must always offer this much room.
 const STATISTIC_MAX: usize = 16;
 
-/// The value of `Connection::shared_word` until some process that shares the connection has asked
-/// the daemon to select a map. Until then, the connection is known to use the default map.
+/// Marks a connection on which no process has asked the daemon to switch between cmap's
+/// configuration and statistics, so that it is known to use the default map. This is the initial
+/// value of `Connection::shared_word`, which forked processes share.
 const NEVER_SELECTED: u32 = 0;
 
 /// Defines the enum `Value` and its conversions from a table of cmap's number types. A row

@@ -145,7 +145,8 @@ fn validate_group(group: &[u8]) -> Result<&[u8], Error> {
     Ok(group)
 }
 
-/// Returns the error as if the daemon had rejected the request with this code.
+/// Builds the `Error` that a request returns when the daemon rejects it with this code, for
+/// failures that the client detects itself.
 fn rejected(error: CsError) -> Error {
     ReplyError::Rejected(error).into()
 }

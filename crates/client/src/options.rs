@@ -18,13 +18,14 @@ const TIMEOUT: &str = "QUORATE_TIMEOUT_MS";
 /// spins before it blocks.
 const BUSY_POLL: &str = "QUORATE_BUSY_POLL";
 
-/// The largest message in bytes that a connection to cmap or cpg announces, as corosync's libraries
-/// do. Corosync allocates three rings of this size. Smaller rings would delay bursts of events,
-/// because an idle corosync retries a full ring only every 50 ms.
+/// The limit on a message's size, in bytes, that a client requests when it connects to cmap or cpg,
+/// as corosync's libraries do. Corosync allocates three ring buffers of this size. Smaller ones
+/// would delay bursts of events, because an idle corosync retries a full ring only every 50 ms.
 pub(crate) const MAX_MSG_SIZE: usize = 1 << 20;
 
-/// The largest message in bytes for cfg, quorum and votequorum, whose events are small and rare.
-/// Smaller rings connect faster, because corosync clears them. A ring of this size holds the events
+/// The limit on a message's size, in bytes, that a client requests when it connects to cfg, quorum
+/// or votequorum, whose events are small and rare. The limit sets the size of the ring buffers, and
+/// smaller ones connect faster, because corosync clears them. A ring of this size holds the events
 /// of about 500 membership changes of 32 nodes.
 const SMALL_MSG_SIZE: u32 = 256 << 10;
 

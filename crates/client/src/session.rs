@@ -511,7 +511,8 @@ impl Session {
 
 impl<L: Link> Session<L> {
     /// Returns whether the daemon is new enough for the requests of a feature. Always true for a
-    /// session that was made from a link, which does not check.
+    /// session that wraps an existing connection, as in the C libraries, because such a session
+    /// does not check.
     pub(crate) fn has(&self, feature: Feature) -> Result<bool, Error> {
         let features = self.features.as_ref();
         features.map_or(Ok(true), |features| features.has(feature))

@@ -51,7 +51,8 @@ flags! {
         QDEVICE_ALIVE = VOTEQUORUM_INFO_QDEVICE_ALIVE;
         /// The node's quorum device casts its votes.
         QDEVICE_CAST_VOTE = VOTEQUORUM_INFO_QDEVICE_CAST_VOTE;
-        /// The node's quorum device lets the partition with its vote win.
+        /// The node's quorum device is in the mode `master_wins`: its vote makes a partition
+        /// quorate that has too few votes otherwise.
         QDEVICE_MASTER_WINS = VOTEQUORUM_INFO_QDEVICE_MASTER_WINS;
         /// The node's quorum device has extra information attached.
         QDEVICE_HAS_EXTRA_INFO = VOTEQUORUM_INFO_QDEVICE_HAS_EXTRA_INFO;

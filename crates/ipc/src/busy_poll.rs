@@ -15,7 +15,8 @@ use std::time::{Duration, Instant};
 
 /// The longest time that a wait spins before it blocks.
 const MAX_SPIN: Duration = Duration::from_micros(50);
-/// A wait shorter than this consists mostly of blocking and waking up, so spinning is worthwhile.
+/// The duration below which a wait for the peer's message counts as quick. Such a wait consists
+/// mostly of blocking and waking up, so spinning is worthwhile.
 const QUICK_WAIT: Duration = Duration::from_micros(100);
 /// The minimum number of consecutive quick waits (see `QUICK_WAIT`) before the next wait spins.
 const MIN_STREAK: u32 = 4;
@@ -35,7 +36,8 @@ const FROZEN_CLOCK_POLLS: u64 = 32;
 pub(crate) struct BusyPoll {
     /// The number of consecutive waits that found a result within [`QUICK_WAIT`].
     streak: u32,
-    /// The length that `streak` must reach before a wait spins.
+    /// The number of consecutive quick waits (`streak`) after which the next wait spins before it
+    /// blocks.
     needed: u32,
     /// The duration of the longest wait in the current streak. A spin stops after this time,
     /// because blocking would have been no slower.
@@ -123,7 +125,7 @@ impl BusyPoll {
         }
     }
 
-    /// Ends the streak of quick waits, so that the next wait blocks.
+    /// Resets the count of consecutive quick waits, so that the next wait blocks without spinning.
     pub(crate) fn end_streak(&mut self) {
         self.streak = 0;
         self.longest = Duration::ZERO;

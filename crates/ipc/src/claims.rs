@@ -29,7 +29,8 @@ const OFFERED_SHIFT: u32 = 8;
 /// The bits of the shared word that count the offered events: those that were copied out of the
 /// ring, for threads to take without the lock.
 const OFFERED: u64 = 0xff << OFFERED_SHIFT;
-/// The bit position of the `OfferNumber`, which fills the rest of the shared word.
+/// The position of the lowest bit of the `OfferNumber`, the serial number of a batch of copied
+/// events, in the shared 64-bit word. The number fills all bits from there up.
 const NUMBER_SHIFT: u32 = 16;
 
 /// The serial number of an offer, which is a batch of events copied out of a connection's ring. The
@@ -37,9 +38,10 @@ const NUMBER_SHIFT: u32 = 16;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct OfferNumber(u64);
 
-/// Lets threads take the next `count` events of the ring by [`claim`], and returns the new offer
-/// number that they need for that. `word` is the connection's shared word of claims. The caller
-/// holds the connection's lock, and has withdrawn the previous offer.
+/// Starts a new batch (an offer) of the ring's next `count` events, which threads can then take one
+/// by one with [`claim`]. Returns the batch's serial number, which they need for that. `word` is
+/// the atomic in which all users of the connection count the taken events. The caller holds the
+/// connection's lock, and has withdrawn the previous offer.
 pub(crate) fn offer(word: &AtomicU64, count: u8) -> OfferNumber {
     let number = (word.load(Ordering::Relaxed) >> NUMBER_SHIFT) + 1;
     let offer = number << NUMBER_SHIFT | u64::from(count) << OFFERED_SHIFT;
@@ -49,8 +51,9 @@ pub(crate) fn offer(word: &AtomicU64, count: u8) -> OfferNumber {
     OfferNumber(offer >> NUMBER_SHIFT)
 }
 
-/// Marks the next event of an offer as taken, and returns the event's index in the offer. Returns
-/// `None` if the offer is used up, withdrawn or replaced.
+/// Reserves the next event of a batch of copied events (an offer) for the caller to deliver, and
+/// returns the event's index in the batch. Returns `None` if all are taken, or the offer was
+/// withdrawn or replaced.
 #[inline(always)]
 pub(crate) fn claim(word: &AtomicU64, offer: OfferNumber) -> Option<usize> {
     let mut seen = word.load(Ordering::Relaxed);
@@ -92,8 +95,8 @@ pub(crate) fn settle(word: &AtomicU64) {
     word.fetch_and(!CLAIMED, Ordering::Release);
 }
 
-/// Returns whether no event in the ring is offered or claimed. The caller holds the connection's
-/// lock.
+/// Returns whether no batch of copied events is outstanding: threads can take no more copies, and
+/// the events whose copies they took have left the ring. The caller holds the connection's lock.
 #[inline(always)]
 pub(crate) fn is_settled(word: &AtomicU64) -> bool {
     word.load(Ordering::Relaxed) & (OFFERED | CLAIMED) == 0

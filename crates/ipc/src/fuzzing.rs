@@ -71,6 +71,7 @@ fn file(len: usize) -> File {
 /// and a 32-bit value. An action truncates a file if the highest bit of its first byte is set.
 fn in_files(data: &[u8]) {
     const MAX: usize = 200;
+    // Create the two files of a valid, empty ring, as a daemon would.
     let len = data_len(MAX);
     let (header, chunks) = (file(HEADER_LEN), file(len));
     let word = |file: &File, at: usize, value: u32| {
@@ -79,6 +80,7 @@ fn in_files(data: &[u8]) {
     };
     word(&header, WORD_SIZE, (len / 4) as u32);
     word(&header, REFERENCES, 1);
+    // Attach as a client, and keep descriptors through which to damage the files.
     let copy = |file: &File| file.try_clone().expect("a descriptor is free");
     let ring = FileRing::attach(copy(&header), copy(&chunks), MAX, Daemon::UnknownUser)
         .expect("nothing is wrong yet");
@@ -93,6 +95,7 @@ fn in_files(data: &[u8]) {
             u32::from_ne_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]),
         );
         match kind % 8 {
+            // Change the length of the header file or of the data file.
             _ if kind & 0x80 != 0 => {
                 let cut = if at % 2 == 0 { &header } else { &chunks };
                 let len = u64::from(value % 16384);
@@ -112,6 +115,7 @@ fn in_files(data: &[u8]) {
                 ) {
                     assert!(len <= at);
                 }
+                // The read must not have written beyond the part of the buffer that it was given.
                 assert!(buffer[capacity..].iter().all(|byte| *byte == 0xEE));
                 buffer.fill(0xEE);
             }
@@ -120,6 +124,7 @@ fn in_files(data: &[u8]) {
             }
             _ => drop(produce(&ring, &mut written, &vec![7; at.min(MAX)])),
         }
+        // Whatever the files contain, both indexes must stay inside the ring.
         assert!(read < len / 4 && written < len / 4);
     }
     ring.detach();

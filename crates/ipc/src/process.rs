@@ -122,7 +122,8 @@ impl Forks {
         FORKS.load(Ordering::Relaxed) == self.forks && HAS_HANDLERS.get() == Some(true)
     }
 
-    /// Returns the [`generation`] of the process that took the snapshot.
+    /// Returns the [`generation`] (the depth in the tree of forks) of the process in which this
+    /// value was created.
     pub(crate) fn generation(&self) -> u32 {
         self.generation
     }
@@ -134,9 +135,9 @@ impl Forks {
             .is_some_and(|mut ancestors| ancestors.all(has_ended))
     }
 
-    /// Returns whether this process is responsible for what `process` did with a shared connection,
-    /// such as joining a group. `process` must be known to have ended. If it is an ancestor, all
-    /// nearer ancestors must have ended too, because they inherit the responsibility first.
+    /// Returns whether this process must clean up what `process` did with a shared connection, such
+    /// as joining a group. That is so if `process` is known to have ended. If it is an ancestor,
+    /// all nearer ancestors must have ended too, because they inherit that duty first.
     pub(crate) fn is_heir_of(&self, process: u32) -> bool {
         let ancestors = self.ancestors().into_iter().flatten();
         let mut heirs = ancestors
@@ -145,9 +146,9 @@ impl Forks {
         has_ended(process) && heirs.all(has_ended)
     }
 
-    /// Returns the ids of this process's ancestors, from the ancestor that took the snapshot to the
-    /// parent. Returns `None` if this process took the snapshot, or if the table is too short for
-    /// all these ancestors.
+    /// Returns the process ids of this process's ancestors, from the one that created this value
+    /// down to the parent. Returns `None` if this process created the value, or if `ANCESTORS` is
+    /// too short for all these ancestors.
     fn ancestors(&self) -> Option<impl Iterator<Item = u32>> {
         let generations = self.generation..generation();
         let are_recorded = (1..ANCESTORS.len()).contains(&generations.len());

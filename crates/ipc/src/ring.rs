@@ -46,8 +46,8 @@ const CONSUMED: u32 = 0xD0D0_D0D0;
 /// The size in bytes of a chunk's header: the payload's length and the magic number.
 pub(crate) const CHUNK_HEADER: usize = 8;
 const CHUNK_HEADER_WORDS: usize = CHUNK_HEADER / 4;
-/// libqb's producer writes a chunk only if the ring has this many free bytes more than the payload
-/// needs.
+/// The number of bytes that must be free in a ring buffer, beyond a message's payload, before libqb
+/// writes the message.
 pub(crate) const CHUNK_MARGIN: usize = 12;
 
 /// The byte offset, in a ring's header file, of the index at which the producer writes next.
@@ -56,7 +56,8 @@ pub(crate) const WRITE_INDEX: usize = 0;
 pub(crate) const READ_INDEX: usize = 4;
 /// The byte offset, in a ring's header file, of the ring's length in words.
 pub(crate) const WORD_SIZE: usize = 8;
-/// The byte offset, in a ring's header file, of the count of the sides that use the ring.
+/// The byte offset, in a ring's header file, of the reference count. The daemon and the client each
+/// add 1 while they use the ring.
 pub(crate) const REFERENCES: usize = 8204;
 /// The byte offset of glibc's semaphore in a ring's header file. The lower half of the semaphore's
 /// first 64-bit word counts the unread chunks, and the upper half counts the waiters.
@@ -78,14 +79,16 @@ pub(crate) trait SharedRing {
     fn size(&self) -> usize;
     /// Returns whether a chunk with a payload of `len` bytes fits at the producer's index `at`.
     fn has_room(&self, at: usize, len: usize) -> Result<bool, Error>;
-    /// Writes a chunk at index `at` and posts the semaphore. Also stores `next` as the shared write
-    /// index, if that requires no system call.
+    /// Writes a chunk (a message with its header) at index `at`, and increments the semaphore that
+    /// counts unread chunks. Also stores `next` as the shared write index, if that requires no
+    /// system call.
     fn append(&self, at: usize, payload: Parts<'_>, next: usize) -> Result<(), Error>;
     /// Copies the payload of the chunk at index `at` into `room`, truncated if necessary, and
     /// leaves the chunk in the ring. Fails if the chunk is not committed or is longer than `max`
     /// bytes.
     fn read(&self, at: usize, max: usize, room: &mut RecvBuf<'_>) -> Result<Chunk, Error>;
-    /// Returns the space of the chunk at `at` to the producer; the next chunk is at `next`.
+    /// Frees the chunk (message) at index `at` after it has been read, so that the writer can reuse
+    /// its space. `next` is the index of the following chunk.
     fn release(&self, at: usize, next: usize) -> Result<(), Error>;
 }
 
@@ -97,7 +100,7 @@ pub(crate) type Parts<'a> = &'a [&'a [u8]];
 pub(crate) struct Chunk {
     /// The payload's full length in bytes, even if the copy was truncated.
     pub(crate) len: usize,
-    /// The index of the next chunk.
+    /// The position in the ring buffer, in 32-bit words, at which the following message begins.
     pub(crate) next: usize,
 }
 
@@ -117,7 +120,8 @@ pub(crate) fn advance(at: usize, by: usize, words: usize) -> usize {
     if next < words { next } else { next - words }
 }
 
-/// Returns the index that follows a chunk at `at` with a payload of `len` bytes.
+/// Returns the index at which the next message begins in a ring buffer of `words` 32-bit words,
+/// after a message at index `at` with a payload of `len` bytes.
 #[inline(always)]
 pub(crate) fn next(at: usize, len: usize, words: usize) -> usize {
     advance(at, chunk_words(len), words)
@@ -137,7 +141,8 @@ pub(crate) fn payload_len(len: u32, magic: u32, max: usize, words: usize) -> Res
     Ok(len)
 }
 
-/// Reads the chunk at `at`, truncated to the buffer, and releases its space.
+/// Takes one chunk (message) out of a ring buffer: copies it from index `at` into `room`, truncated
+/// if necessary, frees its space, and advances `at`.
 ///
 /// Must be called once for each decrement of the semaphore. Returns the chunk's length.
 #[cfg(any(test, fuzzing))]

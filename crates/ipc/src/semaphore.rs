@@ -19,8 +19,8 @@ const WAITERS: u64 = !ODD & !0 << 32;
 /// whether a process that was killed while sending had posted.
 const ODD: u64 = 1 << 63;
 
-/// Limits the compare-and-swap loops, which a peer could keep failing forever by rewriting the
-/// word. At the limit, the semaphore counts as empty.
+/// The most attempts at one compare-and-swap of the semaphore. Without a limit, a peer could make
+/// them fail forever by rewriting the shared word. At the limit, the semaphore counts as empty.
 const TRIES: usize = 1000;
 
 /// Decrements the semaphore if it is positive, and returns whether it was.

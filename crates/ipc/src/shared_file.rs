@@ -74,7 +74,8 @@ impl Header {
         }
     }
 
-    /// Returns the condition for a wait that lasts while the word at `offset` equals `value`.
+    /// Describes a futex wait that ends when the file's word at `offset` no longer equals `value`.
+    /// Does not wait itself.
     pub(crate) fn until_changed(&self, offset: usize, value: u32) -> Until {
         self.words.until_changed(offset, value)
     }

@@ -39,8 +39,8 @@ pub enum Hint {
 }
 
 impl Hint {
-    /// Passes the hint to the simulator's preload library. Without that library, this has no
-    /// effect.
+    /// Sends this message to the library that the simulator preloads into programs, by a call of
+    /// `poll` without descriptors. Without that library, this has no effect.
     pub fn give(self) {
         pause::poll_nothing(self as usize, 0);
     }
@@ -67,8 +67,9 @@ impl CallbackSet {
     /// other than Quorate's C libraries sends this value.
     pub const UNKNOWN: Self = Self(0);
 
-    /// The pattern in the upper three bytes that distinguishes a mask from the garbage in libqb's
-    /// padding. The lowest byte has a bit for each callback.
+    /// The constant upper three bytes of a valid set of callbacks. The set is sent in a padding
+    /// field of libqb's handshake, and this pattern tells it from the garbage that other clients
+    /// leave there. The lowest byte has a bit for each callback.
     const MARK: u32 = 0xca11_ba00;
 
     /// Creates the mask from one flag for each of a service's callbacks, which is true if the

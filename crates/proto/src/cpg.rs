@@ -209,9 +209,9 @@ impl Field for IterGroup {
     }
 }
 
-/// The layout of the requested delivery order in a multicast. A multicast begins with a reply's
-/// header, which is a request's header plus an error code, so this layout includes the unused error
-/// code.
+/// The bytes of a multicast request that follow the request header: an unused error code, and the
+/// requested delivery order. The error code is there because a multicast begins with a reply's
+/// header, which is a request's header plus that code.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, Immutable)]
 #[repr(C)]
 struct Guarantee {

@@ -32,7 +32,8 @@ pub const FIFO: &str = "ncssdk-reports";
 /// program's threads.
 pub const THREAD_PREFIX: &str = "ncs-";
 
-/// The functions of libncssdk that a scenario can name in a fault or an `on_call` step.
+/// The names of the libncssdk functions that a test scenario can make fail, or react to with
+/// `on_call`.
 pub const FUNCTIONS: [&str; 9] = [
     "NCS_Register",
     "NCS_Deregister",

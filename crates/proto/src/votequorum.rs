@@ -108,9 +108,9 @@ impl SetExtraInfo {
     }
 }
 
-/// The layout of the information in a [`SetExtraInfo`] request. The request counts eight bytes for
-/// the length, but the information starts after four of them. So the request ends with four unused
-/// bytes.
+/// The field of a [`SetExtraInfo`] request that holds the length of the bytes which a quorum device
+/// publishes. The request counts eight bytes for this field, but the published bytes start after
+/// four of them. So the request ends with four unused bytes.
 #[derive(Clone, Copy, Debug, IntoBytes, Immutable)]
 #[repr(transparent)]
 struct ExtraInfoField(Word);
@@ -411,6 +411,9 @@ impl<'a> Event<'a> {
     ///
     /// [`ReplyError::Malformed`] if the message is shorter than its fields say.
     pub fn decode(bytes: &'a mut [u8]) -> Result<Option<Self>, ReplyError> {
+        // The decoder reads the fields in the order in which they are written below, which is their
+        // order in the message. A list comes last. The decoder only locates it, so that it can then
+        // be borrowed mutably from `bytes`.
         let (id, mut event) = Decoder::event(bytes)?;
         Ok(Some(match id {
             event_id::QUORUM => Self::Quorum {

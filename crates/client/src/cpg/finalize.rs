@@ -20,11 +20,13 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use zerocopy::IntoBytes;
 
-/// The value of `Connection::shared_word` until some process has joined a group by the connection.
+/// Marks a connection by which no process has joined a group yet. This is the initial value of
+/// `Connection::shared_word`, which later holds the id of the process that has joined.
 const NEVER_JOINED: u32 = 0;
-/// The value of `Connection::shared_word` once a forked child has joined a group and then finalized
-/// the session, so that the connection can join no more. The value is neither a process id, nor the
-/// negative number that `getpid` returns if a sandbox refuses the call.
+/// Marks a connection that can join no more, because a forked child has joined a group by it and
+/// then finalized the session. It is stored in `Connection::shared_word` in place of the member's
+/// process id. The value is neither a process id, nor the negative number that `getpid` returns if
+/// a sandbox refuses the call.
 const RETIRED: u32 = 1 << 31;
 
 /// The delay before a request that ends a session is repeated, while the daemon applies flow
@@ -50,14 +52,15 @@ enum Step {
     Start,
     /// This process will close the connection, and tells the daemon so by a `Finalize` request.
     AnnounceClose,
-    /// The connection stays open, and the member with this process id must leave.
+    /// Send a `Leave` request for the group member with this process id. A forked child must do so,
+    /// because the connection stays open in other processes.
     Leave(u32),
-    /// The member has left. A `Finalize` request makes corosync forget its process id and its
-    /// group, although the connection stays open.
+    /// Send a `Finalize` request after the member has left its group. That makes corosync forget
+    /// the member's process id and its group, although the connection stays open.
     Retire,
-    /// The member stays, but the connection may close when this process exits. Corosync would then
-    /// discard the messages that it has not read. So this process sends a query, whose reply proves
-    /// that corosync has read them.
+    /// Send a query, whose reply proves that corosync has read the messages sent before it. This is
+    /// for a process that leaves the group's member in place. The connection may still close when
+    /// this process exits, and corosync would then discard the messages that it has not read.
     Flush,
     Done,
 }

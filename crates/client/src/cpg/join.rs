@@ -25,8 +25,9 @@ const RETRY: Duration = Duration::from_millis(1);
 #[derive(Debug, Default)]
 pub struct CpgJoining(Cell<JoinStep>);
 
-/// The next request of a join. If the daemon answers `Join` with `CS_ERR_BUSY`, two queries follow,
-/// and then either `Join` again or `LastJoin`.
+/// Says which request an attempt to join a group sends next. If the daemon answers `Join` with
+/// `CS_ERR_BUSY`, two queries check whether this process is still in the group that it has left.
+/// Then follows either `Join` again or `LastJoin`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum JoinStep {
     #[default]

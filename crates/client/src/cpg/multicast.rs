@@ -27,7 +27,8 @@ const RETRY: Duration = Duration::from_millis(10);
 /// How often a fragment that the daemon does not accept is repeated, as in corosync's library.
 const MAX_TRIES: u32 = 100;
 
-/// `cpg_guarantee_t`: a delivery guarantee. Corosync gives the strongest one to every message.
+/// `cpg_guarantee_t`: the order of delivery that a sender requests for a message. Corosync ignores
+/// the request, and delivers every message in the same order to all members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Guarantee(pub u32);
 
@@ -52,8 +53,9 @@ pub struct CpgOutgoing {
     sent: usize,
     /// Failed attempts to send the current fragment.
     tries: u32,
-    /// Whether the attempt to send the current fragment has passed the check of flow control, and
-    /// is waiting. Its reply may be outstanding, so the check must not be repeated.
+    /// Whether an attempt to send the current fragment is under way and waiting. The next attempt
+    /// then skips the check whether the daemon throttles requests (flow control), because the
+    /// fragment may have been sent already, with its reply outstanding.
     is_admitted: bool,
 }
 

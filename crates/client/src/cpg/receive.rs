@@ -188,6 +188,7 @@ fn decode<'a>(
             left,
             joined,
         }) => {
+            // A process that has left will never send the rest of its message.
             fragments.forget(left);
             Some(CpgEvent::Confchg {
                 group,
@@ -196,6 +197,7 @@ fn decode<'a>(
                 joined,
             })
         }
+        // A fragment is stored. The last one yields the whole message, as if it were sent at once.
         Some(RawEvent::PartialDeliver {
             group,
             total,
@@ -215,6 +217,7 @@ fn decode<'a>(
         Some(RawEvent::TotemConfchg { ring, nodes }) => {
             Some(CpgEvent::TotemConfchg { ring, nodes })
         }
+        // `Deliver` was handled above, and `None` is an event of an unknown type.
         Some(RawEvent::Deliver { .. }) | None => None,
     })
 }

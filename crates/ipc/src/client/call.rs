@@ -52,8 +52,9 @@ const REPLY_GRACE: Duration = Duration::from_millis(10);
 /// message.
 pub(super) const OOM_RETRY_DELAY: Duration = Duration::from_millis(5);
 
-/// A call does not busy-poll for its reply if the connection's previous wait for a reply began
-/// longer ago than this. For infrequent calls, spinning costs more CPU time than it saves.
+/// The longest time between the starts of two waits for a reply on a connection for which the
+/// second wait may still busy-poll. For less frequent calls, spinning costs more CPU time than it
+/// saves.
 const MAX_SPIN_GAP: Duration = Duration::from_millis(1);
 
 /// The progress of a request between two attempts of a non-blocking function such as
@@ -64,7 +65,8 @@ pub struct Call {
     /// Whether the call has made no attempt yet, so that `deadline` has yet to be computed.
     is_new: Cell<bool>,
     deadline: Cell<Option<Instant>>,
-    /// The time limit of the next wait, which doubles with each wait.
+    /// How long the call blocks next, before it checks again that the connection still works. The
+    /// time doubles with each wait, up to `MAX_CHECK_INTERVAL`.
     interval: Cell<Duration>,
     /// The request's number among the connection's requests, or `None` until the request is sent.
     ticket: Cell<Option<u32>>,
@@ -111,7 +113,7 @@ impl Call {
         }
     }
 
-    /// Lets the call wait until its reply arrives or the daemon ends.
+    /// Removes the call's deadline, so that it waits until its reply arrives or the daemon ends.
     pub(super) fn remove_timeout(&self) {
         self.deadline.set(None);
     }
@@ -164,8 +166,8 @@ impl Call {
         self.spins.get()
     }
 
-    /// Returns a wait like [`Self::pause`], with a time limit that doubles each time, up to
-    /// [`MAX_CHECK_INTERVAL`].
+    /// Returns the `Error::Pending` that makes the caller wait for the condition `until`, like
+    /// [`Self::pause`]. The wait's time limit doubles each time, up to [`MAX_CHECK_INTERVAL`].
     fn pause_with_backoff(&self, until: Until) -> Error {
         let interval = self.interval.get();
         self.interval.set((interval * 2).min(MAX_CHECK_INTERVAL));

@@ -122,19 +122,24 @@ impl Connecting {
             self.setup = Some(setup);
             return Err(error);
         }
+        // Reject a daemon of an untrusted user before using anything in its response.
         let daemon = Endpoint::classify(self.is_system, self.uid)?;
+        // Only the handshake needed the credentials of the daemon.
         let _ = sys::set_option(setup.as_fd(), libc::SO_PASSCRED, 0);
+        // The daemon must have accepted the client, and granted a usable message size.
         let response = &*self.response;
         check_header(&response.header)?;
         if response.max_msg_size < self.options.max_msg_size.min(min_msg_size(self.service)) {
             return Err(Error::Protocol("less was granted than messages need"));
         }
         let max_msg_size = response.max_msg_size as usize;
+        // A seccomp filter may forbid the system calls that unlink the files right away.
         let removal = if self.is_filtered {
             Removal::AtClose
         } else {
             Removal::AtOnce
         };
+        // Map the state that forked children share, and open the rings or datagram sockets.
         Ok(Connection {
             state: ForkShared::new(kept_replies::buffer_len(max_msg_size))?,
             channel: Channel::attach(response, daemon, removal)?,

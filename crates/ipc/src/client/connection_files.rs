@@ -68,7 +68,8 @@ impl Cleanup {
         }
     }
 
-    /// Unlinks a file that [`open`] has returned, now or at close according to the [`Removal`].
+    /// Registers one of the connection's shared files, as [`open`] has returned it, for removal.
+    /// Unlinks the file now or when the connection closes, as the [`Removal`] says.
     pub(super) fn add(&mut self, file: &File, path: PathBuf) -> Result<(), Error> {
         if self.removal == Removal::AtOnce && sys::is_at(file, &path) {
             let _ = fs::remove_file(&path);

@@ -42,7 +42,8 @@ impl ControlFile {
         Ok(())
     }
 
-    /// Prepares access to a control file that has passed [`Self::check`].
+    /// Maps the file that counts a datagram connection's messages, or sets up access by system
+    /// calls unless the daemon is the system's corosync. The file must have passed [`Self::check`].
     pub(super) fn attach(file: File, daemon: Daemon) -> Result<Self, Error> {
         match daemon {
             Daemon::System => {

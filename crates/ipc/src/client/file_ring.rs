@@ -79,8 +79,10 @@ impl Ring for FileRing {
         })
     }
 
-    /// Registers the client as a waiter only once, until the connection ends. The client waits most
-    /// of the time, and needless wake-ups by the daemon cost less than registering for each wait.
+    /// Returns the futex condition on which to wait for the next message, or `None` if one is in
+    /// the ring. Registers the client as a waiter of the ring's semaphore only once, until the
+    /// connection ends. The client waits most of the time, and needless wake-ups by the daemon cost
+    /// less than registering for each wait.
     fn start_wait(&self) -> Result<Option<Until>, Error> {
         if !self.waits.swap(true, Ordering::Relaxed) {
             self.header.add(WAITERS, 1)?;
@@ -176,8 +178,9 @@ impl SharedRing for FileRing {
         Ok(Chunk { len, next })
     }
 
-    /// Frees a chunk by publishing only the read index. The chunk need not be marked as consumed,
-    /// because the producer overwrites the chunk's header without reading it.
+    /// Returns the space of a message that has been read to the ring's writer, by only setting the
+    /// shared read index to `next`. The message need not be marked as consumed, because the writer
+    /// overwrites its header without reading it.
     fn release(&self, _: usize, next: usize) -> Result<(), Error> {
         self.header.set(READ_INDEX, next as u32)
     }

@@ -173,8 +173,9 @@ impl Connection {
         complete(|| self.advance(&call, request, reply))
     }
 
-    /// Does as much of [`Self::call`] as is possible without blocking, and records the progress in
-    /// `call`. Must be given the same request each time.
+    /// Sends a request and takes its reply like [`Self::call`], but only as far as is possible
+    /// without blocking, and records the progress in `call`. Returns the reply's length. Must be
+    /// given the same request each time.
     ///
     /// # Errors
     ///
@@ -217,8 +218,9 @@ impl Connection {
         complete(|| self.advance_patiently(&call, request, reply))
     }
 
-    /// Does as much of [`Self::call_patiently`] as is possible without blocking, and records the
-    /// progress in `call`.
+    /// Sends a request and takes its reply without blocking, like `advance`, but drops the timeout
+    /// once corosync would execute the request even after a disconnection. This is the non-blocking
+    /// form of [`Self::call_patiently`].
     ///
     /// # Errors
     ///
@@ -325,8 +327,9 @@ impl Connection {
         sys::is_writable(fd)
     }
 
-    /// Does as much of [`Self::send_only`] as is possible without blocking, and records the
-    /// progress in `call`. Must be given the same request each time.
+    /// Sends a request that has no reply like [`Self::send_only`], but only as far as is possible
+    /// without blocking, and records the progress in `call`. Must be given the same request each
+    /// time.
     ///
     /// # Errors
     ///
@@ -450,8 +453,9 @@ impl Connection {
         with_transport!(&self.channel, t => t.has_event())
     }
 
-    /// Returns a wait for events that a thread can leave by cancellation or `longjmp`. Pass the
-    /// result of [`EventWait::wait`] to [`Self::examine`].
+    /// Returns the descriptors to poll for events, as a value that borrows nothing, so that a
+    /// waiting thread can be cancelled or call `longjmp`. Wait with [`EventWait::wait`], and pass
+    /// its result to [`Self::examine`].
     pub fn event_pause(&self) -> EventWait {
         EventWait::new(self.fd(), self.setup.as_fd())
     }
@@ -512,9 +516,10 @@ impl Connection {
         }
     }
 
-    /// Returns the wait or the error for a notification byte that the kernel has refused, for lack
-    /// of memory or because the socket's buffer cannot be enlarged. If the call gives up, the
-    /// daemon may be blocked on that byte, and only shutting down the socket unblocks the daemon.
+    /// Decides how a call goes on after the byte that wakes the daemon could not be sent, for lack
+    /// of memory or because the socket's buffer cannot be enlarged. Returns `Error::Pending` to
+    /// retry after a wait, or the error that ends the call. If the call ends and the daemon may be
+    /// blocked on that byte, also shuts down the socket, because only that unblocks the daemon.
     #[cold]
     fn pause_for_notify<T: Transport>(&self, transport: &T, call: &Call) -> Error {
         let error = self.pause_for_room(transport, call);

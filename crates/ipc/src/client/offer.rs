@@ -27,8 +27,9 @@ use crate::endpoint::Daemon;
 use crate::error::Error;
 use crate::sys::lock::ForkShared;
 
-/// The right to deliver the events that were copied from a connection's queue, by claiming them one
-/// by one. An offer may outlive its connection. Internal to Quorate.
+/// A token for a batch of events that were copied from a connection's queue. Before a thread
+/// delivers the next copy, it calls `claim`, which ensures that no other thread or process delivers
+/// the same event. An offer may outlive its connection. Internal to Quorate.
 #[derive(Debug)]
 pub struct Offer {
     state: ForkShared<SharedState>,
@@ -39,8 +40,9 @@ impl Offer {
     /// The maximum number of events that `Connection::offer_events` copies at once.
     pub const MAX_EVENTS: usize = shm::MAX_NOTIFY_BYTES - 1;
 
-    /// Marks the next offered event as taken, and returns its index in the offer. Returns `None` if
-    /// the offer is used up or withdrawn. A thread can leave this function at any instruction.
+    /// Reserves the next event of the copied batch for the caller to deliver, and returns its index
+    /// in the batch. Returns `None` if all are taken, or the offer was withdrawn. The thread may be
+    /// cancelled or call `longjmp` at any instruction of this function.
     #[inline(always)]
     pub fn claim(&self) -> Option<usize> {
         claims::claim(&self.state.get().claims, self.number)
@@ -54,8 +56,8 @@ impl Offer {
 }
 
 impl Connection {
-    /// Returns whether several events are queued, so that [`Self::offer_events`] is likely to
-    /// succeed.
+    /// Returns whether several events are queued in a mapped ring buffer, so that
+    /// [`Self::offer_events`] can probably copy some of them as a batch.
     #[doc(hidden)]
     #[inline(always)]
     pub fn has_backlog(&self) -> bool {
@@ -88,15 +90,17 @@ impl Connection {
         Some(Offer { state, number })
     }
 
-    /// Returns whether the daemon may be a simulated node. Such a node regards all events in the
-    /// ring as unread, so [`Self::remove_claimed_events`] must then follow each claim.
+    /// Returns whether the daemon may be a node of a simulated cluster. Such a node regards all
+    /// events in the ring as unread. So a caller that delivers copies of queued events must call
+    /// [`Self::remove_claimed_events`] for each.
     #[doc(hidden)]
     pub fn is_simulated(&self) -> bool {
         self.daemon == Daemon::Simulated
     }
 
-    /// Removes the events that were claimed from an [`Offer`] from the ring now, so that the daemon
-    /// sees that they were taken. Leaves the offer open.
+    /// Removes those events from the ring buffer whose copies threads have taken from an [`Offer`],
+    /// so that the daemon sees now that they were read. The offer's other copies can still be
+    /// taken.
     #[doc(hidden)]
     pub fn remove_claimed_events(&self) -> Result<(), Error> {
         let Channel::Mmap(rings) = &self.channel else {
@@ -105,8 +109,8 @@ impl Connection {
         rings.remove_claimed(&*self.lock(&Call::new())?)
     }
 
-    /// Makes further claims on the connection's current [`Offer`] fail. Events that were not
-    /// claimed stay queued.
+    /// Stops threads from delivering any more of the event copies in the connection's current
+    /// [`Offer`]: `Offer::claim` then fails. Events that no thread has taken stay queued.
     #[doc(hidden)]
     pub fn withdraw_offer(&self) {
         claims::withdraw(&self.state.get().claims);

@@ -57,26 +57,31 @@ pub(crate) struct SharedState {
     pub(super) used_bytes: AtomicU32,
     /// The number of events removed from the ring.
     pub(super) removed_events: AtomicU32,
-    /// The value of `removed_events` when the current [`super::Offer`] was made. The difference
-    /// between the two is the number of claimed events that have left the ring.
+    /// The value of `removed_events` when the current batch of events (an [`super::Offer`]) was
+    /// copied out of the ring. The difference between the two is the number of the batch's events
+    /// that threads have taken and that have been removed from the ring.
     pub(super) removed_before_offer: AtomicU32,
-    /// The word in which threads claim offered events: see [`crate::claims`]. Changed without the
-    /// lock.
+    /// Counts how many queued events were copied out of the ring as a batch, and how many of these
+    /// threads have taken for delivery, so that each is delivered once: see [`crate::claims`].
+    /// Changed without the lock.
     pub(super) claims: AtomicU64,
     /// The [`RingOp`] that has begun and is not committed yet. If its process is killed, the next
     /// holder of the lock finishes or undoes the operation.
     operation: AtomicU32,
-    /// The value that committing `operation` gives to `write_index`, `reply_index` or
-    /// `event_index`.
+    /// The position in its ring that the unfinished `operation` leads to. Completing the operation
+    /// copies it to `write_index`, `reply_index` or `event_index`. It is stored in advance, so that
+    /// another process can do that if this one is killed.
     next_index: AtomicU32,
-    /// The values that the recorded operation gives to its counters: `posts` and `sent` for a
-    /// request, `received` for a reply, and `removed_events` for an event.
+    /// The values that the counters must have after the unfinished `operation`: `posts` and `sent`
+    /// for a request, `received` for a reply, and `removed_events` for an event. They are stored in
+    /// advance, so that another process can complete the operation if this one is killed.
     counters: [AtomicU32; 2],
     /// The history of waits for replies, which decides whether the next wait busy-polls.
     pub(super) reply_poll: SharedBusyPoll,
     /// When a call last had to wait for its reply, in microseconds since the connection was made.
     pub(super) last_wait: AtomicU32,
-    /// The word that [`super::Connection::shared_word`] lends to a service's client.
+    /// A value that the code of a service shares among forked processes, such as which of them has
+    /// joined a cpg group. This crate only hands it out, by [`super::Connection::shared_word`].
     pub(super) service_word: AtomicU32,
     /// The replies that a later call has moved out of the ring, because their callers were slow to
     /// take them.
@@ -106,13 +111,13 @@ impl SharedBusyPoll {
 pub(super) enum RingOp {
     /// No operation is in progress.
     None = 0,
-    /// A request that has no reply is being appended.
+    /// A request that has no reply, such as a multicast, is being written to the request ring.
     Send = 1,
-    /// A request that has a reply is being appended.
+    /// A request that expects a reply is being written to the request ring.
     Call = 2,
-    /// A reply is being taken.
+    /// A reply is being removed from the response ring.
     Reply = 3,
-    /// An event is being taken.
+    /// An event is being removed from the event ring.
     Event = 4,
 }
 
@@ -209,9 +214,10 @@ impl SharedState {
         (announced, posts.wrapping_sub(announced))
     }
 
-    /// Records that `count` more requests get the byte that wakes the daemon. `announced` is the
-    /// first number that `unannounced` has returned. Returns false, and changes nothing, if another
-    /// thread has changed that counter since.
+    /// Adds `count` to the number of requests for which a wake-up byte goes to the daemon, so that
+    /// no other thread sends these bytes too. `announced` is the counter's old value, as
+    /// `unannounced` has returned it. Returns false, and changes nothing, if another thread has
+    /// changed the counter since.
     #[inline(always)]
     pub(super) fn announce(&self, announced: u32, count: u32) -> bool {
         let next = announced.wrapping_add(count);

@@ -52,9 +52,11 @@ const CONNECTED: u32 = 2;
 /// The maximum number of notification bytes that one system call sends, peeks at or receives. Such
 /// a byte tells the peer's `poll` that one more message is in a ring.
 pub(super) const MAX_NOTIFY_BYTES: usize = 64;
-/// From this number of unread requests on, the next request waits until the socket is writable.
-/// A socket of the default size holds 278 single bytes on x86-64, and corosync reads up to 50
-/// requests before it takes their bytes. [`send_notifications`] enlarges a smaller socket.
+/// The number of requests that the daemon may have left unread before the client checks for room in
+/// the socket, which carries one wake-up byte per request. From this number on, a request waits
+/// until the socket is writable. A socket of the default size holds 278 single bytes on x86-64, and
+/// corosync reads up to 50 requests before it takes their bytes. [`send_notifications`] enlarges a
+/// smaller socket.
 const MAX_BACKLOG: u32 = 224;
 
 /// The client's end of a ring, which consists of a header file and a data file. The header contains
@@ -72,7 +74,8 @@ pub(crate) trait Ring: SharedRing + Sized {
     /// processes may still use the ring.
     fn detach(&self);
 
-    /// Reads what the daemon publishes in the ring's header.
+    /// Reads from the ring buffer's header whether the daemon can accept a request: the reference
+    /// count, the level of flow control, and the number of unread requests.
     fn status(&self) -> Result<RingStatus, Error>;
 
     /// Decrements the semaphore if it is positive, like `sem_trywait`, and returns whether it was.
@@ -178,10 +181,11 @@ impl<R: Ring> Rings<R> {
         Ok(Some(chunk.len))
     }
 
-    /// Copies the events whose notification byte was seen, except the last, into `buf`, and lets
-    /// threads claim the copies without the lock. Stops at an event that does not fit or that
-    /// `accept` rejects. Returns `None` if no event was copied. See
-    /// [`super::Connection::offer_events`].
+    /// Copies a backlog of events from the ring buffer into `buf`, so that threads can deliver the
+    /// copies without the lock. Returns the number with which a thread then claims each event, or
+    /// `None` if no event was copied. Copies only events whose notification byte was seen on the
+    /// socket, except the last of them, and stops at one that does not fit or that `accept`
+    /// rejects. See [`super::Connection::offer_events`].
     pub(super) fn offer<'a>(
         &self,
         state: &SharedState,
@@ -269,9 +273,9 @@ impl<R: Ring> Rings<R> {
     }
 }
 
-/// Looks in the socket for a notification byte, which the daemon sends for each event, whose event
-/// was not taken yet. Leaves the bytes in the socket. Returns whether there is such a byte, or
-/// `None` at the end of the stream.
+/// Returns whether the socket holds a notification byte for an event that was not taken yet, or
+/// `None` at the end of the stream. The daemon sends one such byte for each event. The bytes of
+/// untaken events stay in the socket.
 fn peek_notifications(state: &SharedState, socket: BorrowedFd<'_>) -> Result<Option<bool>, Error> {
     if state.announced_events() > 0 {
         return Ok(Some(true));

@@ -43,9 +43,9 @@ pub(super) trait Transport {
     /// false if the socket is full.
     fn notify(&self, state: &SharedState, setup: BorrowedFd<'_>) -> Result<bool, Error>;
 
-    /// Returns whether the daemon will wait for a byte that [`Self::notify`] could not send.
-    /// Corosync expects one byte for each request that it has read, and serves nobody until that
-    /// has arrived.
+    /// Returns whether the daemon would hang if the client gave up on a wake-up byte that
+    /// [`Self::notify`] could not send. Corosync expects one byte on the socket for each request
+    /// that it has read, and serves nobody until that has arrived.
     fn can_block_daemon(&self, _: &SharedState) -> bool {
         false
     }

@@ -4,7 +4,8 @@ use crate::endpoint::Service;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-/// The resources that a server grants to its clients.
+/// The limits that keep clients from exhausting a server: on connections, unfinished handshakes,
+/// queued bytes and message sizes.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// The maximum number of connections whose handshake is not complete. To admit another client,

@@ -40,7 +40,8 @@ pub(super) struct Lockstep {
     /// The replies, events and other outputs that wait for [`Server::release`], by connection id
     /// and oldest first.
     held: BTreeMap<u64, VecDeque<Output>>,
-    /// The outputs that were added to `held` since the last [`Server::take_held`].
+    /// Describes the replies, events and other actions that were deferred (added to `held`) since
+    /// [`Server::take_held`] last reported them.
     new: Vec<Held>,
     /// The id of the client process that the last [`Server::poll`] has woken, by answering its
     /// handshake or sending what did not fit before.
@@ -52,7 +53,7 @@ pub(super) struct Lockstep {
 struct AcceptedClient {
     /// The id of the process that has connected.
     pid: u32,
-    /// The id of the listening socket.
+    /// The id of the listening socket that has accepted the client.
     listener: u64,
     stream: UnixStream,
 }
@@ -61,9 +62,9 @@ struct AcceptedClient {
 /// [`Server::release`], so that the server's owner can choose when the client wakes up.
 #[derive(Clone, Copy, Debug)]
 pub struct Held {
-    /// The connection that the output is for.
+    /// The connection that the deferred reply, event or other action is for.
     pub conn: ConnId,
-    /// The id of the client's process, which the output may wake.
+    /// The id of the client's process, which may wake up when the deferred action is carried out.
     pub process: u32,
     /// What `Server::release` will do for this output, such as sending a reply.
     pub kind: HeldKind,
@@ -79,7 +80,8 @@ pub enum HeldKind {
     Event,
     /// Closes the connection.
     Close,
-    /// Applies a call of [`Server::hold_replies`] or [`Server::hold_events`], which may let queued
+    /// Starts or stops keeping a connection's replies or events from its client, as a call of
+    /// [`Server::hold_replies`] or [`Server::hold_events`] has asked. Stopping lets the queued
     /// messages through.
     Switch,
 }
@@ -125,14 +127,15 @@ impl Server {
         }
     }
 
-    /// Returns, once, the id of the process that the last [`Self::poll`] in lockstep has woken, by
-    /// answering its handshake or refilling its ring.
+    /// Returns and forgets the id of the client process that the last [`Self::poll`] has woken, by
+    /// answering its handshake or by sending messages that did not fit into its ring buffer before.
+    /// This is recorded only in lockstep, the mode in which the caller decides when clients wake.
     pub fn take_woken(&mut self) -> Option<u32> {
         self.lockstep.as_mut()?.woken.take()
     }
 
-    /// Returns whether the server is in lockstep, and has collected a request, a handshake or a
-    /// disconnect for [`Self::poll`].
+    /// Returns whether a request, a handshake or a disconnect waits for [`Self::poll`]. Always
+    /// false outside of lockstep, the mode in which the caller decides when clients are served.
     #[must_use]
     pub fn has_input(&self) -> bool {
         self.lockstep.as_ref().is_some_and(|lockstep| {
@@ -143,8 +146,9 @@ impl Server {
         })
     }
 
-    /// Returns the connections whose requests wait for [`Self::poll`] in lockstep, and whose
-    /// request rings may therefore be full. Outside of lockstep, returns no connection.
+    /// Returns the connections whose requests wait for [`Self::poll`], and whose request rings may
+    /// therefore be full. Returns none outside of lockstep, the mode in which the caller decides
+    /// when clients are served.
     pub fn unserved(&self) -> impl Iterator<Item = ConnId> {
         let readable = self.readable.iter().filter(|_| self.is_in_lockstep());
         readable.copied().map(ConnId)
@@ -193,7 +197,8 @@ impl Server {
         }
     }
 
-    /// Returns the number of a connection's events that lockstep has deferred.
+    /// Returns how many events for connection `id` have not been sent yet because they wait for
+    /// `Server::release`.
     pub(super) fn held_events(&self, id: u64) -> usize {
         let held = self.lockstep.iter().filter_map(|all| all.held.get(&id));
         let is_event = |output: &&Output| matches!(output, Output::Event(_));
@@ -206,9 +211,10 @@ impl Server {
         }
     }
 
-    /// In lockstep, notes new clients, requests and disconnects by [`Self::collect_input`], until
-    /// no client's socket is ready. Returns whether a descriptor is readable that was passed to
-    /// `watch`, `watch_unreported` or `watch_side_channel`.
+    /// Records all new clients, requests and disconnects for the next `poll` without answering
+    /// them, by repeating [`Self::collect_input`] until no client's socket is ready. Returns
+    /// whether a descriptor is readable that was passed to `watch`, `watch_unreported` or
+    /// `watch_side_channel`.
     pub(super) fn collect_all_input(&mut self) -> Result<bool, Error> {
         loop {
             self.ready = self.poller.wait(Some(Duration::ZERO))?;

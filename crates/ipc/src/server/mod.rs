@@ -129,7 +129,8 @@ pub struct Server {
     /// The ids of the connections that have a message waiting for room in a ring, or, in lockstep,
     /// a notification byte waiting for room in the socket.
     blocked: BTreeSet<u64>,
-    /// When the server last tried to write to the `blocked` connections.
+    /// When the server last tried again to send the messages that wait for room in a full ring or
+    /// socket.
     last_retry: Instant,
     /// The size in bytes of the replies and events that all connections have yet to write to their
     /// rings.
@@ -143,7 +144,8 @@ pub struct Server {
     ended: Vec<ServerEvent>,
     /// Copies of the messages that were sent, or `None` until [`Server::record_sent`] is called.
     sent: Option<Vec<Sent>>,
-    /// The deferred input and output, or `None` until [`Server::begin_lockstep`] is called.
+    /// The clients' input and the server's output that wait until the server's owner lets them
+    /// through, for reproducible runs. It is `None` until [`Server::begin_lockstep`] is called.
     lockstep: Option<Lockstep>,
     shortage: Option<Shortage>,
     runtime_dir: RuntimeDir,
@@ -204,15 +206,17 @@ impl Server {
         self.shortage.as_ref()
     }
 
-    /// Remembers an errno that stands for a lack of resources, unless a shortage is known already.
+    /// Records which resource has run out, such as descriptors or memory, if `errno` indicates one.
+    /// `Server::shortage` reports it. An earlier record is kept.
     fn record_shortage(&mut self, errno: i32) {
         if self.shortage.is_none() {
             self.shortage = Shortage::of_errno(errno, self.runtime_dir.path());
         }
     }
 
-    /// Remembers a shortage if the file system of the rings is full. Must be called before the
-    /// files of a connection that has ended are removed.
+    /// Checks whether the file system of the ring files is full, and if so records that for
+    /// `Server::shortage`. Must be called before the files of a connection that has ended are
+    /// removed.
     ///
     /// The rings are sparse files, so a full file system can end a connection at any time: by an
     /// error in the server, or by SIGBUS in the client.
@@ -398,6 +402,7 @@ impl Server {
         if self.is_in_lockstep() {
             return Ok(self.poll_in_lockstep(&mut authorize));
         }
+        // Ask epoll only if an earlier `wait` has left no ready sockets to handle.
         if self.ready.is_empty() {
             self.wait(timeout)?;
         }
@@ -409,6 +414,8 @@ impl Server {
             if self.is_paused(ready.token) {
                 continue;
             }
+            // The socket is a listening one, that of a client in its handshake, or that of an
+            // established connection.
             if self.listeners.contains_key(&ready.token) {
                 ready_listeners.insert(ready.token);
             } else if self.pending.get(ready.token).is_some() {
@@ -423,8 +430,10 @@ impl Server {
                 }
             }
         }
+        // Accept new clients, and take the requests from the rings of the readable connections.
         self.accept_clients(ready_listeners, &mut authorize, &mut events);
         self.poll_requests(&mut events);
+        // Send what did not fit before, drop overdue handshakes, and report the disconnects last.
         self.retry_full_rings();
         self.expire_pending();
         events.append(&mut self.ended);

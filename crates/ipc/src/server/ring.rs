@@ -116,9 +116,11 @@ pub(super) struct Consumer {
     files: RingFiles,
     /// The index, in words, of the next chunk to take.
     at: usize,
-    /// The number of chunks that were taken since the read index was last published.
+    /// The number of requests that the server has read, but whose space in the ring it has not yet
+    /// returned to the client.
     lag_chunks: u32,
-    /// The size in words of the chunks that were taken since the read index was last published.
+    /// The size in 32-bit words of the requests that the server has read, but whose space in the
+    /// ring it has not yet returned to the client.
     lag_words: usize,
     /// The size in bytes of the service's largest request.
     largest: usize,
@@ -210,8 +212,8 @@ pub(super) struct Producer {
     at: usize,
     /// The client's read index, as the server has last seen it.
     read: usize,
-    /// The index after each chunk that the client has not taken. The client's read index can only
-    /// advance to one of these values.
+    /// The ring index at which each unread message ends, oldest first. The client's read index can
+    /// only advance to one of these values.
     ends: VecDeque<u32>,
 }
 
@@ -252,12 +254,12 @@ impl Producer {
         Ok(true)
     }
 
-    /// Returns whether the client has taken all chunks.
+    /// Returns whether the client has read all messages in the ring.
     pub(super) fn drained(&mut self) -> Result<bool, Error> {
         Ok(self.untaken()? == 0)
     }
 
-    /// Returns the number of chunks that the client has not taken.
+    /// Returns the number of messages in the ring that the client has not read.
     pub(super) fn untaken(&mut self) -> Result<usize, Error> {
         if !self.ends.is_empty() {
             self.update_read_index()?;
@@ -274,8 +276,9 @@ impl Producer {
         gap.saturating_sub(1) * 4
     }
 
-    /// Reads the client's read index, and forgets the chunks before that index. Fails unless the
-    /// index is unchanged or at the end of an untaken chunk.
+    /// Finds out which messages the client has read, from its read index in the ring's header, and
+    /// removes them from `ends`. Fails unless the index is unchanged or at the end of an unread
+    /// message.
     fn update_read_index(&mut self) -> Result<(), Error> {
         let index = self.files.header.get_untorn(READ_INDEX)?;
         if index as usize == self.read {

@@ -71,7 +71,8 @@ impl SocketId {
 }
 
 impl SocketTable {
-    /// Lists a socket in the first element that is unused or whose socket has been closed.
+    /// Adds a socket to those that forked children close. Uses the table's first element that is
+    /// unused or whose socket has been closed, and fails if there is none.
     fn insert(&self, socket: &OwnedFd) -> Result<(), Error> {
         let new = SocketId::of(socket.as_raw_fd()).ok_or_else(|| Error::last_os("fstat"))?;
         for slot in &self.sockets {
@@ -86,7 +87,8 @@ impl SocketTable {
     }
 }
 
-/// Enables close-on-fork for the connections that the calling thread opens from now on.
+/// Makes forked children close the sockets of the connections that the calling thread opens from
+/// now on.
 pub(crate) fn enable_in_this_thread() -> Result<(), Error> {
     if TABLE.load(SeqCst).is_null() {
         let table = map_shared_zeros(size_of::<SocketTable>())?.cast().as_ptr();
@@ -97,7 +99,8 @@ pub(crate) fn enable_in_this_thread() -> Result<(), Error> {
     Ok(())
 }
 
-/// Returns the process's table if the calling thread has enabled close-on-fork.
+/// Returns the table of the sockets that forked children must close, or `None` unless the calling
+/// thread has called `enable_in_this_thread`.
 fn table_of_this_thread() -> Option<&'static SocketTable> {
     // Check `TABLE` first, so that only libncssdk reaches the thread-local, whose first use can
     // abort for lack of memory.
@@ -106,8 +109,8 @@ fn table_of_this_thread() -> Option<&'static SocketTable> {
     IS_ENABLED.get().then_some(table)
 }
 
-/// Creates a socket with `create`. If the thread has enabled close-on-fork, no child keeps the
-/// socket.
+/// Creates a socket with `create`. If the thread has called `enable_in_this_thread`, also records
+/// the socket so that forked children close it.
 pub(super) fn socket(create: impl Fn() -> Result<OwnedFd, Error>) -> Result<OwnedFd, Error> {
     let Some(table) = table_of_this_thread() else {
         return create();

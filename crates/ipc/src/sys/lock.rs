@@ -24,14 +24,16 @@ const LOCK_TIMEOUT_NS: libc::c_long = 100_000_000;
 #[derive(Debug)]
 pub(crate) struct ForkShared<T> {
     block: NonNull<Block<T>>,
-    /// The number of bytes that follow the block in the mapping.
+    /// The length in bytes of the buffer that follows the mutex and the value in the shared
+    /// mapping.
     len: usize,
     /// The number of other clones in this process that refer to the block. Points into a leaked
     /// box.
     clones: NonNull<AtomicUsize>,
 }
 
-/// The beginning of the shared mapping of a [`ForkShared`].
+/// The mutex and the value that it protects, as they lie at the start of the memory that a
+/// [`ForkShared`] shares with forked children.
 #[repr(C)]
 struct Block<T> {
     lock: libc::pthread_mutex_t,
@@ -47,11 +49,13 @@ unsafe impl<T: Send + Sync> Sync for ForkShared<T> {}
 /// Holds the lock of a [`ForkShared`] until it is dropped, and gives access to the protected data.
 pub(crate) struct Locked<'a, T> {
     shared: &'a ForkShared<T>,
-    /// A mutex must be unlocked by the thread that locked it.
+    /// Keeps this guard from being sent to another thread, because a mutex must be unlocked by the
+    /// thread that locked it.
     not_send: PhantomData<*mut ()>,
 }
 
-/// The result of [`ForkShared::lock`].
+/// Says whether [`ForkShared::lock`] has taken the lock, and if so, whether the previous holder may
+/// have left the data half changed.
 pub(crate) enum LockResult<'a, T> {
     /// The caller holds the lock, and the previous holder has released it normally.
     Taken(Locked<'a, T>),
@@ -130,7 +134,8 @@ impl<T: FromZeros + Sync> ForkShared<T> {
         }
     }
 
-    /// Interprets the error code of an attempt to lock the mutex.
+    /// Converts an error from locking the robust mutex to a result. `EOWNERDEAD` and `EDEADLK` mean
+    /// that the caller now holds a lock that was abandoned. Every other error counts as busy.
     #[cold]
     fn after_error(&self, error: libc::c_int) -> LockResult<'_, T> {
         match error {

@@ -149,7 +149,9 @@ pub struct EventWait {
     setup: RawFd,
 }
 
-/// The result of a wait for events, for [`Connection::examine`](crate::Connection::examine).
+/// What `poll` has reported for a connection's sockets during a wait for events.
+/// [`Connection::examine`](crate::Connection::examine) finds out from it whether an event is queued
+/// or the daemon has ended.
 #[derive(Clone, Copy, Debug)]
 pub struct PollResult {
     pub(crate) ready: Ready,

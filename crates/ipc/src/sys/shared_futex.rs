@@ -85,7 +85,8 @@ impl SharedFutex {
         operations.all(|operation| unsafe { change_and_wake(word.cast(), operation) })
     }
 
-    /// Returns the condition for a wait that lasts while the word at a byte offset equals `value`.
+    /// Describes a futex wait that ends when the word at a byte offset no longer equals `value`.
+    /// Does not wait itself.
     pub(crate) fn until_changed(&self, offset: usize, value: u32) -> Until {
         Until::Changed(self.0.address(offset) as usize, value)
     }

@@ -97,7 +97,9 @@ impl Thread {
         thread
     }
 
-    /// Starts a thread that has no Rust frame below `main`, so that the host program may end it.
+    /// Starts a thread directly in the function `main`, with `stack` bytes of stack. No Rust frame
+    /// lies below `main`, so the program's code may end the thread by `pthread_exit` or
+    /// cancellation.
     ///
     /// # Safety
     ///
