@@ -10,7 +10,8 @@ use quorate_ipc::server::ClientInfo;
 use quorate_ipc::server::read_proc_file;
 use quorate_scenario::{CorosyncLibraryUsers, Vendor};
 
-/// The number of cached results for processes above which that cache is emptied.
+/// The size limit of the cache that remembers whose client library, Quorate's or corosync's, each
+/// process uses. With more entries than this, the cache is emptied.
 const MAX_CACHED: usize = 1000;
 
 /// Identifies whose client library, Quorate's or corosync's, a process uses, and caches the
@@ -21,11 +22,13 @@ pub struct ClientLibraries {
     originals: CorosyncLibraryUsers,
     /// The vendor of each library file that was inspected, by path.
     by_file: BTreeMap<String, Option<Vendor>>,
-    /// Whose library each client uses that was accepted in the last poll of the sockets, by process
-    /// id and service. The entries are kept until the connections are logged.
+    /// The vendor (Quorate or corosync) of the client library of each newly accepted client, by
+    /// process id and service. An entry is made during the handshake, in the last poll of the
+    /// sockets, and kept until the connection is logged.
     admitted: BTreeMap<(i32, &'static str), Vendor>,
-    /// Earlier results, by the process's [`identity`] and the service. Some programs connect for
-    /// each request, and their maps are long.
+    /// A cache of whose client library, Quorate's or corosync's, a process uses, by the process's
+    /// [`identity`] and the service. Some programs connect for each request, and their
+    /// `/proc/PID/maps` is too long to read each time.
     by_process: BTreeMap<(String, String), Option<Vendor>>,
 }
 
@@ -79,8 +82,9 @@ impl ClientLibraries {
         self.admitted.get(&key).copied()
     }
 
-    /// Forgets whose libraries the clients use that connected in the previous poll of the sockets.
-    /// Their connections have been logged by now.
+    /// Discards the library vendors (Quorate or corosync) that `admit` has noted for new clients in
+    /// the previous poll of the sockets. They serve only to log the connections, which is done by
+    /// now.
     pub(crate) fn clear_admitted(&mut self) {
         self.admitted.clear();
     }

@@ -61,7 +61,9 @@ pub(crate) struct ClientProcesses {
     all: Option<Vec<ClientProcess>>,
     /// The function that returns the ids of a process and its ancestors.
     lineage_of: Option<fn(u32) -> Vec<u32>>,
-    /// The ancestry of each new process whose handshake is being answered, by process id.
+    /// For each process that is connecting for the first time, its own id and those of its
+    /// ancestors, by process id. They are read before the handshake is answered, because the
+    /// process may exit afterwards.
     admitted: BTreeMap<u32, Vec<u32>>,
     /// The processes that have connected for the first time since the last
     /// [`SimDaemons::take_new_processes`].
@@ -152,8 +154,9 @@ impl ClientProcesses {
 }
 
 impl Connection {
-    /// Returns the name of the API through which the program uses the connection: libncssdk's, or
-    /// the service's own.
+    /// Returns the name under which this connection is listed in the record of its process:
+    /// libncssdk's name if that library has opened the connection for itself, and otherwise the
+    /// name of the corosync service.
     fn api_name(&self) -> &'static str {
         if self.is_internal {
             NCSSDK
@@ -162,8 +165,9 @@ impl Connection {
         }
     }
 
-    /// Returns `events` if the program is expected to read this connection's events, and otherwise
-    /// 0.
+    /// Returns how many of `events` events on this connection the program is expected to read: all
+    /// or none. It need not read those for libncssdk itself, nor cpg's events before it has joined
+    /// a group.
     fn events_to_read(&self, events: usize) -> usize {
         if self.expects_events && !self.is_internal {
             events

@@ -16,15 +16,16 @@ use quorate_scenario::{Behaviour, Counts, Coverage};
 use crate::coverage_feedback::Behaviours;
 use crate::{Connection, SimDaemons};
 
-/// The source and the name under which a run's coverage counts libncssdk's callback for a new
-/// membership, which that library calls an epoch.
+/// The key, as library and event name, under which the counts of programs' events list libncssdk's
+/// callback for a new membership. That library calls a membership an epoch.
 const EPOCH: (&str, &str) = (NCSSDK, "epoch");
-/// The source and the name under which a run's coverage counts libncssdk's callback with no
-/// members, which tells a program that it is out of the cluster.
+/// The key, as library and event name, under which the counts of programs' events list libncssdk's
+/// callback with no members, which tells a program that it is out of the cluster.
 const EVICTION: (&str, &str) = (NCSSDK, "epoch (Members == 0)");
 
-/// Counts the calls, errors and events of the programs on all nodes. The traffic on libncssdk's own
-/// connections guides a search, but is not counted as the program's.
+/// Counts the calls, errors and events of the programs on all nodes, to show what a run has
+/// exercised. Traffic on the connections that libncssdk opens for itself is not counted as the
+/// program's, but still helps `quorate search` to recognize new behaviour.
 #[derive(Debug, Default)]
 pub(crate) struct CallCounts {
     /// The programs' calls of corosync's functions, by name.
@@ -36,8 +37,9 @@ pub(crate) struct CallCounts {
     /// The number of events that programs were sent, by the names of the service and the callback.
     events: BTreeMap<(&'static str, &'static str), u64>,
     errors: Counts,
-    /// The hashes by which a search recognizes new behaviour. Present only if a search has asked
-    /// for them.
+    /// Hashes of the short sequences of calls, errors and events that programs have gone through.
+    /// From a new hash, `quorate search` learns that a run has made the programs do something new.
+    /// `None` unless a search has asked for the hashes.
     behaviours: Option<Behaviours>,
     /// Tells from a process id whether the process is the command of a scenario's check or
     /// property, whose calls are not counted. [`SimDaemons::ignore_checks`] sets it.

@@ -34,17 +34,21 @@ pub(crate) struct Behaviours {
 /// What has happened last to the programs of one node. Each array holds hashes, the latest first.
 #[derive(Debug, Default)]
 struct RecentHistory {
-    /// The last two calls, errors or events, without immediate repetitions.
+    /// The hashes of the last two calls, errors or events of the node's programs, the latest first.
+    /// An immediate repetition is not stored.
     order: [u32; 2],
-    /// The last two changes of a membership, of quorum or of a subscription.
+    /// The hashes of the last two changes of membership, quorum or event subscription that the
+    /// node's programs have seen or made, the latest first.
     changes: [u32; 2],
-    /// The number of events since the last change of a membership, of quorum or of a subscription.
+    /// The number of events, such as cpg messages, sent to the node's programs since the last
+    /// change of a membership, of quorum or of an event subscription.
     messages: u32,
 }
 
 impl Behaviours {
-    /// Records a call, an error or an event on a node, by hashing `what` together with the two
-    /// before it. An immediate repetition is ignored.
+    /// Hashes `what`, a program's call, error or event, together with the two before it on this
+    /// node, and adds the hash to the set by which `quorate search` recognizes new behaviour. An
+    /// immediate repetition is ignored.
     pub(crate) fn add(&mut self, node: NodeId, what: impl Hash) {
         let what = hash(what);
         let order = &mut self.nodes.entry(node).or_default().order;
@@ -54,8 +58,9 @@ impl Behaviours {
         }
     }
 
-    /// Records an event on a node by its shape, which leaves out the details that differ between
-    /// runs. An event that lists nodes counts as a change of membership.
+    /// Adds an event that a node has sent to a program to the hashes by which `quorate search`
+    /// recognizes new behaviour. Details that differ between runs, such as a message's content, are
+    /// left out. An event that lists nodes counts as a change of membership.
     pub(crate) fn add_event(&mut self, node: NodeId, event: &ClientEvent) {
         // The shape says whether a message is the node's own, its group and rough size, the flags,
         // and for a list of nodes its length and whether this node is the lowest.
@@ -79,9 +84,10 @@ impl Behaviours {
         }
     }
 
-    /// Records a change of a membership, of quorum or of a subscription. It gives a new hash, and
-    /// so counts as new behaviour for a search, if it follows other changes than before, or if a
-    /// clearly different number of messages has arrived since the previous change.
+    /// Adds a change of membership, quorum or event subscription to the hashes by which
+    /// `quorate search` recognizes new behaviour. A hash is new if this change follows other
+    /// changes than it did before, or if a clearly different number of messages has arrived since
+    /// the previous change.
     pub(crate) fn add_change(&mut self, node: NodeId, what: impl Hash) {
         let what = hash(what);
         self.add(node, what);

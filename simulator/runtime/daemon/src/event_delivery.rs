@@ -27,21 +27,24 @@ use crate::{Connection, SimDaemons};
 /// read, so that a scenario can expect a callback to have run.
 #[derive(Debug, Default)]
 pub(crate) struct Deliveries {
-    /// All events that were sent to programs so far. The trace lists every service as
-    /// [`Usage::Closed`]; [`SimDaemons::client_trace`] adds from `receivers` whether open
-    /// connections are subscribed.
+    /// All events that were sent to programs so far, and the services to which programs have
+    /// connected. Each service is stored as [`Usage::Closed`] here; [`SimDaemons::client_trace`]
+    /// returns a copy with the real state of the open connections, which is in `receivers`.
     trace: ClientTrace,
     receivers: BTreeMap<ConnId, Receiver>,
 }
 
-/// An open connection whose events are being followed to the program's callbacks.
+/// A client's open connection, with what is needed to tell which of the events sent on it have run
+/// a callback of the program.
 #[derive(Debug)]
 struct Receiver {
     node: NodeId,
     service: &'static str,
-    /// The callbacks that the program has set, as its library has told in the handshake.
+    /// The event callbacks for which the program has passed a function rather than NULL. Quorate's
+    /// client library reports them when it connects.
     callbacks: CallbackSet,
-    /// Whether the client has asked for events on this connection.
+    /// What the client has asked for on this connection: no events, the current state once, or all
+    /// events.
     usage: Usage,
     /// The events that the client is not yet known to have read, the oldest first.
     unread: VecDeque<UnreadEvent>,
@@ -80,7 +83,8 @@ impl Deliveries {
         self.receivers.insert(conn, receiver);
     }
 
-    /// Updates a connection's [`Usage`] if the request subscribes to events or unsubscribes.
+    /// Records that a client has subscribed to events, asked once for the current state, or
+    /// unsubscribed, if its `request` does one of these.
     pub(crate) fn requested(&mut self, conn: ConnId, service: Service, request: &[u8]) {
         let subscribes = Function::of_request(service, request).and_then(Function::subscribes);
         let Some((receiver, subscribes)) = self.receivers.get_mut(&conn).zip(subscribes) else {

@@ -51,8 +51,9 @@ pub(crate) struct FaultInjector {
 struct DelayedRequest {
     conn: ConnId,
     bytes: Vec<u8>,
-    /// True if a fault has caused the delay. False if the request has not yet been matched against
-    /// the faults, because it is rate-limited or waits behind another request.
+    /// Whether the request is already past the check for a scenario's injected faults, because such
+    /// a fault has caused the delay. If false, the request is rate-limited or waits behind another
+    /// request, and is checked when it is due.
     is_fault_applied: bool,
 }
 
@@ -233,8 +234,9 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Passes a request on to its service, but not before an earlier request of its connection that
-    /// a fault has just delayed. Only multicasts can meet that, since other calls wait for a reply.
+    /// Passes a request on to its service, or queues it behind an earlier request of the same
+    /// connection that an injected fault is still delaying. Only a multicast can be that earlier
+    /// request, since other calls wait for their reply.
     fn handle_in_order(&mut self, conn: ConnId, bytes: &[u8]) -> Result<(), DaemonError> {
         match self.injector.last_due(conn) {
             Some(at) if at > self.cluster.now() => self.injector.delay(at, conn, bytes, true),

@@ -39,7 +39,9 @@ enum Services {
     VoteQuorum,
 }
 
-/// The state of flow control on all nodes, and the requests that it delays.
+/// Simulates corosync's flow control, by which a node stops reading requests while it synchronizes
+/// after a change of membership, or while its send queue is full. Holds the state of all nodes, and
+/// the requests that have to wait.
 #[derive(Debug, Default)]
 pub(crate) struct FlowControl {
     /// The open connections of each scope (a node and a group of its services). A scope without
@@ -93,8 +95,8 @@ impl FlowControl {
         }
     }
 
-    /// Queues a request if flow control holds its connection, or its node is paused. Returns false
-    /// if the request can be handled now.
+    /// Queues a request for later and returns true, if the node is not reading from this connection
+    /// because of flow control or a pause. Returns false if the request can be handled now.
     pub(crate) fn try_queue(&mut self, conn: ConnId, bytes: &[u8]) -> bool {
         let is_held = self.waits(conn);
         if is_held {
@@ -121,8 +123,9 @@ impl FlowControl {
         }
     }
 
-    /// Returns whether a request must be refused with `CS_ERR_TRY_AGAIN`, on a connection that was
-    /// opened during flow control.
+    /// Returns whether a request must be refused with `CS_ERR_TRY_AGAIN`: it needs a message to
+    /// other nodes, and flow control is in force on its node. This concerns connections that were
+    /// opened during flow control; the requests of older connections wait instead.
     pub(crate) fn refuses(&self, node: NodeId, service: Service, bytes: &[u8]) -> bool {
         self.active.contains(&(node, Services::Others))
             && Function::of_request(service, bytes).is_some_and(Function::is_flow_controlled)

@@ -61,9 +61,10 @@ impl SimDaemons {
         }
     }
 
-    /// Logs the event that a seeded schedule has held back on a connection and is about to deliver,
-    /// so that the log shows events in the order in which the program gets them. Returns `None` if
-    /// the connection's next held message is not an event that can be decoded.
+    /// Logs the next event that is held back on a connection, just before it is delivered. In a run
+    /// that a seed makes repeatable, events are held back and reordered, and the log must show them
+    /// in the order in which the program gets them. Returns `None` if the connection's next held
+    /// message is not an event that can be decoded.
     pub(crate) fn trace_release(&mut self, conn: ConnId) -> Option<()> {
         let connection = self.connections.get(&conn)?;
         let bytes = self.server.held_event(conn)?;

@@ -187,8 +187,9 @@ pub struct SimDaemons {
     /// The services of each node whose corosync is running or paused.
     nodes: BTreeMap<NodeId, NodeServices>,
     connections: BTreeMap<ConnId, Connection>,
-    /// The connections that have ended but that `reap_closed` has not yet removed, each with the
-    /// number of events that its client left unread.
+    /// The connections that have ended, each with the number of events that its client left unread.
+    /// They wait here until `reap_closed` removes them in the order in which they were opened, so
+    /// that the kernel's order of closing does not affect the run.
     closed: Vec<(ConnId, usize)>,
     /// The first connection that was closed because its send queue was full.
     overflow: Option<Overflow>,
@@ -200,15 +201,16 @@ pub struct SimDaemons {
     query_limit: QueryRateLimit,
     /// The nodes that will refuse the first connection after their start.
     pub slow_starts: SlowStarts,
-    /// Decides the races between daemons and clients: slow starts and lost multicasts. The
-    /// generator is separate from the cluster's, so that clients do not change the cluster's random
-    /// draws.
+    /// The random generator that decides whether a starting corosync refuses its first connection,
+    /// and whether the last multicasts of a client that hangs up are lost. It is separate from the
+    /// cluster's generator, so that clients do not change the cluster's random draws.
     rng: Rng,
     /// The name of the first counter in cmap's map `stats` that a program has asked for although
     /// the simulation does not measure it.
     unmeasured_key: Option<String>,
-    /// The replies, events and disconnects that were held back for the seeded schedule since the
-    /// last [`Self::take_outputs`].
+    /// The replies, events and disconnects that were held back from clients since the last
+    /// [`Self::take_outputs`], which hands them to the scheduler. The scheduler chooses from the
+    /// run's seed when each is sent.
     held_outputs: Vec<HeldOutput>,
     /// Whether anything has happened since the last [`Self::take_activity`] that may have woken a
     /// client.
@@ -224,7 +226,8 @@ pub struct SimDaemons {
     pub last_loss: Option<String>,
     injector: FaultInjector,
     counters: CallCounts,
-    /// Follows events to the programs' callbacks. Present only if the scenario expects events.
+    /// The record of the events sent to programs, and of whether each has run a callback. `None`
+    /// unless the scenario has expectations about events.
     deliveries: Option<Deliveries>,
     ncs_reports: NcsReports,
     sdk_calls: SdkCalls,
@@ -262,8 +265,10 @@ impl SimDaemons {
     }
 
     fn with_server(cluster: Cluster, mut server: Server) -> Result<Self, DaemonError> {
+        // Make the server keep a copy of each reply and event, for the log and the coverage counts.
         server.record_sent();
         let owner = server.user_id();
+        // Create the FIFO to which libncssdk reports, and poll it along with the clients' sockets.
         let path = server.runtime_dir().to_owned();
         let ncs_reports =
             NcsReports::create(&path).map_err(|error| DaemonError::Directory { path, error })?;
@@ -300,12 +305,14 @@ impl SimDaemons {
             config_file: None,
             start_date: SystemTime::now(),
         };
+        // Create the directories of the nodes that the cluster has from the start.
         daemons.prepare_new_nodes()?;
         Ok(daemons)
     }
 
-    /// Creates the directories of the nodes that were added to the cluster since the last call, and
-    /// subscribes to the outputs of these nodes.
+    /// Prepares the nodes that were added to the cluster since the last call: creates each node's
+    /// directory for sockets, and subscribes to the node in the cluster model, so that the daemons
+    /// learn of its changes.
     fn prepare_new_nodes(&mut self) -> Result<(), DaemonError> {
         for node in self.cluster.take_new_nodes() {
             let path = self.run_dir(node);

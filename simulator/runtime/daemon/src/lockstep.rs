@@ -14,7 +14,8 @@ use crate::SimDaemons;
 /// the scheduler chooses it and [`SimDaemons::release`] sends it.
 #[derive(Clone, Copy, Debug)]
 pub struct HeldOutput {
-    /// The connection on which the output is held, and the kind of output.
+    /// The connection on which the message is held back, and its kind, such as reply, event or
+    /// disconnect.
     pub held: Held,
     /// The virtual time at which the daemon produced the output.
     pub at: Duration,
@@ -24,9 +25,10 @@ pub struct HeldOutput {
 }
 
 impl SimDaemons {
-    /// Holds all replies, events and disconnects from now on, until the caller
-    /// [releases](Self::release) them. The caller must [serve](Self::serve) clients only while all
-    /// of them are blocked.
+    /// Makes the daemons hold back all replies, events and disconnects from now on, until the
+    /// caller [releases](Self::release) them one by one. So the caller, not the kernel, decides
+    /// which client continues, and a run can be repeated. The caller must [serve](Self::serve)
+    /// clients only while all of them are blocked.
     pub fn begin_lockstep(&mut self) {
         self.server.begin_lockstep();
         // Events are logged when they are released.

@@ -36,8 +36,9 @@ impl SimDaemons {
         kept
     }
 
-    /// Handles the requests of a closed connection that flow control or a fault is still delaying,
-    /// except for the last multicasts if they are lost.
+    /// Handles at once the requests that a client had sent before it closed its connection, and
+    /// that flow control or an injected fault is still delaying. The last multicasts may be dropped
+    /// at random instead, because corosync reads nothing more from a closed connection.
     pub(crate) fn flush_delayed_requests(&mut self, conn: ConnId) -> Result<(), DaemonError> {
         let mut unread = Vec::new();
         while let Some((_, bytes)) = self.flow_control.take_next(Some(conn)) {
@@ -62,18 +63,23 @@ impl SimDaemons {
         let Some(connection) = self.connections.get(&conn) else {
             return 0;
         };
+        // Count the multicasts at the end of the unread requests. They are the only requests
+        // without a reply.
         let multicasts = newest_first
             .map_while(|bytes| Function::of_request(connection.service, bytes))
             .take_while(|function| !function.has_reply())
             .count();
+        // Only a run in lockstep, which its seed can repeat, loses multicasts.
         if multicasts == 0 || !self.server.is_in_lockstep() {
             return 0;
         }
+        // Decide whether any are lost, and then how many: from one to all.
         let is_lossy = self.rng.chance(LOSS_PERCENT);
         if !is_lossy {
             return 0;
         }
         let lost = 1 + self.rng.below(multicasts);
+        // Warn in the log, and keep the text as a message for the user.
         let what = match lost {
             1 => "the last multicast".to_owned(),
             _ => format!("the last {lost} multicasts"),

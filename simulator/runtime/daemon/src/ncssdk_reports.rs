@@ -33,8 +33,9 @@ pub struct NcsProcess {
     pub busy: BTreeMap<u32, Instant>,
     /// Whether `NCS_Register` has succeeded, and `NCS_Deregister` has not been called since.
     pub is_registered: bool,
-    /// The virtual time at which an epoch with `Members == 0` told the process that it is out of
-    /// the cluster. `None` once the process has registered again.
+    /// The virtual time at which libncssdk told the process that it is out of the cluster, by a
+    /// membership callback with `Members == 0`. `None` before that, and once the process has
+    /// registered again.
     pub evicted_at: Option<Duration>,
     /// The real time at which the process's latest report was handled.
     pub reported_at: Instant,
@@ -79,8 +80,8 @@ impl NcsReports {
         !self.unhandled.is_empty()
     }
 
-    /// Moves everything in the FIFO to the unhandled lines. The library writes each line with a
-    /// single call, so no partial line is read.
+    /// Reads all pending report lines of libncssdk from the FIFO, and buffers them to be handled
+    /// later. The library writes each line with a single call, so no partial line is read.
     pub(crate) fn read(&mut self) {
         let mut buffer = [0; 1024];
         while let Ok(length @ 1..) = self.fifo.read(&mut buffer) {
@@ -107,11 +108,13 @@ impl SimDaemons {
         !lines.is_empty()
     }
 
-    /// Updates the state of the reporting process, and counts and logs a call, a return or an
-    /// epoch.
+    /// Handles one report in which libncssdk tells what it does in a program: updates the record of
+    /// that process, and counts and logs a call, a return, or the callback for a new membership (an
+    /// epoch).
     fn handle_ncs_report(&mut self, report: Report) {
         let node = NodeId(report.node);
         let now = Instant::now();
+        // Find the record of the process, or create it at the process's first report.
         let entry = self.ncs_reports.processes.entry((node, report.process));
         let process = entry.or_insert(NcsProcess {
             calls: BTreeMap::new(),
@@ -123,6 +126,8 @@ impl SimDaemons {
         process.reported_at = now;
         match report.kind {
             ReportKind::Call { function, key } => {
+                // A process counts as deregistered from the start of that call, whatever its
+                // result.
                 process.is_registered &= function != "NCS_Deregister";
                 let call = NcsCall { function, key };
                 process
@@ -132,6 +137,7 @@ impl SimDaemons {
                 self.cluster.record_on(node, LogEvent::NcsCall(call));
             }
             ReportKind::Return(result) => {
+                // A return names no function: it belongs to the call that this thread has begun.
                 if let Some((call, _)) = process.calls.remove(&report.thread) {
                     if call.function == "NCS_Register" && result == "NCS_SUCCESS" {
                         process.is_registered = true;
@@ -144,9 +150,12 @@ impl SimDaemons {
                 }
             }
             ReportKind::Epoch([epoch, members, failed, master]) => {
+                // An epoch is a new membership. One without members tells the process that it is
+                // out of the cluster.
                 if members == 0 {
                     process.evicted_at = Some(self.cluster.now());
                 }
+                // The library reports nodes as bit masks. The master is 0 if its mask is empty.
                 let epoch = Epoch {
                     epoch,
                     members: nodes_of(members),
@@ -154,12 +163,14 @@ impl SimDaemons {
                     master: nodes_of(master).pop().unwrap_or(0),
                 };
                 self.counters.epoch(&epoch);
+                // Record the callback for the scenario's expectations.
                 if let Some(deliveries) = &mut self.deliveries {
                     let event = ClientEvent::from(&epoch);
                     deliveries.called_back(node, event, self.cluster.steps_begun);
                 }
                 self.cluster.record_on(node, LogEvent::Epoch(epoch));
             }
+            // One of the library's own threads has begun or finished some work.
             ReportKind::Busy => drop(process.busy.insert(report.thread, now)),
             ReportKind::Idle => drop(process.busy.remove(&report.thread)),
         }

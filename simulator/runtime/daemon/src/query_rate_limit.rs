@@ -34,17 +34,20 @@ const QUERY_COST: Duration = Duration::from_micros(500);
 /// `QUERY_COST` each, this allows 10,000 queries in a row.
 const BURST_ALLOWANCE: Duration = Duration::from_secs(5);
 
-/// How long a query waits once its node is over the rate limit. A delay takes more real time to
-/// simulate than a query, so one long delay pays for many queries.
+/// The virtual time by which a node delays a query (a request that only reads state) once its
+/// clients exceed the rate limit. Simulating a delay takes more real time than a query, so one long
+/// delay is used in place of many short ones.
 const DELAY: Duration = Duration::from_millis(10);
 
-/// Limits the rate at which nodes answer queries. Holds, for each node, the virtual time at which
-/// the cost of its queries so far is paid off.
+/// Limits the rate at which nodes answer queries (requests that only read state), so that a program
+/// that polls in a busy loop blocks and lets virtual time pass. Each query adds a fixed time to its
+/// node's debt. The map holds the virtual time at which each node's debt is paid off.
 #[derive(Debug, Default)]
 pub(crate) struct QueryRateLimit(BTreeMap<NodeId, Duration>);
 
 impl QueryRateLimit {
-    /// Charges a node for one query. Returns the query's delay if the node is over the rate limit.
+    /// Counts one query (a request that only reads state) towards a node's rate limit. Returns the
+    /// virtual time by which to delay the query if the node is over the limit.
     pub(crate) fn charge(&mut self, node: NodeId, now: Duration) -> Option<Duration> {
         let paid_off = self.0.entry(node).or_default();
         *paid_off = now.max(*paid_off) + QUERY_COST;

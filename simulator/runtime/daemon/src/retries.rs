@@ -39,7 +39,8 @@ pub(crate) struct Retries {
 /// An unbroken series of refused requests on one connection.
 #[derive(Debug, Default)]
 struct Refusals {
-    /// The virtual time of the latest refusal, until the connection's next request arrives.
+    /// The virtual time at which the connection's last request was refused; `None` once the next
+    /// request has arrived. A request that arrives at this same time is a retry without a pause.
     at: Option<Duration>,
     /// The number of requests in a row that have followed a refusal without a pause.
     retries: u32,

@@ -25,12 +25,15 @@ use quorate_scenario::fault::{Action, Call, Fault};
 use crate::{DaemonError, SimDaemons, fault_injection};
 use quorate_cluster::Cluster;
 
-/// The calls of libncssdk that the scenario's faults and steps name, and the callers that wait for
-/// permission to continue.
+/// Holds a program at the start of a call of libncssdk (Novell's cluster library), so that the
+/// scenario can make the call fail or run a step first. Contains the functions that the scenario
+/// names, their sockets, and the callers that wait for permission to continue.
 #[derive(Debug, Default)]
 pub(crate) struct SdkCalls {
     watched: Vec<WatchedCall>,
-    /// The listening socket of each watched function on each node.
+    /// A listening socket for each function of libncssdk, on each node, that a scenario's fault or
+    /// `on_call` step names. The library connects to it at the start of a call, and waits for
+    /// permission to continue.
     sockets: Vec<(Call, UnixListener)>,
     /// The programs that wait at the start of a call of libncssdk, to which the scenario's faults
     /// and `on_call` steps have not yet been applied, the oldest first.
@@ -49,15 +52,16 @@ pub(crate) struct SdkCalls {
 #[derive(Debug)]
 struct WatchedCall {
     call: Call,
-    /// How often a library has asked the cluster before it began this call.
+    /// How often libncssdk has asked the simulation for permission to begin a call of this function
+    /// on this node.
     asked: u64,
-    /// How often a library has reported that this call has returned.
+    /// How often libncssdk has reported that a call of this function on this node has returned.
     returned: u64,
 }
 
 impl SdkCalls {
-    /// Accepts the connections of all programs that have begun a call of libncssdk which the
-    /// scenario names, and queues them until its faults and steps are applied to the call.
+    /// Accepts the pending connections by which libncssdk asks for permission to begin a call, and
+    /// queues them until the scenario's faults and `on_call` steps are applied to that call.
     pub(crate) fn accept(&mut self) {
         for (call, socket) in &self.sockets {
             while let Ok((caller, _)) = socket.accept() {
@@ -71,7 +75,9 @@ impl SdkCalls {
         self.decided.is_some() || !self.undecided.is_empty()
     }
 
-    /// Counts a library's report that a call has returned, if the scenario watches that call.
+    /// Counts libncssdk's report that a call of `function` on a node has returned, if a scenario's
+    /// fault or `on_call` step names that function. More returns than requests for permission
+    /// reveal calls that the scenario has missed.
     pub(crate) fn returned(&mut self, node: NodeId, function: &str) {
         if let Some(watched) = self.find(node, function) {
             watched.returned += 1;
@@ -85,8 +91,8 @@ impl SdkCalls {
 }
 
 impl SimDaemons {
-    /// Makes libncssdk ask the cluster at the start of each of these calls, so that faults and
-    /// `on_call` steps can apply to them.
+    /// Makes libncssdk wait for the simulation's permission at the start of each of these calls, so
+    /// that a scenario can make the call fail or run an `on_call` step first.
     ///
     /// # Errors
     ///
@@ -134,9 +140,10 @@ impl SimDaemons {
             .filter(|fault| matches!(fault.action, Action::SdkError(_)))
     }
 
-    /// Advances one program's call of libncssdk by one of two stages: runs the scenario's `on_call`
-    /// steps and chooses the error that a fault injects, if any, or sends the answer that was
-    /// chosen last time. Returns whether a call was waiting.
+    /// Serves a program that waits for permission to begin a call of libncssdk. That takes two
+    /// calls of this function: the first runs the scenario's `on_call` steps and chooses the error
+    /// that a fault injects, if any, and the second sends the answer. Returns whether a program was
+    /// waiting.
     pub(crate) fn serve_sdk_call<E: From<DaemonError>>(
         &mut self,
         on_call: &mut impl FnMut(&mut Cluster, &Call) -> Result<(), E>,

@@ -160,9 +160,9 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Returns whether, since the last call, a node has ended its [slow start](super::SlowStarts)
-    /// by refusing a first connection, and so now accepts clients. Programs must then be given time
-    /// to react to that.
+    /// Returns whether a node has begun to accept clients since the last call, after refusing its
+    /// first connection as a corosync does that is [still starting](super::SlowStarts). Programs
+    /// must then be given time to react to that.
     pub fn take_readiness(&mut self) -> bool {
         std::mem::take(&mut self.has_become_ready)
     }
@@ -181,9 +181,10 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Counts a client's call, passes it to `on_call`, and sends clients what `on_call` has caused,
-    /// all before the call itself is handled. Skips unknown requests (`function` is `None`), and
-    /// the connections on which libncssdk only tests the ring.
+    /// Does what must precede the handling of a client's call: counts the call, lets `on_call` run
+    /// the scenario steps that it triggers, and sends clients the resulting replies and events.
+    /// Skips unknown requests (`function` is `None`), and the connections on which libncssdk only
+    /// tests that corosync's ring works.
     fn before_call<E: From<DaemonError>>(
         &mut self,
         conn: ConnId,

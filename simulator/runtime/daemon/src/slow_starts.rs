@@ -22,7 +22,8 @@ const SLOW_START_ONE_IN: u64 = 2;
 #[derive(Debug, Default)]
 pub struct SlowStarts {
     is_enabled: bool,
-    /// For each node with a slow start, the virtual time at which the start ends at the latest.
+    /// The nodes whose newly started corosync will refuse the first connection, each with the
+    /// virtual time at which it accepts clients even if none has tried to connect.
     ends: BTreeMap<NodeId, Duration>,
 }
 
@@ -47,8 +48,8 @@ impl SlowStarts {
         self.ends.get(&node).is_some_and(|end| now < *end)
     }
 
-    /// Ends a node's slow start, in which it would refuse the next connection, because a client has
-    /// tried to connect, or a program has waited for the node.
+    /// Makes a newly started node accept connections from now on, if it was chosen to refuse the
+    /// first one. Called when a client has tried to connect, or a program has waited for the node.
     pub fn end(&mut self, node: NodeId) {
         self.ends.remove(&node);
     }

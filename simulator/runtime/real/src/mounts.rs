@@ -159,8 +159,9 @@ pub(crate) fn c_string(path: &Path) -> Result<CString, Error> {
         .map_err(|_| Error::new(format_args!("{path:?}"), "it contains a NUL"))
 }
 
-/// Returns the path by which the node's init process reaches a path of the node, before it changes
-/// its root. For example, `/etc/hosts` becomes `/../etc/hosts`.
+/// Translates a path on the node to the path that the node's init process must use while it builds
+/// the node's file system, before its `chroot`. Until then the node's root is at `/..`, so
+/// `/etc/hosts` becomes `/../etc/hosts`.
 fn in_new_root(path: &Path) -> Result<CString, Error> {
     c_string(&Path::new(NEW_ROOT).join(path.strip_prefix("/").unwrap_or(path)))
 }

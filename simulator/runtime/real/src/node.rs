@@ -193,9 +193,9 @@ impl Node {
         Ok(new)
     }
 
-    /// Starts corosync-qdevice if corosync.conf has a quorum device, the daemon is enabled, and it
-    /// has not been started since corosync began to answer. So the daemon starts once for each
-    /// start of corosync.
+    /// Starts corosync-qdevice on this node, at most once for each start of corosync. Does nothing
+    /// unless corosync.conf has a quorum device, corosync-qdevice is enabled, and corosync has
+    /// begun to answer clients.
     pub(crate) fn start_qdevice(&mut self) -> io::Result<()> {
         let has_device = self.config.keys().str("quorum.device.model").is_some();
         if !(has_device && self.is_qdevice_enabled && self.is_qdevice_due) {

@@ -47,8 +47,9 @@ pub(crate) enum RingState {
     /// Nodes that reach each other are in different rings, a ring has nodes that cannot reach each
     /// other, or a quorum device has not cast the vote that it should.
     Mismatched,
-    /// The rings match the network, but cuts or packet loss let only some packets pass. A node may
-    /// therefore be forming the next ring without having reported anything yet.
+    /// Each ring consists of the nodes that reach each other, but the scenario blocks some
+    /// directions or drops packets at random. A node may therefore be forming the next ring without
+    /// having reported anything yet.
     Lossy,
     /// Each ring consists of exactly the nodes that reach each other.
     Matching,
@@ -59,8 +60,8 @@ pub(crate) enum RingState {
 /// the start of the cluster.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Stability {
-    /// The time at which the scenario's last step ran, from which the cluster's time to stop
-    /// changing counts.
+    /// The time at which the scenario's last step ran. If the nodes never stop changing, the
+    /// scenario gives up waiting for them a fixed time after this.
     step_at: Duration,
     /// Whether the scenario's last step may have effects that show only after one of corosync's
     /// timeouts, as a killed node does.
@@ -73,10 +74,10 @@ pub(crate) struct Stability {
 }
 
 impl Stability {
-    /// Records that a step of the scenario runs now, which restarts the wait for the cluster to
-    /// become idle. `has_timeouts` says whether the step's effects may show only after one of
-    /// corosync's timeouts. Unless the cluster `was_idle`, the timeouts of the previous step may
-    /// still be running too.
+    /// Records that a step of the scenario runs now, which restarts the wait for the nodes to stop
+    /// changing. `has_timeouts` says whether the step's effects may show only after one of
+    /// corosync's timeouts. `was_idle` says whether the wait after the previous step was over; if
+    /// not, that step's timeouts may still be running too.
     pub(crate) fn step(&mut self, now: Duration, has_timeouts: bool, was_idle: bool) {
         let has_timeouts = has_timeouts || (self.has_timeouts && !was_idle);
         *self = Self {
@@ -93,9 +94,9 @@ impl Stability {
         self.changed_at = now;
     }
 
-    /// Records whether the cluster is quiet now, which means that its nodes have been unchanged for
-    /// long enough. If the cluster changes again after it was quiet, its time to stop changing
-    /// starts anew.
+    /// Records that the cluster has come to rest, if no node has reported a new state for long
+    /// enough. If the nodes change again later, restarts the time limit for them to come to rest,
+    /// as a step of the scenario does.
     pub(crate) fn observe(&mut self, now: Duration, rings: RingState, config: &ClusterConfig) {
         if self.is_quiet(now, rings, config) {
             self.was_quiet = true;
@@ -117,7 +118,8 @@ impl Stability {
         self.is_quiet(now, rings, config) || self.is_overdue(now, config)
     }
 
-    /// Returns whether the cluster still changes, and counts as idle only because its time is over.
+    /// Returns whether the scenario continues although the nodes are still changing, because the
+    /// time limit for them to come to rest has passed.
     pub(crate) fn has_given_up(
         &self,
         now: Duration,
@@ -158,8 +160,9 @@ fn detection_time(config: &ClusterConfig) -> Duration {
     config.timing().token + config.timing().consensus
 }
 
-/// Returns the time for which votes may still change in a stable ring, because of a quorum device
-/// or `last_man_standing`.
+/// Returns for how long votes may still change after the membership has become stable: the timeout
+/// of a quorum device or the window of `last_man_standing`, whichever is longer. Zero if neither is
+/// configured.
 fn vote_delay(config: &ClusterConfig) -> Duration {
     let keys = config.keys();
     let milliseconds =
@@ -172,8 +175,8 @@ fn vote_delay(config: &ClusterConfig) -> Duration {
     device.max(window).unwrap_or_default()
 }
 
-/// Returns a time without changes that outlasts every timeout which could still change a ring or a
-/// vote.
+/// Returns for how long the nodes must report nothing new before any timeout of corosync that could
+/// still change a membership or a vote has surely expired.
 fn longest_wait(config: &ClusterConfig) -> Duration {
     2 * detection_time(config) + LINK_UP + vote_delay(config)
 }

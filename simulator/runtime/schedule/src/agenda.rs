@@ -27,8 +27,9 @@ pub struct Agenda {
     pub now: Duration,
     /// The time of the cluster's next event.
     pub event: Option<Duration>,
-    /// Whether time should skip to the cluster's next event even if nothing else is due. This is
-    /// false if only periodic events are left that nobody waits for.
+    /// Whether virtual time should skip to the next event of the simulated cluster, such as a
+    /// message's arrival or a timeout, even if nothing else is due. This is false if only periodic
+    /// events are left that nobody waits for.
     pub is_event_awaited: bool,
     pub step: StepDue,
     /// The time of the next action on programs, such as starting or signalling one. Virtual time
@@ -84,8 +85,9 @@ pub enum Next {
     /// Advance to this virtual time, at which a program's timeout or timer expires, and [end that
     /// wait](crate::Scheduler::wake).
     Deadline(Duration),
-    /// Run the next scenario step, and skip time until its expectations can be checked. This is
-    /// chosen when time would not get there otherwise, or no program would notice the skip.
+    /// Run the next scenario step, and at once skip virtual time to when the step's expectations
+    /// can be checked, without stopping for the programs in between. This is chosen when time would
+    /// not get there otherwise, or no program would notice the skip.
     WholeStep,
     /// Advance virtual time to `until` and no further. Ask the scheduler again after the real time
     /// `timeout`, if there is one.

@@ -8,8 +8,9 @@ use quorate_ipc::server::Shortage;
 /// Diagnostics collected while observing the programs' threads. The default methods report nothing,
 /// which suits programs that cannot be observed.
 pub trait Findings {
-    /// Returns the log of what programs have done, if logging is possible. Set the inner option to
-    /// `Some` to start recording.
+    /// Returns the log of when programs have connected, waited and continued, which explains why
+    /// two runs differ. The outer `None` means that the programs cannot be observed. The inner
+    /// option is `None` while logging is off; set it to `Some` to start recording.
     fn activities(&mut self) -> Option<&mut Option<Vec<Activity>>> {
         None
     }

@@ -31,11 +31,13 @@ const LONGEST_GAP: Duration = Duration::from_secs(5);
 #[derive(Debug, Default)]
 pub(crate) struct KernelTimers {
     processes: BTreeMap<u32, ScannedProcess>,
-    /// The processes to scan next for kernel timers, because they had a timer or have run often
-    /// enough.
+    /// The processes that the next search for real-time kernel timers will scan: those that had
+    /// such a timer at their last scan, and those that have run often enough since to be scanned
+    /// again.
     due: BTreeSet<u32>,
-    /// The processes that have run since their last scan for kernel timers, as pairs of that scan's
-    /// virtual time and the pid.
+    /// The processes that have run since they were last scanned for real-time kernel timers, and so
+    /// may have set one. Each entry is the virtual time of that scan and the pid, so the longest
+    /// unscanned sorts first.
     unscanned: BTreeSet<(Duration, u32)>,
 }
 
@@ -65,10 +67,10 @@ impl KernelTimers {
         self.processes.remove(&id);
     }
 
-    /// Records that the process `id` has run, and so may have set a kernel timer. With
-    /// `may_have_executed`, it may have called `exec`, and its executable is identified again.
-    /// `is_connected` says that the process has announced a wait, which proves that it has the
-    /// preload library.
+    /// Records that the process `id` has run, and so may have set a timer that the kernel runs in
+    /// real time, and plans the next scan for such timers. `may_have_executed` says that it may
+    /// have called `exec`, so that its executable is identified again. `is_connected` says that it
+    /// has reported a wait to the simulation, which proves that it has the preload library.
     pub(crate) fn has_run(&mut self, id: u32, may_have_executed: bool, is_connected: bool) {
         let process = self.processes.entry(id).or_default();
         if may_have_executed || process.runs == 0 {
@@ -80,8 +82,10 @@ impl KernelTimers {
         self.unscanned.insert((process.scanned_at, id));
     }
 
-    /// Scans for kernel timers that forbid skipping virtual time from `now` to `until`. All
-    /// processes must be blocked.
+    /// Determines whether virtual time may skip from `now` to `until`, by scanning processes for
+    /// alarms and timers that the kernel runs in real time. Returns `Known` if it may, `WallClock`
+    /// for a process with such a timer, and `Awaited` if one may just have expired. All processes
+    /// must be blocked.
     pub(crate) fn deadlines(
         &mut self,
         timers: &Timers,

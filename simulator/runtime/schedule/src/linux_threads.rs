@@ -65,10 +65,13 @@ pub struct LinuxThreads {
     spinners: BTreeMap<u32, Duration>,
     /// The last process that was caught spin-waiting, until it is reported to the user.
     last_spinner: Option<u32>,
-    /// Whether a thread is still running although virtual time has stopped waiting for it.
+    /// Whether a thread computes for long or retries in a busy loop, so that virtual time has
+    /// stopped waiting for it to block. Woken threads must then run beside it, rather than one at a
+    /// time.
     is_one_running: bool,
-    /// Whether the event loop has just started a process. The action that it reports next is then
-    /// that start, and has woken no other process. The end of a thread's turn to run resets this.
+    /// Whether the event loop has just started a process. If so, the next `Influence::Acted` stands
+    /// for that start, which has woken no other process, so not all threads need to be examined
+    /// again. `end_turn` resets this flag.
     has_started: bool,
     /// The progress of a check command that runs while all programs are blocked, so that they need
     /// not be examined meanwhile; `None` if there is no such command.
@@ -144,9 +147,10 @@ impl LinuxThreads {
         roots
     }
 
-    /// Tries to tell cheaply whether all threads of a seeded run are blocked, from the announced
-    /// waits and the few threads that the kernel may have woken. Returns `None` if all threads must
-    /// be examined.
+    /// Tries to tell whether all threads are blocked without reading all of them in `/proc`. That
+    /// works only if threads run one at a time, from the waits that they have reported to the
+    /// simulation and the state of the few that the kernel may have woken. Returns `None` if all
+    /// threads must be examined.
     fn examine_turn(&mut self, processes: &dyn Fn() -> Processes) -> Option<Examined> {
         let waits = &mut self.clock.as_mut()?.waits;
         // While a check command runs alone, its own progress gives the answer.
@@ -182,9 +186,10 @@ impl LinuxThreads {
         }
     }
 
-    /// In a seeded run, wakes the threads that the running thread may be waiting for, ahead of the
-    /// seeded order: its debugger, or the other threads of its process if it seems to be
-    /// spin-waiting. Otherwise each would wait for the other for ever.
+    /// Breaks a deadlock of a run whose threads run one at a time, by waking out of order the
+    /// threads that the running thread may be waiting for: its debugger, or the other threads of
+    /// its process if it seems to be spin-waiting. Otherwise each would wait for the other for
+    /// ever.
     fn help_running(&mut self) {
         let Some(VirtualClock { waits, page, .. }) =
             self.clock.as_mut().filter(|_| self.is_in_turns)
@@ -223,8 +228,9 @@ impl LinuxThreads {
         })
     }
 
-    /// Records that a thread has just been woken. If another thread is still running in a seeded
-    /// run, lets the two run concurrently.
+    /// Records that a thread has just been woken, so that it is examined first. If threads are
+    /// meant to run one at a time, but another thread is still running because it never blocks,
+    /// lets the two run concurrently.
     fn released(&mut self, thread: ThreadId) {
         self.detector.woken(thread);
         self.lone_check = self.lone_check.and_then(|check| check.released(thread));

@@ -26,8 +26,10 @@ pub(crate) enum LoneCheck {
 }
 
 impl LoneCheck {
-    /// Returns the check command's state after the latest messages from threads; `None` if all
-    /// threads must be examined. `is_patient` is true for a moment after each message.
+    /// Updates how far a command that checks the scenario's expectations has got, from the latest
+    /// messages of threads. Returns `None` if anything but that command may have run, or the
+    /// command takes too long; then all threads must be examined in `/proc`. `is_patient` says that
+    /// the last message or wake-up was so recent that it is worth waiting on.
     pub(crate) fn next(
         self,
         waits: &Waits,
@@ -59,14 +61,16 @@ impl LoneCheck {
         }
     }
 
-    /// Returns the check command's state after a thread was woken; `None` unless that wake-up
-    /// starts the command itself.
+    /// Updates the state of a command that checks the scenario's expectations, after the given
+    /// thread was woken. Returns `Released` if this wake-up starts the command. After any other
+    /// wake-up it returns `None`, and all threads must be examined.
     pub(crate) fn released(self, ThreadId { process, .. }: ThreadId) -> Option<Self> {
         (self == Self::Ready(process)).then_some(Self::Released(process))
     }
 
-    /// Infers from the check command's state whether all threads are blocked, without reading
-    /// `/proc`.
+    /// Returns whether all threads are blocked, without reading `/proc`, while only a command that
+    /// checks the scenario's expectations can be running. They count as blocked only while that
+    /// command waits for permission to start.
     pub(crate) fn examined(self) -> Examined {
         match self {
             Self::Ready(_) => Examined::Blocked,

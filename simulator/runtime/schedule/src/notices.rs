@@ -12,8 +12,9 @@ use crate::threads::WallClockProgram;
 /// The file name of the preload library, which makes programs run in virtual time.
 const PRELOAD: &str = "libquorate_preload.so";
 
-/// A warning that a program forces virtual time to follow the wall clock, or escapes the seeded
-/// order. Processes with the same name and reason give equal warnings.
+/// A warning that a program forces virtual time to follow the wall clock, or that its threads do
+/// not run one at a time as the run's seed dictates. Processes with the same name and reason give
+/// equal warnings.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct WallClockNotice {
     pub program: String,
@@ -21,7 +22,8 @@ pub struct WallClockNotice {
     pub what: String,
 }
 
-/// Collects warnings about programs that run in real time or escape the seeded order of threads.
+/// Collects warnings about programs that run in real time, or whose threads do not run one at a
+/// time in the order that the run's seed dictates.
 #[derive(Debug, Default)]
 pub struct Notices {
     /// The processes that have already been reported for running in real time.

@@ -19,8 +19,8 @@ use quorate_random::Rng;
 /// The longest delay in delivering a daemon's event to a client, whatever the token timeout is.
 const MAX_DELAY: Duration = Duration::from_millis(20);
 
-/// The possible limits on the delay of a node's events, in percent of the longest delay. Each node
-/// draws one limit.
+/// The choices for how late a node's events may reach its clients, in percent of the longest delay
+/// that the simulation allows. The run's seed picks one of them for each node.
 const NODE_DELAYS: [u32; 4] = [0, 1, 10, 100];
 
 /// The possible probabilities, in percent, that a process receives all the events that daemons hold
@@ -53,7 +53,8 @@ struct Queue {
 pub enum Output {
     /// A daemon's reply to a request, which is due without a delay.
     Reply,
-    /// A daemon's notification to a client, which is due after a seeded delay.
+    /// A daemon's notification to a client, which is due after a random delay drawn from the run's
+    /// seed.
     Event,
 }
 
@@ -113,7 +114,9 @@ impl Outputs {
         self.queues.values().filter_map(first).min()
     }
 
-    /// Dequeues a random held-back reply, preceded by the earlier events for the same process.
+    /// Picks at random one of the replies that the daemons hold back, and removes it from its queue
+    /// for delivery. The batch begins with the earlier events for the same process, which must
+    /// arrive first. Returns `None` if no reply is held back.
     pub(crate) fn choose_reply(&mut self) -> Option<Release> {
         self.choose(|queue| queue.reply().is_some(), |_| true)
     }
@@ -126,9 +129,10 @@ impl Outputs {
         self.choose(is_due, |rng| rng.chance(together))
     }
 
-    /// Chooses at random a connection that `is_ready`, and dequeues its first held-back message for
-    /// delivery. If `with_all` returns true, or the message is a disconnect, each connection of the
-    /// same process is first drained up to its first reply.
+    /// Chooses at random a connection that `is_ready` accepts, and dequeues its first held-back
+    /// message for delivery. If `with_all` returns true, or that message is a disconnect, the batch
+    /// begins with all messages that precede the first reply on each connection of the same
+    /// process.
     fn choose(
         &mut self,
         is_ready: impl Fn(&Queue) -> bool,

@@ -33,8 +33,9 @@ pub(crate) struct Page {
     now: u64,
     /// The nanoseconds by which the programs' clock is ahead of the cluster's clock.
     lead: u64,
-    /// The number of the current turn (one thread's time to run in a seeded run). A thread that
-    /// finds a later number in the page must ask for permission to continue.
+    /// A counter that rises whenever a thread is let run or has finished running, in a run whose
+    /// threads run one at a time. A thread is given the number when it may run. If it finds a later
+    /// number in the shared page, it must ask for permission to continue.
     turn: u64,
 }
 
@@ -107,9 +108,10 @@ impl Page {
         self.mapped.time.store(self.shown(), Release);
     }
 
-    /// Converts a deadline on the programs' clock, which runs slightly ahead, to the cluster's time
-    /// at which the wait ends. Rounding up keeps the offset from showing in whole microseconds. For
-    /// example, with the programs' clock 3 ns ahead, a deadline of 1 s + 3 ns is due at 1 s.
+    /// Returns the cluster's virtual time at which to end a wait that has this deadline on the
+    /// programs' clock. That clock is a few nanoseconds ahead: with 3 ns, a deadline of 1 s + 3 ns
+    /// is due at 1 s. The result is rounded up, so that the offset does not show in whole
+    /// microseconds.
     pub(crate) fn due(&self, deadline: u64) -> u64 {
         let due = deadline
             .saturating_sub(self.lead)
@@ -142,8 +144,9 @@ impl Page {
         self.mapped.sync_time.store(time, Release);
     }
 
-    /// Ends the current turn (one thread's time to run), and publishes and returns the next turn's
-    /// number.
+    /// Raises the turn number in the shared page, and returns the new number. In a run whose
+    /// threads run one at a time, this revokes the last thread's permission to run: a thread with
+    /// an older number must ask before it continues.
     pub(crate) fn next_turn(&mut self) -> u64 {
         self.turn += 1;
         self.mapped.turn.store(self.turn, Release);

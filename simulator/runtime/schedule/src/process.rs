@@ -299,9 +299,9 @@ pub fn ancestors_in_run(process: u32) -> Vec<u32> {
     all.collect()
 }
 
-/// Returns the top process of the program to which a process belongs: its oldest ancestor that was
-/// also started on a node of the cluster in the directory `cluster`. The search stops below any
-/// process in `except`.
+/// Returns the top process of the program to which a process belongs, such as the script that has
+/// run a command. That is its oldest ancestor in an unbroken line of processes on nodes of the
+/// cluster whose directory is `cluster`. The line also ends before any process in `except`.
 pub(crate) fn program_of(process: u32, cluster: &Path, except: &[u32]) -> u32 {
     let is_part = |process: &u32| {
         !except.contains(process)

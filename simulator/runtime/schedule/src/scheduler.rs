@@ -32,8 +32,8 @@ use crate::notices::Notices;
 use crate::outputs::{Output, Outputs, Release};
 use crate::threads::{Deadlines, Examined, Influence, Processes, Threads, WallClockProgram};
 
-/// The longest real time between two polls of whether running programs have blocked, unless the
-/// schedule is seeded.
+/// The longest real time between two polls of whether running programs have blocked. A run whose
+/// threads run one at a time uses the longer `PATIENT_POLL` instead.
 pub const POLL: Duration = Duration::from_millis(1);
 
 /// The real time before the first poll of whether a woken program has blocked again. The program
@@ -45,8 +45,9 @@ pub const FIRST_POLL: Duration = Duration::from_micros(30);
 /// than the thread usually runs.
 pub(crate) const PATIENT_POLL: Duration = Duration::from_millis(4);
 
-/// The real interval at which the descriptors of waiting threads are polled for input from outside
-/// the simulation, while nothing else is due in a seeded run.
+/// The real time between two polls of the file descriptors on which blocked threads wait, while
+/// nothing else is due and only input from outside the simulation can wake a program. It applies if
+/// threads run one at a time, where the simulation watches their descriptors for them.
 const INPUT_POLL: Duration = Duration::from_millis(10);
 
 /// The longest virtual time for which a scenario step or a check command is postponed while threads
@@ -63,8 +64,9 @@ pub enum ProgramsState {
     /// At least one program computes for long or waits in real time, so virtual time follows the
     /// wall clock instead of skipping.
     WallClock,
-    /// A program may be running, so the programs do not count as settled (finished reacting).
-    /// Virtual time does not wait for the program to block.
+    /// A program may be running, but virtual time does not wait for it to block, for example
+    /// because time follows the wall clock anyway. The programs do not count as having finished
+    /// reacting to the last change.
     Busy,
 }
 
@@ -83,8 +85,8 @@ pub struct Scheduler {
     /// Whether time can get ahead of the wall clock. False with real corosync daemons.
     can_skip: bool,
     threads: Box<dyn Threads>,
-    /// The replies and events that the daemons are holding back; `None` unless the schedule is
-    /// seeded.
+    /// The replies and events that the daemons are holding back, until the run's seed chooses them
+    /// for delivery; `None` if the daemons send them at once.
     outputs: Option<Outputs>,
     /// Whether a program currently makes virtual time follow the wall clock.
     is_following: bool,
@@ -94,7 +96,8 @@ pub struct Scheduler {
     examined: Examined,
     /// The real time until the next poll of whether running programs have blocked.
     poll: Duration,
-    /// Warnings for the user about programs that run in real time or escape the seeded order.
+    /// Warnings for the user about programs that run in real time, or whose threads do not run one
+    /// at a time in the order that the run's seed dictates.
     pub notices: Notices,
 }
 
@@ -107,8 +110,9 @@ impl Findings for Unobserved {}
 impl Threads for Unobserved {}
 
 impl Scheduler {
-    /// Creates the scheduler of a simulated cluster. If `lockstep` contains a seed, that seed
-    /// decides the order in which programs receive the daemons' replies and events.
+    /// Creates the scheduler of a simulated cluster. `pace` is the rule by which virtual time
+    /// advances, and `threads` observes and wakes the programs. If `lockstep` contains a seed, that
+    /// seed decides the order in which programs receive the daemons' replies and events.
     #[must_use]
     pub fn new(pace: Pace, threads: Box<dyn Threads>, lockstep: Option<u64>) -> Self {
         assert!(
@@ -181,8 +185,9 @@ impl Scheduler {
         self.threads.fd()
     }
 
-    /// Queues a reply or event that a daemon is holding back, until the seeded schedule releases
-    /// it. `sender` is the id and the token timeout of the daemon's node.
+    /// Queues a reply or event that a daemon is holding back from its client, until `release`
+    /// chooses it for delivery, in an order that the run's seed decides. `sender` is the id and the
+    /// token timeout of the daemon's node, which limit the delay of an event.
     pub fn hold(&mut self, held: Held, sent_at: Duration, sender: Option<(u32, Duration)>) {
         let outputs = self
             .outputs
@@ -346,9 +351,9 @@ impl Scheduler {
     }
 
     /// Determines whether the programs are running or blocked. Returns `Busy` without looking if
-    /// nothing in the `agenda` depends on the answer. `processes` lists the programs, and is called
-    /// only when needed. Virtual time may skip only after [`Self::examine_deadlines`] has been
-    /// called too.
+    /// the `agenda` (what is due or awaited) has nothing that depends on the answer. `processes`
+    /// lists the programs, and is called only when needed. Virtual time may skip only after
+    /// [`Self::examine_deadlines`] has been called too.
     ///
     /// # Errors
     ///
@@ -398,8 +403,10 @@ impl Scheduler {
         })
     }
 
-    /// Determines whether the deadline of every thread is known, so that virtual time may skip.
-    /// Call this after all threads were found blocked.
+    /// Determines whether virtual time may skip, which requires that the simulation knows when each
+    /// blocked thread times out. Returns `Blocked` if it may, `WallClock` if time must follow the
+    /// wall clock, and `Running` if the caller must ask again. Call this after all threads were
+    /// found blocked.
     pub fn examine_deadlines(&mut self, agenda: &Agenda) -> ProgramsState {
         if let Pace::Real(_) = self.pace {
             return ProgramsState::WallClock;
@@ -435,8 +442,9 @@ impl Scheduler {
         ProgramsState::Blocked
     }
 
-    /// Returns whether a program that runs in real time must keep virtual time from skipping. A
-    /// control client that advances time overrides this for programs started outside the run.
+    /// Returns whether virtual time has to follow the wall clock instead of skipping, given that a
+    /// program computes for long or waits in real time. It need not if a control client, such as
+    /// `quorate ctl`, advances time and all programs were started outside the run.
     fn must_follow(&self, agenda: &Agenda) -> bool {
         self.is_skipping(agenda) && (self.pace == Pace::Idle || agenda.has_programs)
     }
@@ -533,9 +541,9 @@ impl Scheduler {
         }
     }
 
-    /// Returns the latest virtual time to which the clock may advance now, according to the pace,
-    /// the programs' `state` and the requests of control clients. Returns `None` if time must stand
-    /// still.
+    /// Returns the latest virtual time to which the clock may advance now, or `None` if it must
+    /// stand still. That depends on how the clock is configured to advance, on whether the programs
+    /// are blocked (`state`), and on the requests of control clients such as `quorate ctl`.
     fn horizon(&mut self, state: ProgramsState, agenda: &Agenda) -> Option<Duration> {
         let limit = match agenda.time_request {
             TimeRequest::Time(limit) => Some(limit),
@@ -554,8 +562,9 @@ impl Scheduler {
         }
     }
 
-    /// Returns the earliest pending event, output, action, step or deadline, with its time, whether
-    /// or not time may advance that far. `step` is the time of the next scenario step.
+    /// Returns what is due first, with its virtual time, whether or not time may advance that far:
+    /// an event of the cluster, a daemon's held-back message, an action such as starting a program,
+    /// the next scenario step, or a program's timeout. `step` is the time of that scenario step.
     #[must_use]
     pub fn first(&self, agenda: &Agenda, step: Option<Duration>) -> Option<(Duration, Next)> {
         let others = [

@@ -24,9 +24,10 @@ use crate::timed_calls::{awaits_reader, call_name, is_sanitizer_thread, is_vfork
 /// call.
 const GRACE: Duration = Duration::from_millis(5);
 
-/// How long an ambiguous thread state must last to count as blocked. A sleeping thread (state S)
-/// without a `wchan` is assumed to wait for a CPU until then. A thread in an uninterruptible wait
-/// (state D) is afterwards assumed to wait for a kernel lock that a FUSE client holds.
+/// The real time after which a thread counts as blocked if `/proc` leaves that in doubt. Until
+/// then, a sleeping thread (state S) without a `wchan` is assumed to wait for a CPU. In a run with
+/// a FUSE daemon, a thread in an uninterruptible wait (state D) is afterwards assumed to wait for a
+/// kernel lock that a FUSE client holds.
 const LONG_GRACE: Duration = Duration::from_millis(200);
 
 /// Substrings of `wchan` that show a thread waiting for the child of a `vfork`.
@@ -136,9 +137,9 @@ impl Thread {
         wchan.inspect(|_| HAS_WCHAN.store(true, Relaxed))
     }
 
-    /// Returns whether a thread that announced a wait in a seeded run is still asleep or stopped.
-    /// The state letter in `/proc` is enough here, because nothing that the thread waits for was
-    /// ready when it began to wait.
+    /// Returns whether the thread is asleep or stopped now (state S or T in `/proc`). That proves
+    /// it blocked only if threads run one at a time and it has reported its wait to the simulation,
+    /// because then nothing that it waits for was ready when it began to wait.
     pub(crate) fn is_asleep(&self) -> bool {
         matches!(self.present_state(), Some('S' | 'T'))
     }

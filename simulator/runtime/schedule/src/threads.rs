@@ -42,14 +42,14 @@ pub trait Threads: Findings + Debug {
     }
 
     /// Determines whether all threads are blocked in the given processes, in the processes that
-    /// have announced a wait, and in their descendants.
+    /// have told the simulation that they wait, and in their descendants.
     fn examine(&mut self, _processes: &dyn Fn() -> Processes) -> Examined {
         Examined::Blocked
     }
 
-    /// Records that all threads are blocked, and that all their announced waits are registered.
-    /// This counts as a pause in the programs' computations, whose CPU time may then be counted
-    /// afresh.
+    /// Records that all threads are blocked, and that all their messages about their waits have
+    /// been handled. This may reset the count of CPU time by which a process is found to compute
+    /// for so long that virtual time stops waiting for it.
     fn note_blocked(&mut self) {}
 
     /// Ends the current turn (one thread's time to run), and schedules the threads woken during it.
@@ -91,7 +91,8 @@ pub trait Threads: Findings + Debug {
         None
     }
 
-    /// Ends one wait or timer whose deadline has been reached.
+    /// Ends the one wait or timer of a program whose deadline comes first, which wakes its thread.
+    /// Virtual time must have reached that deadline.
     fn wake_next(&mut self) {}
 
     /// Records that the event loop has affected the programs' threads, for example by waking or
@@ -110,8 +111,9 @@ pub trait Threads: Findings + Debug {
         false
     }
 
-    /// Takes the pid of a process whose threads were allowed to run concurrently, against the
-    /// seeded order, because one of them never blocked.
+    /// Returns, once, the pid of a process in which a thread never blocked, so that its other
+    /// threads had to run beside it although threads should run one at a time. The caller warns the
+    /// user.
     fn take_spinner(&mut self) -> Option<u32> {
         None
     }
@@ -143,19 +145,22 @@ pub enum Influence {
     Woke(u32),
     /// The event loop may have woken any thread, for example by sending a signal.
     Disturbed,
-    /// An action on the programs, such as a start or a signal, was carried out, and may have woken
-    /// any thread. If the action started a process, it is assumed to have woken no other process.
+    /// The event loop has done something to the programs, such as starting or signalling one, which
+    /// may have woken any thread. If this follows `Starts`, it is assumed to have woken no process
+    /// but the new one.
     Acted,
     /// The event loop is starting a process.
     Starts(Origin),
     /// All running commands that check the scenario's expectations or properties have finished.
     ChecksEnded,
-    /// The event loop has waited for a debugger. The real time and CPU time spent meanwhile must
-    /// not count against the programs.
+    /// The event loop has stood still while it waited for a debugger. The real time and CPU time
+    /// spent meanwhile must not make the programs look as if they compute for long or wait in real
+    /// time.
     Held,
 }
 
-/// The processes that must be blocked before virtual time advances, and the exceptions.
+/// The pids of the processes that must be blocked before virtual time advances, and of those that
+/// need not be or that count as blocked in a busy retry loop.
 #[derive(Debug, Default)]
 pub struct Processes {
     /// The processes that are connected to a node's corosync.
@@ -206,10 +211,11 @@ pub enum WallClockProgram {
 /// Whether the scheduler knows when each blocked thread will time out.
 #[derive(Clone, Copy, Debug)]
 pub enum Deadlines {
-    /// Each thread has registered its deadline, or has none.
+    /// Each blocked thread has told the simulation when its wait times out, or has no timeout. So
+    /// virtual time may skip.
     Known,
-    /// A thread is about to register its deadline, or to notice that it has been reached, so the
-    /// scheduler must ask again shortly.
+    /// It is too early to tell, and the scheduler must ask again shortly: a thread is about to tell
+    /// the simulation when its wait times out, or to notice that its wait is over.
     Awaited,
     /// A thread waits in real time. If the wait is newly detected, the instant says when it was
     /// first seen.

@@ -36,8 +36,9 @@ const LONGEST_START: u32 = 200_000;
 const SHORTEST_STALL: u64 = 10 * MICROSECOND;
 const LONGEST_STALL: u64 = 80_000 * MICROSECOND;
 
-/// The length from which a stall (injected pause of a thread) outlasts a shutdown of corosync. A
-/// scenario step can wait for such a stall.
+/// The length in nanoseconds from which a pause that the scheduler injects into a thread counts as
+/// long: it outlasts a shutdown of corosync. Such pauses are reported, so that a scenario step can
+/// wait for one.
 const LONG_STALL: u64 = 40_000 * MICROSECOND;
 
 /// The limit on the total length of the pauses injected into one process within any second.
@@ -58,7 +59,8 @@ const SLOW_START_DOUBLINGS: u32 = 4;
 /// programs.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Origin {
-    /// A number that distinguishes this starter from others, and seeds the new thread's choices.
+    /// A number that identifies the run's action, the timer or the thread that starts a new thread.
+    /// It seeds the random generator from which the new thread's delays and pauses are drawn.
     pub key: u64,
     /// Whether the new thread belongs to a command that checks the scenario's expectations or
     /// properties. Such commands take no virtual time.
@@ -83,14 +85,17 @@ pub(crate) struct Stream {
     pub(crate) is_check: bool,
     /// The thread's number within its process, in order of creation, starting at 1.
     pub(crate) ordinal: u32,
-    /// The sequence number of the thread's last wait, so that no wait draws its choices twice.
+    /// The sequence number of the thread's last wait for which a random delay was drawn, so that
+    /// none is drawn twice for one wait.
     number: u64,
     /// The virtual time from the end of the thread's wait until the thread runs.
     pub(crate) delay: u64,
-    /// A random number that orders threads due at the same time, and seeds the choices made when
-    /// this thread next runs.
+    /// A random number, drawn anew for each wait, that orders the threads which are due at the same
+    /// virtual time. It also seeds the choice of where and how long this thread is paused when it
+    /// next runs.
     pub(crate) key: u64,
-    /// The simulated CPU time in microseconds to charge when the thread next runs.
+    /// The microseconds to add, when the thread next runs, to the simulated CPU time that its
+    /// process sees.
     cost: u32,
     /// The length of the pause to inject if the thread reaches the call, such as taking a lock, at
     /// which the schedule has planned to pause it.
@@ -109,7 +114,8 @@ impl Stream {
     }
 }
 
-/// What the seeded schedule keeps for each process: its thread count and its injected pauses.
+/// What the scheduler keeps for each process in a run whose threads run one at a time: the number
+/// of threads, and the frequency and recent times of the pauses that it injects into them.
 #[derive(Debug)]
 struct SeededProcess {
     /// The number of threads that the process has started so far, including its main thread.
@@ -122,7 +128,8 @@ struct SeededProcess {
 }
 
 impl SeededProcess {
-    /// Returns whether an injected pause of this length fits into the process's budget per second.
+    /// Returns whether a thread of the process may be paused for `length` nanoseconds now, without
+    /// the pauses injected within the last second exceeding `STALLS_IN_SECOND` in total.
     fn can_stall(&mut self, now: u64, length: u64) -> bool {
         self.stalls.retain(|stall| stall.end + SECOND > now);
         let recent = self.stalls.iter().map(|stall| stall.end - stall.start);
@@ -130,8 +137,8 @@ impl SeededProcess {
     }
 }
 
-/// What a thread is told when the seeded schedule lets it run: how much CPU time to account, and
-/// where to pause.
+/// What the scheduler tells a thread when it lets that thread run: how much to add to the simulated
+/// CPU time of its process, and at which call, such as taking a lock, to pause.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct TurnPlan {
     /// The microseconds to add to the CPU time that the thread's process sees.
@@ -141,14 +148,18 @@ pub(crate) struct TurnPlan {
     pub(crate) stall_point: u32,
 }
 
-/// Draws the delays and injected pauses of all threads from the run's seed.
+/// Makes the random choices of a run whose threads run one at a time: how late each woken thread
+/// runs, and where it is paused in the middle of its work. All choices derive from the run's seed,
+/// so that the seed repeats the run.
 #[derive(Debug)]
 pub(crate) struct Turns {
     seeded: Seeded,
-    /// The origin from which the next new threads derive their random number streams.
+    /// Whoever starts the threads that appear next: the run, a timer, or the running thread. Their
+    /// random generators are seeded from it.
     origin: Origin,
-    /// Whether the next new threads are started by a program under test, rather than by the run
-    /// itself or a check command.
+    /// Whether the threads that appear next are started by a program under test, rather than by the
+    /// run itself, a timer, or a command that checks the scenario's expectations. Only a program's
+    /// child processes may be made to start late.
     is_origin_a_program: bool,
     /// The span of virtual time for which the start of a child process was last delayed.
     pub(crate) slow_start: Range<u64>,
@@ -173,9 +184,9 @@ impl Turns {
         }
     }
 
-    /// Records who starts the next new threads, which derive their random number streams from that
-    /// `origin`. If it is a check command, threads that are woken at the virtual time `now` run
-    /// without a delay.
+    /// Records who starts the threads that appear next, so that their random generators are seeded
+    /// from that `origin`. If it is a command that checks the scenario's expectations, all threads
+    /// that are woken at the virtual time `now` run without a delay.
     pub(crate) fn set_origin(&mut self, origin: Origin, now: u64) {
         self.origin = origin;
         self.is_origin_a_program = false;
@@ -184,7 +195,8 @@ impl Turns {
         }
     }
 
-    /// Records that all check commands have finished, so that woken threads are delayed again.
+    /// Records that all commands that check the scenario's expectations have finished. While they
+    /// run, woken threads continue at once; from now on they get a random delay again.
     pub(crate) fn end_checks(&mut self) {
         self.checked_at = None;
     }
@@ -194,8 +206,9 @@ impl Turns {
         self.processes.remove(&process);
     }
 
-    /// Returns whether a thread runs without delays and injected pauses, because it belongs to a
-    /// check command or was woken while one runs.
+    /// Returns whether a thread runs without random delays and injected pauses, because it belongs
+    /// to a command that checks the scenario's expectations, or was woken while such a command
+    /// runs.
     pub(crate) fn is_exempt(&self, stream: &Stream, now: u64) -> bool {
         stream.is_check || self.checked_at == Some(now)
     }
@@ -217,9 +230,9 @@ impl Turns {
         length
     }
 
-    /// Creates the random number stream of a new thread of `process`, from which all its delays and
-    /// pauses are drawn. For a process's first thread, also decides whether the process starts
-    /// late.
+    /// Creates the random generator of a new thread of `process`, from which the scheduler draws
+    /// how late the thread runs after each wait, and where it is paused. For a process's first
+    /// thread, also decides whether the process starts late.
     pub(crate) fn stream(&mut self, process: u32, now: u64) -> Stream {
         self.origin.key = Rng::new(self.origin.key).next_u64();
         let mut rng = Rng::new(self.origin.key ^ Rng::new(self.seeded.seed).next_u64());
@@ -250,10 +263,10 @@ impl Turns {
         }
     }
 
-    /// Draws into a thread's `stream` how long after the end of this `wait` the thread runs, and
-    /// its order among threads due at the same time. This happens once per wait. A wait that is
-    /// repeated after a spurious wake-up keeps its choices, because spurious wake-ups can depend on
-    /// the kernel.
+    /// Chooses at random how long after the end of this `wait` a thread runs, and its order among
+    /// threads due at the same time. `stream` is the thread's random generator, and stores both
+    /// choices. They are made once per wait. A wait that is repeated after a spurious wake-up keeps
+    /// its choices, because spurious wake-ups can depend on the kernel.
     pub(crate) fn draw(&mut self, process: u32, stream: &mut Stream, wait: &WaitRequest, now: u64) {
         let is_first = stream.number == 0;
         // Remember the wait's number, and stop if its choices have been drawn already.
@@ -279,8 +292,9 @@ impl Turns {
         }
     }
 
-    /// Delays a thread by the pause that was drawn for it, unless that would exceed the limit on
-    /// the pauses of process `id` per second.
+    /// Pauses a thread that has reached the call at which it was chosen to be paused, by setting
+    /// its delay to the length chosen for that pause. Does nothing if the pauses of its process
+    /// `id` would exceed their limit per second.
     fn begin_stall(&mut self, id: u32, stream: &mut Stream, now: u64) {
         let Some(process) = self.processes.get_mut(&id) else {
             return;
@@ -294,7 +308,9 @@ impl Turns {
         }
     }
 
-    /// Draws from the seed whether and where a thread that is about to run will be paused.
+    /// Plans the run of a thread that is about to continue: chooses at random at which call, if
+    /// any, it will be paused, and for how long. Also records that this thread starts any threads
+    /// that appear next. Returns what the thread must be told.
     pub(crate) fn begin(&mut self, process: u32, stream: &mut Stream, now: u64) -> TurnPlan {
         let mut rng = Rng::new(stream.key);
         // Threads that are created during this turn derive their streams from this thread.

@@ -254,8 +254,9 @@ impl VirtualClock {
         Ok(())
     }
 
-    /// Handles a thread's message about a wait. The first such message makes the connection that
-    /// thread's own.
+    /// Handles a message in which a thread tells the simulation that it blocks, has been woken, or
+    /// the like. The first such message on a connection registers that connection as belonging to
+    /// the thread.
     fn receive_wait(
         &mut self,
         id: WaitId,
@@ -278,9 +279,9 @@ impl VirtualClock {
         Ok(())
     }
 
-    /// Removes a connection that has ended, or has turned out to serve something other than a
-    /// thread's waits. Returns it if it had no purpose yet. A thread's connection cannot change its
-    /// purpose, and is closed.
+    /// Removes a program's connection to the clock, because it has ended or has turned out to serve
+    /// something else, such as a timer. Returns the connection if it was still new. If a thread has
+    /// been using it to report its waits, forgets that thread and closes the connection.
     fn take_connection(&mut self, id: WaitId) -> Option<NewConnection> {
         let connection = self.new.remove(&id);
         if connection.is_none() {

@@ -33,9 +33,9 @@ pub(crate) struct Quorum {
     /// belong to that decision.
     ring: RingId,
     members: Vec<u32>,
-    /// The latest ring (membership) that this service has installed, which it reports to clients
-    /// with the joined and left nodes. The service synchronizes before votequorum decides, so this
-    /// ring can be newer than `ring`.
+    /// The id of the node's latest ring (membership), which clients are told together with the
+    /// nodes that have joined and left. This service learns of a ring before votequorum decides
+    /// whether it is quorate, so this ring can be newer than `ring`.
     synchronized_ring: RingId,
     synchronized_members: Vec<u32>,
     /// The clients that have sent a request. Corosync notifies the newest connection first.
@@ -63,6 +63,8 @@ impl Quorum {
         bytes: &[u8],
     ) -> Result<(), BadRequest> {
         let request = Request::decode(bytes)?;
+        // Work on a copy of the client's state, which is stored at the end. A new client uses model
+        // 0 and tracks nothing.
         let mut client = self.clients.get(&conn).copied().unwrap_or_default();
         match request {
             Request::GetQuorate => {
@@ -74,6 +76,7 @@ impl Quorum {
                 server.reply(conn, reply.as_bytes());
             }
             Request::ModelGetType { model } => {
+                // With this request, the client also chooses its model (the version of the API).
                 let error = if model > 1 {
                     CS_ERR_INVALID_PARAM
                 } else {
@@ -84,10 +87,12 @@ impl Quorum {
                 server.reply(conn, reply.as_bytes());
             }
             Request::TrackStart { flags } => {
+                // Send the current state first, even if the request then fails.
                 if flags & TRACK_NOW != 0 {
                     self.notify_members(server, conn, client, &[], &[]);
                     self.notify_quorum(server, conn, client);
                 }
+                // Subscribing to changes a second time is an error.
                 let changes = flags & TRACK_CHANGES != 0;
                 let error = if changes && client.tracking {
                     CS_ERR_EXIST

@@ -81,7 +81,8 @@ pub struct RealCluster {
     /// Whether the log already has a warning that the nodes form no common ring or never stop
     /// changing. Each step of the scenario resets this flag.
     has_warned: bool,
-    /// The events that the event loop has not taken yet.
+    /// The new entries for the run's log, such as changes of rings and quorum, until the event loop
+    /// takes them.
     log: Vec<Record>,
     /// The requests of the scenario's steps to start, signal or power off the user's programs. They
     /// wait here for the event loop, because the cluster controls only the daemons.
@@ -103,12 +104,17 @@ impl RealCluster {
         machines: &BTreeMap<NodeId, Rc<RefCell<Machine>>>,
     ) -> io::Result<Self> {
         let config = scenario.config.clone();
+        // Fail now, rather than in the middle of the scenario, if the daemons of the quorum device
+        // are not installed.
         if config_files::server(&config).is_some() {
             find_program("corosync-qdevice", "corosync-qdevice")?;
             find_program("corosync-qnetd", "corosync-qnetd")?;
         }
+        // Draw the secret from which each node's authkey is derived.
         let mut key = [0; 256];
         File::open("/dev/urandom")?.read_exact(&mut key)?;
+        // Install corosync.conf and the key on each machine. That of corosync-qnetd is then kept
+        // apart from the cluster nodes.
         let nodes = machines
             .iter()
             .map(|(id, machine)| Ok((*id, Node::new(Rc::clone(machine), &config, &key)?)));
@@ -209,8 +215,9 @@ impl RealCluster {
     /// ends before the nodes have stopped changing; one that lasts longer is reported as a
     /// violation instead.
     fn track_overlap(&mut self, sides: &[Vec<u32>]) {
-        /// The reports of two nodes about the same change may arrive this far apart, so a shorter
-        /// overlap proves nothing.
+        /// The time for which two partitions must be quorate at once to cause a warning. The
+        /// reports of two nodes about the same change may arrive this far apart, so a shorter time
+        /// proves nothing.
         const SHORTEST: Duration = Duration::from_millis(200);
 
         if !sides.is_empty() {

@@ -78,9 +78,9 @@ impl RealCluster {
         Ok(CsError::CS_OK)
     }
 
-    /// Carries out an operation that cuts or loses packets, or that affects corosync-qnetd or a
-    /// quorum device. The log has no event of its own for these operations, so they are logged as a
-    /// fault.
+    /// Carries out a scenario's operation that blocks or drops packets, or that affects
+    /// corosync-qnetd or a quorum device. The log has no kind of entry for these operations, so
+    /// each is logged as a `Fault` with the operation's text.
     fn inject_fault(&mut self, operation: &Operation) -> io::Result<()> {
         match operation {
             Operation::Cut(cut) => self.cut(cut),

@@ -72,8 +72,9 @@ impl Rules {
 pub(super) struct HardwareAddress([u8; 6]);
 
 impl HardwareAddress {
-    /// The placeholder to which nodes send all packets for the IP addresses of corosync.conf. The
-    /// switch replaces it with the address of the node that has the packet's destination.
+    /// The dummy MAC address to which nodes send all packets for the IP addresses of corosync.conf,
+    /// so that they need no ARP. The switch replaces it with the MAC address of the node that has
+    /// the packet's destination IP address.
     pub(super) const CONFIGURED: Self = Self([2, 1, 0, 0, 0, 0]);
 
     /// Returns the locally administered address of a node's `eth0`, which contains the node id.

@@ -21,8 +21,8 @@ pub(super) struct CpuUsage {
     processes: BTreeMap<u32, ProcessUsage>,
 }
 
-/// The CPU time of one process: the total that `/proc` last showed, and the part that counts as one
-/// computation without a pause.
+/// The CPU time of one process: the total that `/proc` last showed (`last_reading`), and how much
+/// it has used since all programs were last blocked (`counted`).
 #[derive(Debug)]
 struct ProcessUsage {
     last_reading: Duration,

@@ -15,8 +15,9 @@ use crate::thread_state::BlockingCall;
 use crate::threads::{Deadlines, WallClockProgram};
 use crate::waits::{Announced, Waits};
 
-/// How long a thread may sit in a system call with a timeout, without announcing a deadline, before
-/// it counts as waiting in real time.
+/// How long, in real time, a thread may be blocked in a system call with a timeout without having
+/// told the simulation its deadline. After that, the timeout is taken to run in real time, and
+/// virtual time must follow the wall clock.
 const UNREGISTERED_GRACE: Duration = Duration::from_millis(50);
 
 /// How long a thread that waits in a series of short real timeouts may take to notice that the
@@ -24,8 +25,9 @@ const UNREGISTERED_GRACE: Duration = Duration::from_millis(50);
 const SLICE_LIMIT: Duration = Duration::from_nanos(2 * LONGEST_SLICE_NS);
 
 impl BlockDetector {
-    /// Restarts the real time that threads get for announcing their timeouts to the simulation,
-    /// because a program has begun or ended a wait.
+    /// Restarts the grace period in which a thread that is blocked with a timeout may still tell
+    /// the simulation its deadline, before it counts as waiting in real time. Called when a program
+    /// has begun or ended a wait.
     pub(crate) fn waits_changed(&mut self) {
         self.unknown_since = None;
     }

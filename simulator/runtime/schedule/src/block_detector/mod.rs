@@ -78,11 +78,12 @@ pub(crate) struct BlockDetector {
     /// examined when a process has begun or ended.
     pub(crate) supervisors: BTreeSet<u32>,
     pub(crate) dirty: DirtySet,
-    /// The threads that may have an unannounced deadline, or may wake without telling the
-    /// simulation.
+    /// The blocked threads whose system calls must be inspected before virtual time skips, because
+    /// they may have a timeout that the simulation does not know, or may wake without telling it.
     unsure: Vec<ThreadId>,
-    /// The processes that have run or are no longer watched, since the last search for kernel
-    /// timers. The value says whether the process may have called `exec`.
+    /// The processes that have run, or have left the scanned process trees, since the last search
+    /// for alarms and timers that the kernel runs in real time. The next search looks at these. The
+    /// value says whether the process may have called `exec`.
     pub(crate) ran: BTreeMap<u32, bool>,
     /// The thread that was last found running or was last woken. This thread is examined first.
     running: Option<ThreadId>,
@@ -115,7 +116,9 @@ struct Hints<'a> {
     /// The processes whose calls corosync refuses until time has passed. Such a process counts as
     /// blocked if it retries in a busy loop.
     refused: &'a [u32],
-    /// The waits that threads have announced; `None` in an unseeded run.
+    /// The waits that threads have reported through the preload library. Present only if threads
+    /// run one at a time, in an order that a seed decides; then such a thread does not continue by
+    /// itself.
     turns: Option<&'a Waits>,
 }
 
@@ -144,9 +147,10 @@ impl BlockDetector {
     }
 
     /// Determines whether all threads of `processes` (sorted by pid) and their descendants are
-    /// blocked. The `refused` processes cannot make progress until time passes, so their threads
-    /// count as blocked if they only retry in a busy loop. In a seeded run, `turns` has the waits
-    /// that threads have announced, which saves reading `/proc` for most threads.
+    /// blocked. Corosync refuses the calls of the `refused` processes until time passes, so their
+    /// threads count as blocked if they only retry in a busy loop. If threads run one at a time,
+    /// `turns` has the waits that they have reported to the simulation, which saves reading `/proc`
+    /// for most threads.
     pub(crate) fn examine_all(
         &mut self,
         processes: &[u32],
@@ -227,9 +231,10 @@ impl BlockDetector {
                 .is_some_and(|(_, it)| it.present_state() == Some('R'))
     }
 
-    /// Determines cheaply whether all threads are blocked, after the one thread that a seeded run
-    /// has let run has announced its next wait. Returns `None` if only [`Self::examine_all`] can
-    /// tell.
+    /// Determines cheaply whether all threads are blocked, in a run whose threads run one at a
+    /// time, after the running thread has told the simulation that it blocks. Reads `/proc` only
+    /// for the few threads that the kernel may have woken. Returns `None` if only
+    /// [`Self::examine_all`] can tell.
     pub(crate) fn is_still_blocked(&mut self, waits: &Waits) -> Option<bool> {
         if self.dirty.includes_all || self.dirty.threads_changed {
             return None;
@@ -306,8 +311,9 @@ impl BlockDetector {
         process::tracer(process, thread)
     }
 
-    /// Records that all programs have paused, which resets the CPU time counted for their
-    /// short-lived threads and children.
+    /// Resets the count of the CPU time that each process has used, with its short-lived threads
+    /// and children, because all programs have blocked. That count detects a process that computes
+    /// for so long that virtual time stops waiting for it.
     pub(crate) fn note_pause(&mut self) {
         self.cpu_usage = CpuUsage::default();
     }
@@ -320,9 +326,9 @@ impl BlockDetector {
         self.computing.clear();
     }
 
-    /// Determines whether one thread is blocked, without reading `/proc` if its announced wait
-    /// already proves that. If the thread has run, marks the processes that it may have woken as
-    /// dirty, so that they are examined again.
+    /// Determines whether one thread is blocked. Skips reading `/proc` if the thread has told the
+    /// simulation that it waits, and nothing can have woken it since. If the thread has run, marks
+    /// the processes that it may have woken, so that they are examined again.
     fn examine(
         &mut self,
         id @ ThreadId { process, thread }: ThreadId,
@@ -410,8 +416,9 @@ impl BlockDetector {
             .collect()
     }
 
-    /// Examines the known threads round-robin, at most twice each. Returns true once all of them in
-    /// a row are blocked and have not run since their previous examination.
+    /// Returns whether there was a moment at which all threads found by the last scan of `/proc`
+    /// were blocked. Examines them round-robin, at most twice each, until all of them in a row are
+    /// blocked and have not run since their previous examination.
     fn known_are_blocked(&mut self, hints: Hints<'_>) -> bool {
         let mut all = self.all_threads();
         all.retain(|id| !self.supervisors.contains(&id.process));
@@ -454,9 +461,12 @@ struct WatchedProcess {
 #[derive(Debug)]
 struct WatchedThread {
     thread: Thread,
-    /// The CPU time after which the thread counts as blocked if corosync refuses its calls.
+    /// The CPU time for which the thread may run while corosync refuses its process's calls. After
+    /// that, it is assumed to retry in a busy loop and counts as blocked, so that virtual time can
+    /// pass.
     spinning_limit: Duration,
-    /// Whether the thread was last found in a wait with an unannounced timeout in real time.
+    /// Whether the thread was last found blocked with a timeout that the simulation does not know,
+    /// and that therefore runs in real time.
     waits_by_wall_clock: bool,
 }
 

@@ -39,8 +39,9 @@ impl BlockDetector {
         self.complete_at.is_some() && self.complete_at == self.last_pid.as_ref().and_then(read_from)
     }
 
-    /// Keeps the cached thread lists valid if no newly assigned pid belongs to the programs, which
-    /// is worth testing only with many threads. Returns `None` if the lists must be read again.
+    /// Marks the cached lists of the programs' threads as up to date, if all pids that the kernel
+    /// has assigned since belong to unrelated processes. That is worth testing only with many
+    /// threads. Returns `None` if the lists must be read again.
     pub(super) fn skip_foreign_ids(&mut self) -> Option<()> {
         let threads: usize = self.processes.values().map(|it| it.threads.len()).sum();
         if threads < MANY_THREADS {
@@ -154,9 +155,9 @@ impl BlockDetector {
         Some(unchanged && self.processes.len() == before)
     }
 
-    /// Reads the threads and children of a process whose known threads are blocked, and so have
-    /// finished creating others. Returns true if no thread is new, or `None` if a new thread is
-    /// running or reading fails.
+    /// Reads a process's lists of threads and children from `/proc` again, and examines the new
+    /// threads. Its known threads must be blocked, so that they have finished creating others.
+    /// Returns whether no thread is new, or `None` if a new thread is running or reading fails.
     fn read_lists(&mut self, id: u32, hints: Hints<'_>) -> Option<bool> {
         let new = match self.processes.get_mut(&id)?.update_threads(id) {
             Ok(new) => new,

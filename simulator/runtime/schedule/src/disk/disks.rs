@@ -194,8 +194,9 @@ impl Disks {
         self.events.extend(events);
     }
 
-    /// Records a [failure](Self::failure()) if power cuts lose writes, and a program has run whose
-    /// syncs the preload library cannot see. Such a program would lose data that it has synced.
+    /// Checks that the preload library can see the syncs of all programs that have run, if power
+    /// cuts lose unsynced writes. If not, records a [failure](Self::failure()) that ends the run,
+    /// because such a program would lose data that it has synced.
     pub fn examine_programs(&mut self) {
         if self.tracked.is_none() {
             return;
@@ -306,9 +307,10 @@ impl Disks {
         result
     }
 
-    /// Returns the value of `result`, or records its error as the [failure](Self::failure) of the
-    /// scenario key `key`. `ENOENT` is not recorded, because a node on which no program has run has
-    /// no directory.
+    /// Returns the value of `result`, or stores its error as the [reason](Self::failure) why the
+    /// run cannot continue. The message begins with `key`, the scenario's setting that was being
+    /// simulated, such as `lose_writes`. `ENOENT` is not stored, because a node on which no program
+    /// has run has no directory.
     fn record_failure<R>(&mut self, key: &str, node: u32, result: io::Result<R>) -> Option<R> {
         match result {
             Err(error) if error.raw_os_error() != Some(libc::ENOENT) => {

@@ -23,9 +23,9 @@ use super::snapshot::Snapshot;
 /// A write of cached data to the simulated disk: a program's sync, or the periodic writeback.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Flush {
-    /// The number of this flush among the flushes of its disk. Each change of a file is marked with
-    /// the number of the next flush, so this flush writes the changes whose mark is at most this
-    /// number.
+    /// The number of this flush (a sync or periodic writeback), counting upwards on each disk. Each
+    /// change of a file is marked with the number of the next flush, so this flush writes the
+    /// changes whose mark is at most this number.
     pub(crate) serial: u64,
     /// The virtual time in nanoseconds at which the flush ends, and its data becomes durable.
     pub(crate) end: u64,
@@ -41,8 +41,9 @@ pub(crate) struct FileHistory {
     /// The reported changes that are not on the disk yet, oldest first, each with the serial number
     /// of the next [`Flush`] at that time.
     changes: Vec<(u64, Change)>,
-    /// Which changes of the file may get synced without a report from the preload library; `None`
-    /// if all syncs are reported.
+    /// Which changes of the file may reach the disk without a sync that the preload library
+    /// reports, as with `O_SYNC` or `aio_fsync`. A power cut must not undo them. `None` if all
+    /// syncs are reported.
     pub(crate) hidden_syncs: Option<HiddenSyncs>,
 }
 
@@ -100,8 +101,9 @@ impl FileHistory {
         }
     }
 
-    /// Copies a range of the file into the snapshots, before a program overwrites that range. An
-    /// end of `u64::MAX` means that the program truncates the file at the start of the range.
+    /// Preserves a range of the file's present content before a program overwrites it, by copying
+    /// it into the snapshots (records of earlier content) from which a power cut restores old data.
+    /// An end of `u64::MAX` means that the program truncates the file at the start of the range.
     pub(crate) fn save(&mut self, file: &File, mut range: Range<u64>) -> io::Result<()> {
         // Programs do not announce changes to a small file. So if this truncation makes the file
         // small, save the rest of the file too.

@@ -19,7 +19,8 @@ pub(crate) struct Inode {
     pub(crate) kind: InodeKind,
     /// An `O_PATH` descriptor, which also keeps the file system from reusing the inode number.
     handle: File,
-    /// What the simulated disk has of the inode's content. Only regular files have snapshots.
+    /// The file's content that is safely on the simulated disk, and the later changes that a power
+    /// cut can still lose. Content is recorded only for regular files.
     pub(crate) history: RefCell<FileHistory>,
 }
 

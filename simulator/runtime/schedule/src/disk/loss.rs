@@ -84,10 +84,11 @@ pub(crate) struct SurvivingContent {
 /// disk only in part.
 #[derive(Debug, Default)]
 struct TornLengths {
-    /// How many bytes of the durable content no truncation has freed. Only these old bytes can
-    /// follow new data in a torn file.
+    /// How many bytes at the start of the file's old, synced content no later truncation has cut
+    /// off. If a power cut keeps only a part of the new data, only these old bytes can follow it.
     unfreed: u64,
-    /// The least length that the file can have if the disk has a part of its changes.
+    /// The least length that the file can have after a power cut that keeps only a part of its
+    /// unsynced changes.
     shortest: u64,
     /// The lengths that the file has had since it was last shortened, apart from its present
     /// length. The file can be torn at each of them.
@@ -95,8 +96,9 @@ struct TornLengths {
     /// The ranges of lengths that the file has skipped by growing in one step, as with `ftruncate`.
     /// A torn file cannot have such a length.
     skipped: Vec<Range<u64>>,
-    /// Whether a change of the file's length is already in the journal on the disk, so that the
-    /// length of the last snapshot cannot return.
+    /// Whether a change of the file's length has already reached the disk, through the file
+    /// system's journal. A power cut then cannot restore the length that the file had at its last
+    /// sync.
     is_resize_committed: bool,
 }
 
@@ -140,7 +142,9 @@ impl TornLengths {
         Some(lengths)
     }
 
-    /// Returns the length of the file if the disk has its new data only up to the offset `end`.
+    /// Returns the length that the file has after a power cut that keeps its new data only up to
+    /// the offset `end`. That can be more than `end`, for example because growth by `ftruncate` is
+    /// kept whole or not at all.
     fn with_data_until(&self, end: u64) -> u64 {
         let gap = self.skipped.iter().find(|gap| gap.contains(&end));
         gap.map_or(end, |gap| gap.end).max(self.shortest)

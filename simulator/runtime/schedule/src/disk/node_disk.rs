@@ -113,9 +113,9 @@ impl Disk {
         }
     }
 
-    /// Records that a program has seen a file empty, so that all its later content can be lost. The
-    /// report is ignored for a file that a scan has already found, because another thread may have
-    /// written and synced that file meanwhile.
+    /// Records that a program has seen a file empty, as after creating it, so that a power cut can
+    /// lose all that is written to it later. Ignored for a file that a scan of the node's directory
+    /// has already found, because another thread may have written and synced that file meanwhile.
     pub(crate) fn note_empty(&mut self, id: FileId) {
         if self.tree.inode(id).is_none() {
             self.unnamed.entry(id).or_default().begin_empty();
@@ -204,8 +204,9 @@ impl Disk {
         self.sync_all(before + EXPIRY - self.interval)
     }
 
-    /// Scans the node's directory with the function `read`. Adds the changed entries to the
-    /// journal, and starts the histories of the new files.
+    /// Finds what has changed in the node's directory, by scanning it with the function `read`.
+    /// Adds the creations, renames and removals to those that a power cut can undo, and begins to
+    /// track the content of the new files.
     fn scan(&mut self, read: fn(&mut Tree) -> io::Result<TreeChanges>) -> io::Result<()> {
         let changes = read(&mut self.tree)?;
         for entry in changes.entries {
@@ -222,8 +223,9 @@ impl Disk {
         self.take_snapshots(files, Flush::default())
     }
 
-    /// Begins to write the present content of these inodes, and all changes of names so far, to the
-    /// disk. They are durable from the virtual time `end` on.
+    /// Begins a simulated write to the disk of the present content of these inodes, and of all
+    /// creations, renames and removals so far. From the virtual time `end` on, a power cut can no
+    /// longer lose them.
     fn flush(&mut self, inodes: Vec<Rc<Inode>>, end: u64) -> io::Result<()> {
         let flush = Flush {
             serial: self.next_serial,
@@ -234,8 +236,9 @@ impl Disk {
         self.take_snapshots(inodes, flush)
     }
 
-    /// Records the present content of the regular files among `inodes`, as the content that `flush`
-    /// writes. A file is copied at once if [`COPYING_BUDGET`] allows that.
+    /// Records the present content of the regular files among `inodes`, as what will be on the disk
+    /// once `flush` (a sync or periodic writeback) has ended. A file is copied at once if
+    /// [`COPYING_BUDGET`] allows that, and otherwise only as programs overwrite it.
     fn take_snapshots(&mut self, mut inodes: Vec<Rc<Inode>>, flush: Flush) -> io::Result<()> {
         inodes.retain(|inode| inode.kind == InodeKind::File);
         // Sort by path, because the files on which the budget is spent must not depend on inode
@@ -257,7 +260,9 @@ impl Disk {
         Ok(())
     }
 
-    /// Sets the virtual time, and drops the journal entries that the flushes have written by then.
+    /// Advances the disk to the virtual time `now`, which completes the syncs and periodic
+    /// writebacks that end by then. The creations, renames and removals that they have written are
+    /// forgotten, because a power cut can no longer undo them.
     pub(crate) fn advance(&mut self, now: u64) {
         self.now = now;
         if let Some(last) = self.flushes.iter().rposition(|flush| flush.end <= now) {

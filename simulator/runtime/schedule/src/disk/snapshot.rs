@@ -27,16 +27,17 @@ const PAGE: u64 = 4096;
 /// The number of bytes that a disk writes completely or not at all.
 pub(crate) const SECTOR: u64 = 512;
 
-/// The content that a file had at one moment. Pages that have not been saved are read from the
-/// file.
+/// The content that a file had at one moment, which a simulated power cut can bring back. It is
+/// copy-on-write: a page need only be copied before a program overwrites it, and the other pages
+/// are read from the file itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Snapshot {
     /// The length that the file had when the snapshot was taken.
     pub(crate) len: u64,
     /// The saved pages of the file, by page number. Equal snapshots share this map.
     pages: Rc<BTreeMap<u64, Vec<u8>>>,
-    /// The page number from which the snapshot does not depend on the file: each page from here on
-    /// is either saved or a hole.
+    /// The number of the first page from which on the snapshot needs nothing from the file itself:
+    /// each such page has been copied into the snapshot, or was a hole.
     complete_from: u64,
 }
 
@@ -89,8 +90,8 @@ impl Snapshot {
         Ok(())
     }
 
-    /// Returns whether the snapshot has saved all its data from this offset on, so that the data
-    /// survives a truncation of the file there.
+    /// Returns whether all of the snapshot's data from this offset on has been copied out of the
+    /// file, so that it can still be restored after the file is truncated there.
     pub(crate) fn is_saved_from(&self, offset: u64) -> bool {
         offset >= self.len.min(self.complete_from * PAGE)
     }

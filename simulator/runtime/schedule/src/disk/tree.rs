@@ -113,8 +113,9 @@ impl Tree {
     }
 
     /// Updates the tree from the real directory, and returns what has changed. Looks up the
-    /// directory entries `names`, and all entries of the directories that this discovers.
-    /// `unconfirmed` lists earlier entries that count as removed unless they are looked up.
+    /// directory entries `names`, and all entries of any new directory among them. `unconfirmed`
+    /// lists entries from earlier scans; each that this scan does not come across is recorded as
+    /// removed.
     fn read(
         &mut self,
         mut names: Vec<EntryName>,

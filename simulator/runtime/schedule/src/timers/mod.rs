@@ -51,7 +51,8 @@ struct Watched {
     role: Role,
 }
 
-/// The event in a program that a watched descriptor reports by becoming readable.
+/// What it means when a descriptor becomes readable that the simulation watches in order to delete
+/// a program's timers: a timerfd was closed, or the process has called `exec` or exited.
 #[derive(Clone, Copy, Debug)]
 enum Role {
     /// The program has closed this timerfd.
@@ -182,8 +183,9 @@ impl Timers {
         Ok(())
     }
 
-    /// Removes the timers that have ended according to the watched descriptor with this serial
-    /// number, which has become readable.
+    /// Removes the timers that have ended because a program has closed a timerfd, called `exec` or
+    /// exited. `serial` is the key in `watched` of the descriptor that has shown this by becoming
+    /// readable.
     fn handle(&mut self, serial: u64) {
         let Some(Watched { fd, process, role }) = self.watched.get(&serial).cloned() else {
             return;

@@ -208,8 +208,9 @@ impl Timer {
         self.send();
     }
 
-    /// Resumes the timer if the program has received the last expiration, or tries again to send an
-    /// unsent expiration. Returns whether anything changed.
+    /// Continues an expired timer. If the program has taken the signal or read the timerfd, a
+    /// periodic timer starts its next period. If the signal could not be sent, tries again. Returns
+    /// whether anything changed.
     pub(super) fn refresh(&mut self, now: u64) -> bool {
         if !self.is_queued {
             return self.has_expired && self.send();

@@ -54,9 +54,9 @@ struct WaitSortKey {
     id: WaitId,
 }
 
-/// A thread's wait that has just begun or ended, and for which a seeded run has yet to choose when
-/// the thread continues. Older threads sort first, so that the order does not depend on when their
-/// messages arrived.
+/// Identifies a thread that has just blocked or been woken, in a run whose threads run one at a
+/// time, until the scheduler chooses when it continues. Older threads sort first, so that the order
+/// does not depend on when their messages arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct ChangedWait {
     start_order: u32,
@@ -75,29 +75,33 @@ impl ChangedWait {
 /// A thread's state according to the messages that it has sent to the simulation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Announced {
-    /// The thread is running, or is blocked in a call that it has not announced.
+    /// The thread is running, or is blocked in a call of which it has not told the simulation.
     Nothing,
-    /// The thread has announced a wait, and continues only after a reply from the simulation or a
-    /// signal.
+    /// The thread has told the simulation that it is blocked, and continues only after the
+    /// simulation's reply or a signal.
     Parked,
-    /// The thread has announced a wait from which the kernel may also wake it.
+    /// The thread has told the simulation that it is blocked, but in a call from which the kernel
+    /// may also wake it, such as `poll`.
     Watched,
-    /// The simulation has ended the thread's wait, but the thread looks for the reply only between
-    /// short real timeouts, and has not noticed yet.
+    /// The simulation has replied that the thread's wait is over, but the thread has not noticed
+    /// yet. It repeats its blocking call with short real timeouts, and looks for the reply only in
+    /// between.
     Overdue,
 }
 
-/// How far a thread has got with the last wait that it announced.
+/// A thread's scheduling state: whether it is running, is blocked in a wait that it has reported to
+/// the simulation, or is about to continue from that wait.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Phase {
-    /// The thread has left its last wait, and has announced no new one.
+    /// The thread has left its last wait, and has told the simulation of no new one.
     Running,
-    /// The thread is in the wait that it has announced.
+    /// The thread has told the simulation that it is blocked, and that wait is not over yet.
     Waiting,
-    /// The thread's wait is over, but the scheduler has not let the thread run yet.
+    /// The thread's wait is over, but threads run one at a time, and the scheduler has not let this
+    /// one run yet.
     Ready,
-    /// The simulation has ended the wait, but the thread looks for the reply only between short
-    /// real timeouts, and has not noticed yet.
+    /// The simulation has replied that the wait is over, but the thread has not noticed yet. It
+    /// repeats its blocking call with short real timeouts, and looks for the reply only in between.
     Overdue,
 }
 
@@ -106,45 +110,51 @@ enum Phase {
 struct Waiter {
     fd: OwnedFd,
     id: ThreadId,
-    /// The last wait that the thread announced.
+    /// The last message in which the thread told the simulation that it blocks, with the call and
+    /// its deadline.
     wait: WaitRequest,
     phase: Phase,
     /// The thread's place in the queue of timed wake-ups; `None` if no time is set for waking it.
     sort_key: Option<WaitSortKey>,
-    /// The thread's random number stream in a seeded run, assigned when the thread is first
-    /// scheduled.
+    /// The random generator from which the thread's delays and injected pauses are drawn, if
+    /// threads run one at a time. It is created when the thread is first scheduled.
     stream: Option<Stream>,
     /// The last reply sent to the thread, kept in case the thread asks for it again.
     reply: WaitReply,
-    /// The sequence number of the thread's last wait for which a descriptor became ready. The
-    /// readiness can be seen before the wait's announcement arrives.
+    /// The sequence number of the thread's last wait for which one of its file descriptors became
+    /// ready. The simulation may see that before the thread's message about the wait arrives, and
+    /// then ends the wait at once.
     ready_for: u64,
-    /// Whether the thread has ever stopped running without announcing a wait. If so, the scheduler
-    /// cannot count on a message when it blocks, and polls `/proc` more often.
+    /// Whether the thread has ever stopped running without telling the simulation that it blocks.
+    /// If so, the scheduler cannot count on such a message, and polls `/proc` more often.
     was_silent: bool,
 }
 
-/// The threads that announce their waits to the virtual clock, and the queues that decide when each
-/// of them continues.
+/// Tracks the threads that tell the simulation, through the preload library, when they block and
+/// until which virtual time. Its queues decide when each of them continues.
 #[derive(Debug)]
 pub(crate) struct Waits {
     waiters: BTreeMap<WaitId, Waiter>,
     by_thread: BTreeMap<ThreadId, WaitId>,
     /// The queue of the threads that are to be woken at a virtual time, earliest first.
     order: BTreeSet<WaitSortKey>,
-    /// The source of the seeded delays and pauses of threads; `None` in an unseeded run.
+    /// Chooses from the run's seed how late each woken thread runs, and where threads are paused.
+    /// `None` if the kernel schedules the threads, rather than the simulation running them one at a
+    /// time.
     turns: Option<Turns>,
-    /// The threads that have just blocked or been woken and have yet to be scheduled, oldest thread
-    /// first.
+    /// The threads that have just blocked or been woken, and have not yet been given a virtual time
+    /// at which to continue, oldest thread first. Used only if threads run one at a time.
     changed: BTreeSet<ChangedWait>,
     /// The threads whose waits are over, and which are waiting for permission to run.
     ready: BTreeSet<WaitId>,
-    /// The woken threads that run without a virtual delay, such as the threads of a check command.
+    /// The woken threads that are let run before virtual time advances at all, such as those of a
+    /// command that checks the scenario's expectations.
     urgent: VecDeque<WaitId>,
-    /// The threads that must [retry](WaitKind::Retrying) a call to learn that their wait is over,
-    /// each with whether anything has happened since its last attempt.
+    /// The threads that can learn that their wait is over only by [retrying](WaitKind::Retrying) a
+    /// call, as on a shared semaphore. The value says whether another attempt is due, because
+    /// something has happened since the last.
     retrying: BTreeMap<WaitId, bool>,
-    /// The one thread that the seeded schedule currently allows to run.
+    /// The thread that currently has permission to run, in a run whose threads run one at a time.
     holder: Option<ThreadId>,
     /// The waiting threads that poll their descriptors themselves, so that the kernel may wake
     /// them.
@@ -157,8 +167,9 @@ pub(crate) struct Waits {
     /// The processes in which two threads have sent on one libcpg handle at once. The value is the
     /// process's node and name, or `None` once reported.
     concurrent: BTreeMap<u32, Option<String>>,
-    /// The node and name of a process that [resumed without permission](WaitKind::RanOutOfTurn)
-    /// from the scheduler, until the user is warned.
+    /// The node and name of a process that has [continued after a wait](WaitKind::RanOutOfTurn)
+    /// without the scheduler's permission, although threads should run one at a time. It is kept
+    /// until the user is warned.
     pub(crate) out_of_turn: Option<String>,
     /// The log of what programs have done, for comparing two runs; `None` while logging is off.
     pub(crate) activities: Option<Vec<Activity>>,
@@ -312,8 +323,9 @@ impl Waits {
         }
     }
 
-    /// Registers a wait that a thread has announced. An unseeded run queues the wait's deadline at
-    /// once, and a seeded run does so when the present turn ends.
+    /// Handles a thread's message that it blocks, with the call and its deadline. If the kernel
+    /// schedules the threads, the wake-up at the deadline is queued at once. If threads run one at
+    /// a time, it is queued when the running thread's time to run has ended.
     fn begin(&mut self, id: WaitId, wait: &WaitRequest, page: &Page) {
         self.set_phase(id, Phase::Waiting);
         let Some(waiter) = self.waiters.get_mut(&id) else {
@@ -355,8 +367,8 @@ impl Waits {
         }
     }
 
-    /// Ends a thread's wait before its deadline. In a seeded run, the thread only becomes ready to
-    /// run.
+    /// Ends a thread's wait before its deadline, and lets the thread continue. If threads run one
+    /// at a time, only marks the thread as ready, for the scheduler to let it run later.
     fn end(&mut self, id: WaitId) {
         if self.turns.is_none() {
             return self.send_reply(id, NO_TURNS, TurnPlan::default());
@@ -394,8 +406,9 @@ impl Waits {
         }
     }
 
-    /// Lets a waiting thread continue. `turn` is the number of the turn (its time to run) that
-    /// begins, or `NO_TURNS` if none does. `plan` tells the thread its CPU time and where to pause.
+    /// Sends a blocked thread the reply that lets it continue. If threads run one at a time, `turn`
+    /// numbers this permission to run; it is `NO_TURNS` if the thread gets no such permission.
+    /// `plan` says how much simulated CPU time to add, and at which call to pause.
     fn send_reply(&mut self, id: WaitId, turn: u64, plan: TurnPlan) {
         let is_in_slice = self
             .waiters
@@ -418,9 +431,9 @@ impl Waits {
         }
     }
 
-    /// Records that the state of the programs may have changed. The threads that can learn the end
-    /// of their wait only by [retrying](WaitKind::Retrying) a call, as on a shared semaphore, are
-    /// then due for another attempt.
+    /// Marks all threads as due for another attempt that can learn the end of their wait only by
+    /// [retrying](WaitKind::Retrying) a call, as on a shared semaphore. Called whenever the state
+    /// of the programs may have changed.
     fn something_happened(&mut self) {
         self.retrying.values_mut().for_each(|is_due| *is_due = true);
     }
@@ -432,8 +445,9 @@ impl Waits {
         self.something_happened();
     }
 
-    /// Ends the waits of a process's threads that are retrying a call, because the simulation has
-    /// sent the process a message, which is usually what such threads wait for.
+    /// Wakes those threads of a process that can learn the end of their wait only by retrying a
+    /// call, as on a shared semaphore. Called when the simulation has sent the process a message,
+    /// which is usually what such threads wait for.
     pub(crate) fn answered(&mut self, process: u32) {
         let threads = self.by_thread.range(ThreadId::all_of(process));
         let retrying = threads
@@ -444,8 +458,8 @@ impl Waits {
             .for_each(|id| self.end(id));
     }
 
-    /// Records that a new process or thread may appear, and the origin from which its random
-    /// choices are derived.
+    /// Records that a new process or thread may appear, so that the lists of threads must be read
+    /// again. `origin` says who starts it, and seeds its random delays and pauses.
     pub(crate) fn expect_process(&mut self, origin: Origin, page: &Page) {
         self.dirty.threads_changed = true;
         if let Some(turns) = &mut self.turns {
@@ -453,7 +467,8 @@ impl Waits {
         }
     }
 
-    /// Records that all check commands have finished, so that woken threads are delayed again.
+    /// Records that all commands that check the scenario's expectations have finished. While they
+    /// run, woken threads continue at once; from now on they get a random delay again.
     pub(crate) fn end_checks(&mut self) {
         self.turns.iter_mut().for_each(Turns::end_checks);
     }
@@ -475,20 +490,22 @@ impl Waits {
         Some(Duration::from_nanos(start)..Duration::from_nanos(end))
     }
 
-    /// Returns the one thread that the seeded schedule currently allows to run.
+    /// Returns the thread that currently has permission to run, in a run whose threads run one at a
+    /// time.
     pub(crate) fn holder(&self) -> Option<ThreadId> {
         self.holder
     }
 
-    /// Returns whether the one thread that a seeded run lets run is still running, and has so far
-    /// announced each of its waits. It will then most likely send a message when it blocks.
+    /// Returns whether the thread that has permission to run is still running, and has so far told
+    /// the simulation each time that it blocked. It will then most likely do so again, so that
+    /// `/proc` need not be polled often.
     pub(crate) fn holder_announces(&self) -> bool {
         let holder = self.holder.and_then(|holder| self.waiter_of(holder));
         holder.is_some_and(|holder| holder.phase == Phase::Running && !holder.was_silent)
     }
 
-    /// Returns whether a process is single-threaded, and has so far only asked for permission to
-    /// start running.
+    /// Returns whether a process has just started: it has a single thread, whose only message to
+    /// the simulation so far has asked for permission to run.
     pub(crate) fn awaits_first_turn(&self, process: u32) -> bool {
         let first = self.waiter_of(ThreadId::main_of(process));
         first.is_some_and(|it| it.wait.number == 1 && it.wait.kind == WaitKind::Turn)
@@ -523,7 +540,8 @@ impl Waits {
         }
     }
 
-    /// Describes a thread's announced wait for the user, as in `waits in poll until 2.000s`.
+    /// Describes for the user the wait that a thread has reported to the simulation, as in
+    /// `waits in poll until 2.000s`. Returns `None` if the thread is in no such wait.
     pub(crate) fn describe(&self, thread: ThreadId) -> Option<String> {
         let Waiter { phase, wait, .. } = self.waiter_of(thread)?;
         let call = wait.call.name();
@@ -546,7 +564,8 @@ impl Waits {
             .map(|(thread, _)| *thread)
     }
 
-    /// Returns the processes with a waiting thread, or in a seeded run with any connected thread. A
+    /// Returns the pid of each thread that has told the simulation that it is blocked. If threads
+    /// run one at a time, includes the running threads that are connected to the simulation too. A
     /// process may be listed more than once.
     pub(crate) fn processes(&self) -> impl Iterator<Item = u32> {
         let counts = |waiter: &&Waiter| self.turns.is_some() || waiter.phase != Phase::Running;

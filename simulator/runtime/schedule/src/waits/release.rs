@@ -26,8 +26,9 @@ impl Waits {
         self.admit_all(page);
     }
 
-    /// Assigns wake-up times to the threads that have just blocked or been woken, without revoking
-    /// the running thread's permission to run.
+    /// Chooses the virtual time at which each thread that has just blocked or been woken will
+    /// continue, and queues it for that time. Unlike `end_turn`, this leaves a thread that is still
+    /// running its permission to run.
     pub(crate) fn admit_all(&mut self, page: &Page) {
         let holder = self
             .holder
@@ -60,8 +61,9 @@ impl Waits {
         }
     }
 
-    /// Draws the seeded delay of a thread that has just blocked or been woken, and queues the
-    /// thread for the virtual time at which it may run.
+    /// Queues a thread that has just blocked or been woken for the virtual time at which it may
+    /// run: a random delay after now if it was woken, and otherwise after its deadline, if it has
+    /// one. Does nothing unless threads run one at a time.
     fn admit(&mut self, id: WaitId, page: &Page) {
         let (Some(turns), Some(waiter), now) =
             (&mut self.turns, self.waiters.get_mut(&id), page.now())
@@ -112,8 +114,10 @@ impl Waits {
         self.release(id, page)
     }
 
-    /// Wakes a thread that runs without a virtual delay, or else lets a waiting thread retry its
-    /// call. Returns the woken thread.
+    /// Lets one thread run before virtual time advances, and returns it. That is a woken thread
+    /// that is exempt from delays, as in a command that checks the scenario's expectations. If
+    /// there is none, it is a thread that is due to retry a call to learn whether its wait is over,
+    /// as on a shared semaphore.
     pub(crate) fn release_urgent(&mut self, page: &mut Page) -> Option<ThreadId> {
         if let Some(id) = self.urgent.pop_front() {
             return self.release(id, page);
@@ -129,9 +133,9 @@ impl Waits {
         self.holder
     }
 
-    /// Lets the woken threads of the processes whose pid `is_chosen` accepts run at once, ahead of
-    /// the seeded order, although another thread is still running. That thread may be waiting for
-    /// them. Returns whether any thread was let run.
+    /// Lets all woken threads of some processes run at once, although threads should run one at a
+    /// time and another is still running. That thread may be waiting for them. `is_chosen` selects
+    /// the processes by pid. Returns whether any thread was let run.
     pub(crate) fn release_early(
         &mut self,
         page: &mut Page,
@@ -153,7 +157,9 @@ impl Waits {
         !chosen.is_empty()
     }
 
-    /// Lets a thread run. In a seeded run, this begins the thread's turn.
+    /// Sends a blocked thread the reply that lets it continue, and returns the thread. If threads
+    /// run one at a time, it becomes the one thread that may run, and is told at which call to
+    /// pause, if any.
     fn release(&mut self, id: WaitId, page: &mut Page) -> Option<ThreadId> {
         let waiter = self.waiters.get_mut(&id)?;
         let thread @ ThreadId { process, .. } = waiter.id;

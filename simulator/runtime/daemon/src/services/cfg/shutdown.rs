@@ -21,8 +21,9 @@ const IMMEDIATE: u32 = 2;
 /// client's connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Effect<K> {
-    /// Sends a tracking client the event for its shutdown callback. `error` is `CS_ERR_TIMEOUT` if
-    /// the vote has timed out.
+    /// Sends a client that has called `corosync_cfg_trackstart` the event that runs its shutdown
+    /// callback, in which it is asked to vote. `error` is `CS_ERR_TIMEOUT` if the event says
+    /// instead that the vote has timed out.
     Notify {
         client: K,
         error: CsError,
@@ -103,8 +104,9 @@ impl<K: Copy + Ord> Shutdown<K> {
         })
     }
 
-    /// Handles `corosync_cfg_trackstop` or a disconnect. If the client was tracking, its vote
-    /// becomes a yes. If the client has requested the pending shutdown, that request is cancelled.
+    /// Handles `corosync_cfg_trackstop` or a disconnect: the client is no longer asked to vote on
+    /// shutdowns. If it was a voter, its vote becomes a yes. If the client has requested the
+    /// pending shutdown, that request is cancelled.
     pub(super) fn untrack(&mut self, key: K) -> Vec<Effect<K>> {
         if self.request.is_some_and(|request| request.requester == key) {
             self.request = None;
@@ -143,10 +145,13 @@ impl<K: Copy + Ord> Shutdown<K> {
         if flags == IMMEDIATE {
             return vec![Effect::ShutDown, reply(CS_OK)];
         }
+        // Only one request can be pending at a time.
         if self.request.is_some() {
             return vec![reply(CS_ERR_EXIST)];
         }
         self.clients.entry(key).or_default().has_requested = true;
+        // Ask each other client that has called `corosync_cfg_trackstart`, and forget its vote on
+        // an earlier request.
         let mut effects = Vec::new();
         for (other, client) in &mut self.clients {
             if client.tracking && *other != key {
@@ -158,6 +163,7 @@ impl<K: Copy + Ord> Shutdown<K> {
                 });
             }
         }
+        // Open the vote, which expects one answer for each notification.
         let expected = effects.len() as u32;
         self.request = Some(ShutdownRequest {
             requester: key,
@@ -167,6 +173,7 @@ impl<K: Copy + Ord> Shutdown<K> {
             no: 0,
             stopping: expected == 0,
         });
+        // Nobody can object, so the node stops at once.
         if expected == 0 {
             return vec![reply(CS_OK), Effect::ShutDown];
         }
@@ -174,9 +181,10 @@ impl<K: Copy + Ord> Shutdown<K> {
         effects
     }
 
-    /// Handles `corosync_cfg_replyto_shutdown`: counts a client's vote, and returns the result of
-    /// the call and the effects. Votes of clients that do not track, and repeated votes, count as
-    /// well.
+    /// Handles `corosync_cfg_replyto_shutdown`: counts a client's vote on the pending shutdown.
+    /// Returns the result of the call, and what the service must do if this vote was the last.
+    /// Repeated votes count as well, as do those of clients that have not called
+    /// `corosync_cfg_trackstart`.
     pub(super) fn replyto_shutdown(&mut self, key: K, yes: bool) -> (CsError, Vec<Effect<K>>) {
         let Some(request) = &mut self.request else {
             return (CS_ERR_ACCESS, Vec::new());

@@ -97,12 +97,14 @@ impl Map {
         if self.values.get(name) == value.as_ref() {
             return;
         }
+        // Store the change, and encode both values as events carry them. `None` is a missing key.
         let new = value.as_ref().map(Value::encode);
         let old = match value {
             Some(value) => self.values.insert(name.to_vec(), value),
             None => self.values.remove(name),
         };
         let old = old.as_ref().map(Value::encode);
+        // Keep the total size of the map up to date. A key counts with its name and value.
         let size = |value: &Option<(u8, Vec<u8>)>| {
             let bytes = value.as_ref().map(|(_, bytes)| name.len() + bytes.len());
             bytes.unwrap_or(0)
@@ -113,6 +115,8 @@ impl Map {
             (_, None) => track::DELETE,
             _ => track::MODIFY,
         };
+        // In the map `stats`, an event has the same value as old and new: the current one, or the
+        // last one of a deleted key.
         let current = if new.is_some() { &new } else { &old };
         let (new, old) = if self.repeats_value {
             (current, current)
@@ -127,6 +131,7 @@ impl Map {
                 bytes,
             })
         });
+        // Notify each client that tracks this key and this kind of change.
         for tracker in self.trackers.values() {
             if tracker.matches(name, change) {
                 let event = Event {

@@ -71,8 +71,8 @@ struct KeyIterator {
     last: Option<Vec<u8>>,
 }
 
-/// A client's request to set or delete a cmap key that the cluster model uses. The model must apply
-/// the change before the client gets its reply.
+/// A client's request to set or delete a cmap key that affects how the simulated node behaves, such
+/// as `quorum.*`. The cluster model must apply the change before the client gets its reply.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct KeyChange {
     pub(crate) key: String,
@@ -155,6 +155,8 @@ impl Cmap {
         bytes: &[u8],
     ) -> Result<Option<KeyChange>, BadRequest> {
         let request = Request::decode(bytes)?;
+        // Writes to the map `stats` are answered here, so the writes below concern only the main
+        // map.
         if self.uses_statistics(conn) {
             if let Some(reply) = reply_to_statistics_write(&request, &mut self.cleared) {
                 server.reply(conn, reply);
@@ -167,16 +169,19 @@ impl Cmap {
                 value_type,
                 value,
             } => {
+                // The first error wins: an invalid name, a read-only key, or an invalid value.
                 let value = checked_value(value_type, value);
                 let result = check_name(name).and(check_writable(name)).and(value);
                 return Ok(self.change(server, conn, name, result.map(Some), reply_id::SET));
             }
             Request::Delete { name } => {
+                // `Ok(None)` tells `change` to delete the key.
                 let exists = self.map.get(name).map(|_| None).ok_or(CS_ERR_NOT_EXIST);
                 let result = check_writable(name).and(exists);
                 return Ok(self.change(server, conn, name, result, reply_id::DELETE));
             }
             Request::Get { name, room } => {
+                // `room` is the size of the buffer that the client has for the value.
                 let reply = match self.map_of(conn).get(name) {
                     Some(found) => {
                         let (kind, bytes) = found.encode();
@@ -187,6 +192,7 @@ impl Cmap {
                 server.reply(conn, reply);
             }
             Request::AdjustInt { name, step } => {
+                // This request serves both `cmap_inc` and `cmap_dec`.
                 let found = self.map.get(name).ok_or(CS_ERR_NOT_EXIST);
                 let value = found.and_then(|found| incremented(found, step));
                 let result = check_writable(name).and(value);
@@ -223,6 +229,8 @@ impl Cmap {
                 server.reply(conn, handle_reply(reply_id::TRACK_ADD, handle));
             }
             Request::TrackDelete { handle } => {
+                // A client can delete only its own trackers. The reply carries the tracker's
+                // cookie, the client's own number for it.
                 let tracker = self.map_of(conn).trackers.get(&handle);
                 let own = tracker.filter(|tracker| tracker.conn == conn);
                 let cookie = own.map(|tracker| tracker.cookie).ok_or(CS_ERR_BAD_HANDLE);
@@ -369,7 +377,9 @@ impl Cmap {
     }
 }
 
-/// Returns a key's name as a string if the cluster model uses the key, and otherwise `None`.
+/// Returns a key's name as a string if the key affects how the simulated node behaves, as
+/// `quorum.*` and `totem.*` do, and otherwise `None`. The cluster model must apply changes of such
+/// keys.
 fn cluster_key(name: &[u8]) -> Option<String> {
     let name = std::str::from_utf8(name).ok()?;
     let prefixes = ["quorum.", "nodelist.", "totem.", "uidgid.", FORCE_GATHER];

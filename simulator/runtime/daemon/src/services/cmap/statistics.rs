@@ -214,7 +214,8 @@ pub(crate) struct TotemStatistics {
     /// The number of messages by which the ring's representative, the node in its ring id, has
     /// looked for other rings to merge with.
     pub(crate) merges: u64,
-    /// Whether this node represents its ring, and so is the sender of the `merges`.
+    /// Whether this node is its ring's representative, the node named in the ring id. Only that
+    /// node sends the messages counted in `merges`; all members count them as received.
     pub(crate) is_representative: bool,
 }
 
@@ -347,9 +348,10 @@ impl Cleared {
         found.is_some()
     }
 
-    /// Returns how many of the oldest pauses of the node's corosync the keys `stats.schedmiss.*`
-    /// must leave out, because a client has cleared them. `all` is the number of pauses so far, all
-    /// of which a pending request clears.
+    /// Returns how many of the oldest entries to leave out of `stats.schedmiss.*`, the list of
+    /// times that the node's corosync was paused, because a client has cleared them. `all` is the
+    /// number of pauses so far. If a request to clear the list is pending, all of them are left out
+    /// from now on.
     pub(crate) fn clear_misses(&mut self, all: usize) -> usize {
         let mut requested = self.requested.iter();
         if requested.any(|prefix| "stats.schedmiss.".starts_with(prefix)) {
