@@ -45,9 +45,11 @@ const MISSING_VOTES_KEYS: [&str; 4] = [
     "quorum.device.net.force_ip_version",
 ];
 
-/// The size of the largest cluster that is simulated again with each recommended change.
+/// The most nodes for which the failures are simulated again with each recommended change of
+/// corosync.conf, to warn of its side effects. Larger clusters get no such warnings.
 const MAX_NODES_FOR_FIXES: usize = 8;
-/// The highest number of recommended changes whose side effects are simulated.
+/// The most recommended changes of corosync.conf that are each tried in a further simulation, to
+/// warn of new weaknesses that they would bring.
 const MAX_FIXES: usize = 8;
 
 /// What is known about the watchdog, which resets a node if corosync stalls for too long.
@@ -210,7 +212,8 @@ fn stall_reason(stall: u64, whose: &str, timeout: u64) -> String {
     )
 }
 
-/// Returns whether a stall lasts at least three quarters of the watchdog's timeout.
+/// Returns whether a `stall`, a time in which corosync delivers no messages, lasts at least three
+/// quarters of the `watchdog` timeout, and so risks a reset of the node. Both are in milliseconds.
 fn is_near(stall: u64, watchdog: u64) -> bool {
     stall >= watchdog / 4 * 3
 }

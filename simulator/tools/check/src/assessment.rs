@@ -95,16 +95,20 @@ impl From<&ConfigError> for FileError {
 }
 
 impl Assessment {
-    /// Assesses the files of a question. `machine` must come from [`Question::machine`].
+    /// Does the work of `quorate check`: reviews the corosync.conf in `question`, simulates the
+    /// cluster's failures, and with `--from` plans how to apply the edit. `machine` must come from
+    /// `Question::machine`.
     ///
     /// # Errors
     ///
     /// See [`CheckError`]. If corosync refuses the file to be judged, that is a result and not an
     /// error.
     pub fn new(question: &Question, machine: &Machine) -> Result<Self, CheckError> {
+        // An invalid file of `--from` is an error, because no cluster can be running with it.
         let parse = |file: &SourceFile| ClusterConfig::parse_on(machine, &file.name, &file.text);
         let old = question.from.as_ref().map(parse).transpose();
         let old = old.map_err(|error| CheckError::OldFile(Box::new(error)))?;
+        // Review the file's text. Its errors are part of the result.
         let mut review = Review::of(machine, &question.file.name, &question.file.text);
         let mut assessment = Assessment {
             file: question.file.name.clone(),
@@ -115,6 +119,8 @@ impl Assessment {
             upgraded: review.upgraded.clone(),
             ..Assessment::default()
         };
+        // Simulate only if the file is valid, or can be translated from corosync 2 into a valid
+        // one.
         if let Some(config) = review.config.clone() {
             // `--down` names parts of the running cluster, which with `--from` has the old file.
             let running = old.as_ref().unwrap_or(&config);
@@ -126,6 +132,7 @@ impl Assessment {
                 is_proxmox: question.file.name.starts_with("/etc/pve/") || is_of_proxmox(&config),
             };
             assessment.cluster_name = config.cluster_name().map(str::to_owned);
+            // Simulate the failures of the new cluster, on top of those that the edit does not end.
             if config.has_votequorum() {
                 assessment.add_failures(
                     &mut review,
@@ -134,6 +141,7 @@ impl Assessment {
                     watchdog,
                 )?;
             }
+            // With `--from`, plan how the running cluster gets the new file.
             match &question.from {
                 Some(from) if assessment.valid => {
                     let edit = EditVerdict::new((from, running), (&question.file, &config), &down);
@@ -143,6 +151,7 @@ impl Assessment {
                 _ => {}
             }
         }
+        // Take the advice last, because the simulations have added to it.
         assessment.advice = review.advice;
         assessment.notes = review.notes;
         Ok(assessment)
@@ -195,9 +204,9 @@ impl Assessment {
     }
 }
 
-/// Adds advice to `review` if an edit does not raise `config_version`, or raises it too little to
-/// give each intermediate file a number of its own. The second case is advice on Proxmox, and only
-/// a note elsewhere.
+/// Adds a warning to `review` if an edit does not raise `config_version`, or raises it too little
+/// to give each intermediate corosync.conf a number of its own. The second case is a warning only
+/// if the cluster `is_proxmox`, and otherwise a note, which `--strict` ignores.
 fn advise_on_version(review: &mut Review, edit: &EditVerdict, is_proxmox: bool) {
     if let Some(advice) = edit.advice() {
         review.advise(advice);
@@ -218,9 +227,9 @@ fn is_of_proxmox(config: &ClusterConfig) -> bool {
         && nodes.all(|node| has(&format!("nodelist.node.{}.quorum_votes", node.position)))
 }
 
-/// Marks the stall as unknown in the cases in which a link fails and all nodes stay together. Those
-/// stalls are calculated from knet's timers, but corosync 2 switches to another ring by rules of
-/// its own.
+/// Erases the calculated time without message delivery (`stall_ms`) from the cases in which a link
+/// fails and all nodes stay together. This is for a file of corosync 2: the time is calculated from
+/// knet's timers, but corosync 2 switches to another ring by rules of its own.
 fn clear_link_stalls(failures: &mut Failures) {
     for case in &mut failures.cases {
         let has = |predicate: fn(&SimulatedFailure) -> bool| case.failures.iter().any(predicate);

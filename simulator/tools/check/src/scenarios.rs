@@ -38,6 +38,8 @@ pub fn write_scenarios(
             "not empty; expected a new or empty directory",
         ));
     }
+    // Copy the files that the scenarios name. A file for corosync 2 is written in its translation
+    // for corosync 3, with which it was simulated.
     let config = assessment
         .upgraded
         .as_ref()
@@ -46,6 +48,7 @@ pub fn write_scenarios(
     if let Some(hosts) = &question.hosts {
         fs::write(directory.join(HOSTS), &hosts.text)?;
     }
+    // With `--from`, write the scenario that rehearses the edit, and the files that it installs.
     if let Some((old, edit)) = question.from.as_ref().zip(assessment.edit.as_ref()) {
         if let Some(steps) = &edit.scenario {
             write_config(&directory.join(OLD_CONFIG), &old.text)?;
@@ -58,6 +61,7 @@ pub fn write_scenarios(
             write_config(&directory.join(&stage.file), &stage.text)?;
         }
     }
+    // Write one scenario for each row of the table, named after the row's number and failure.
     for (number, row) in (1..).zip(&assessment.rows) {
         let words = row.failure.split(|c: char| !c.is_ascii_alphanumeric());
         let mut name = Vec::from_iter(words.filter(|word| !word.is_empty())).join("-");
@@ -98,9 +102,10 @@ fn header(question: &Question, name: &str, config: &str) -> String {
     text + "compat = [\"corosync-3.1\"]\n"
 }
 
-/// Returns the part of a scenario that starts the cluster by `operations`: the last key of
-/// `[cluster]`, and the tables `[[setup]]`. Returns an empty text if the operations just start all
-/// `nodes`, which a scenario does by default.
+/// Returns the TOML that makes a scenario start its cluster by `operations`: `start = false`, which
+/// must directly follow the keys of `[cluster]`, and one table `[[setup]]` for each operation.
+/// Returns an empty text if the operations just start all `nodes`, which a scenario does by
+/// default.
 pub(crate) fn setup(operations: &[Operation], nodes: usize) -> String {
     if matches!(operations, [Operation::Up(started)] if started.len() == nodes) {
         return String::new();

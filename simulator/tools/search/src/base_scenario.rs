@@ -120,8 +120,9 @@ pub fn set_default_node(table: &mut Table, scenario: &Scenario, node: NodeId, ha
     }
 }
 
-/// Copies the name and command of each replaceable `[[program]]` from `scenario` into `table`,
-/// because the command line may have replaced that program.
+/// Updates each `[[program]]` with `replaceable = true` in the TOML `table` to the name and command
+/// that it has in the parsed `scenario`. A program on the command line may have taken its place
+/// there.
 pub fn update_replaceable(table: &mut Table, scenario: &Scenario) {
     for (keys, program) in tables(table, "program").zip(&scenario.programs) {
         if program.is_replaceable {

@@ -23,8 +23,8 @@ pub(crate) struct Context<'a> {
 }
 
 impl Context<'_> {
-    /// Returns the context for repeating a stored history. A history with a `check` gets a single
-    /// job, because the check's command may look at files which parallel runs share.
+    /// Returns this context with parallel runs turned off if the saved scenario `history` has a
+    /// `check` step. The check's command may look at files which parallel runs share.
     pub(crate) fn for_history(mut self, history: &History) -> Self {
         if history.has_stored_check() {
             self.jobs = 1;
@@ -32,8 +32,9 @@ impl Context<'_> {
         self
     }
 
-    /// Returns the context for repeating a failure. A hang is judged by the wall clock, so its runs
-    /// get one job and cannot slow each other down.
+    /// Returns this context with parallel runs turned off if they could disturb a replay of
+    /// `failed`. That is so for a hang, which is judged by the wall clock, and for a saved scenario
+    /// whose `check` may look at shared files.
     pub(crate) fn for_failure(mut self, failed: &FailedRun) -> Self {
         if failed.hangs() {
             self.jobs = 1;

@@ -29,7 +29,8 @@ const MAX_SLOW: usize = 10;
 /// process's share (`--shard`) of the search.
 struct Exploration<'a> {
     explorer: Explorer<'a>,
-    /// The number of the first run that must not start.
+    /// The run number at which the search stops. Runs with this or a higher number do not start, or
+    /// are cancelled. An error, or a failure that ends the search, lowers it.
     end: u64,
     explored: Explored,
 }
@@ -48,7 +49,8 @@ struct ReorderBuffer {
 struct Workers<'a> {
     cx: Context<'a>,
     ends_at_failure: bool,
-    /// The moment after which no history starts, except for the search's first history.
+    /// The moment after which no further run starts, from `--duration`. The very first run starts
+    /// in any case.
     deadline: Option<Instant>,
     progress: Box<dyn Progress>,
     shared: Mutex<Exploration<'a>>,

@@ -20,13 +20,14 @@ const NOT_EXECUTED: [i32; 2] = [126, 127];
 pub struct FailedRun {
     pub history: History,
     pub verdict: Verdict,
-    /// The failure that the search reports and shrinks. It is the verdict's first failure, unless a
-    /// shrunk history has gained an earlier one.
+    /// What has gone wrong in the run; the search reports this failure, and preserves it while it
+    /// shortens the scenario. It is the run's first failure, unless the shortened scenario has
+    /// gained an earlier one.
     pub failure: Failure,
     /// Tells the user which run has discovered the failure, as in `run 3 (seed 1003)`.
     pub origin: String,
-    /// Whether the history has been seen to pass if the scheduler delays no threads or child
-    /// processes.
+    /// Whether the failure is known to depend on the scheduler's deliberate delays of threads or
+    /// child processes, because the scenario has passed without them.
     pub(crate) needs_delays: bool,
 }
 
@@ -126,8 +127,9 @@ impl FailedRun {
         }
     }
 
-    /// Returns the messages about failed programs, and the limits of the simulation that may
-    /// explain the failure.
+    /// Returns the lines that tell the user which programs have failed, followed by warnings that
+    /// may explain the failure, such as that a program has done something that the simulation
+    /// cannot model.
     #[must_use]
     pub fn messages(&self) -> Vec<String> {
         self.verdict
@@ -185,8 +187,8 @@ impl FailedRun {
     }
 
     /// Returns an error message if the run has failed only because a command could not be executed,
-    /// as after a typo in its path. A program under test counts only if it fails before the first
-    /// step.
+    /// as after a typo in its path. That applies to a property or check at any time, but to a
+    /// program under test only if it fails before the first step.
     ///
     /// Ask this only of a search's first run: a property that has worked once and then exits with
     /// 127 has probably found something.

@@ -26,14 +26,17 @@ use crate::failed_run::FailedRun;
 use crate::histories::History;
 use crate::options::Options;
 
-/// The name of this release, as a find stores it in `found_by`.
+/// The name and version of this release, which a saved failing scenario stores in its key
+/// `found_by`.
 pub const RELEASE: &str = concat!("quorate ", env!("CARGO_PKG_VERSION"));
 
-/// The comment line by which the finds of all releases can be recognized.
+/// The comment line that says how to replay a saved failing scenario. Every release writes it, so
+/// it also marks a file as the output of a search.
 const RUN: &str = "#   quorate run --scenario FILE";
 
-/// Returns the release that has written a scenario, or `None` if the scenario is no find. Finds of
-/// 0.1.0 lack the key `found_by`, and are recognized by a comment in their `text`.
+/// Returns the release of Quorate whose search has saved this failing scenario, or `None` if no
+/// search has written it. Release 0.1.0 wrote no key `found_by`, so its files are recognized by a
+/// comment in their `text`.
 #[must_use]
 pub fn release_of(scenario: &Scenario, text: &str) -> Option<String> {
     let is_find = text.lines().any(|line| line.starts_with(RUN));
@@ -51,9 +54,10 @@ pub fn of_failure(options: &Options, found: &FailedRun, file: Option<&Path>) -> 
     text(options, &found.history, &why, Some(found), file)
 }
 
-/// Returns the scenario file of a history, below comments that say `why` it was kept and how to run
-/// it. `found` is the failed run, if the history has failed, and adds details such as a backtrace.
-/// `file` is where the text will be saved, or `None` if it is printed.
+/// Returns the text of a scenario file that replays `history` (a generated scenario). Comments at
+/// its top say `why` it was kept and how to run it. `found` is the failed run, if the history has
+/// failed, and adds details such as a backtrace. `file` is where the text will be saved, or `None`
+/// if it is printed.
 pub fn text(
     options: &Options,
     history: &History,
@@ -98,8 +102,8 @@ pub fn text(
     )
 }
 
-/// Returns the comment lines that explain a failure in a find's file: the scheduler's delays, and
-/// the backtrace or a sanitizer's report.
+/// Returns `#` comment lines that explain a failure at the top of its saved scenario: which threads
+/// or child processes the run delays on purpose, and the backtrace or a sanitizer's report.
 fn report_comment(found: &FailedRun) -> String {
     let delays = found.synopsis().delays;
     let crash = found.crash_report().trim_end().lines();
@@ -127,7 +131,8 @@ pub fn replay_command(options: &Options, file: &Path) -> String {
     )
 }
 
-/// Returns the options of `quorate run` that a replay requires, each after a space.
+/// Returns the text to append to a printed `quorate run` command so that it replays a failure of
+/// this search: the required options, each quoted for the shell and preceded by a space.
 fn replay_options(options: &Options) -> String {
     options
         .replay_options

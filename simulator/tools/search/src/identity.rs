@@ -38,7 +38,8 @@ pub(crate) struct Identity {
     /// The words of the failure's message that stay the same in every run.
     pub(crate) signature: String,
     pub(crate) crash_site: Option<String>,
-    /// The kinds of damage that the history's steps do, such as `lost_member`.
+    /// Coarse labels for what the generated steps of the failing scenario do to the cluster, such
+    /// as `lost_member`.
     pub(crate) effects: BTreeSet<String>,
 }
 

@@ -30,7 +30,8 @@ pub enum Activity {
     Shrinking(usize),
     /// The run is one of this number of replays of a failure.
     Replaying(usize),
-    /// The run is one of this number of variants of a stored history.
+    /// The run repeats a saved failing scenario with another seed and timing. The value is the
+    /// total number of such runs.
     Retrying(usize),
 }
 
@@ -38,22 +39,27 @@ pub enum Activity {
 /// occur.
 #[derive(Clone, Copy)]
 pub enum Event<'a> {
-    /// The find of an earlier search has run again.
+    /// A failing scenario that an earlier search has saved was tried again. Its `status` has the
+    /// result.
     Tried(&'a Find),
-    /// The program fails even in the history without random steps.
+    /// The programs fail in the user's scenario alone, before any random step is added.
     FailsWithoutSteps(&'a FailedRun),
-    /// The random histories begin.
+    /// The search begins to run randomly generated scenarios.
     Exploring,
-    /// A history has exceeded the timeout beside other runs, and has passed alone.
+    /// A scenario has timed out, probably because the machine was busy, and has not failed when it
+    /// was repeated.
     Slow {
         origin: &'a str,
         history: &'a History,
     },
-    /// The random histories are over.
+    /// The search has stopped running randomly generated scenarios, and their statistics can be
+    /// shown.
     Explored(&'a Explored),
-    /// The random histories have ended without a failure that stops the search.
+    /// Follows `Explored` if no failure has stopped the search, so that the overall result can be
+    /// shown: how many of the generated scenarios have failed, and what was never tried.
     Completed(&'a Explored, &'a Generator),
-    /// A failure is new, and is about to be shrunk.
+    /// A run has shown a failure that is not known yet. The search will now try to reduce its
+    /// scenario to fewer steps.
     Failed(&'a FailedRun),
     /// The scenario of `--retry` has failed.
     RetryFailed(&'a FailedRun),
@@ -66,10 +72,11 @@ pub enum Event<'a> {
     Confirmed(&'a Confirmation),
     /// The failure that ends the search has been shrunk and replayed, and can be shown.
     Reduced(&'a FailedRun),
-    /// A find lacks its log or its picture, for this reason.
+    /// The event log or the timelines of a saved failure could not be created. The text says why.
     Incomplete(&'a str),
     /// A find has been stored.
     Saved(&'a Find),
-    /// The list of finds has changed, so the overview has to be written again.
+    /// The list of saved failing scenarios has changed to this one, so the HTML page that lists
+    /// them has to be written again.
     Changed(&'a [Find]),
 }

@@ -25,7 +25,8 @@ pub struct Options {
     pub timeout: Duration,
     /// Whether the histories run on real daemons.
     pub is_real: bool,
-    /// Whether a simulated find is tried on real daemons.
+    /// `--confirm`: whether a scenario that fails in the simulation is also tried on real corosync
+    /// daemons.
     pub confirms: bool,
     /// The options that `quorate run` needs to replay a find.
     pub replay_options: Vec<OsString>,
@@ -40,9 +41,9 @@ impl Options {
         self.runs != Some(0)
     }
 
-    /// Returns the limit of `--duration` if retrying and shrinking saved failures must leave a part
-    /// of it to new histories. Returns `None` without that option, and with `--runs 0`, which runs
-    /// no new histories.
+    /// Returns the time limit of `--duration` if work on saved failures (rerunning and shrinking
+    /// them) must share it with newly generated scenarios. Returns `None` without that option, and
+    /// with `--runs 0`, which generates no scenarios.
     pub(crate) fn shared_time(&self) -> Option<TimeLimit> {
         if self.explores() { self.time } else { None }
     }

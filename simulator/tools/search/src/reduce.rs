@@ -36,12 +36,14 @@ const SLOW_REPLAYS: usize = 3;
 /// The shortest timeout for a run on real daemons.
 const REAL_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Says how closely the failure of a shorter history must match the original failure.
+/// Says how closely the failure of a shortened scenario must match the original failure to count as
+/// the same bug.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Likeness {
-    /// Only the kind of failure must match.
+    /// The same thing must fail, such as the same property. Its message may differ.
     Failure,
-    /// Besides the kind of failure, the message's signature and the place of a crash must match.
+    /// The same thing must fail, with the same message apart from words that vary between runs, and
+    /// with any crash at the same place.
     Symptom,
 }
 
@@ -54,17 +56,20 @@ struct Evidence {
 }
 
 impl Evidence {
-    /// One failure suffices, for a history whose runs repeat exactly or take very long.
+    /// Accepts a shortened scenario if it fails in a single run. This is for scenarios whose runs
+    /// repeat exactly or take very long.
     const EXACT: Self = Self {
         failures: 1,
         runs: 1,
     };
-    /// Two failures in a row, for a history that fails reliably but not deterministically.
+    /// Accepts a shortened scenario if it fails twice in a row. This is for scenarios that fail
+    /// reliably but not deterministically.
     const REPEATED: Self = Self {
         failures: 2,
         runs: 2,
     };
-    /// Two failures in five runs, for a history that fails only sometimes.
+    /// Accepts a shortened scenario if it fails in two of five runs. This is for scenarios that
+    /// fail only sometimes.
     const FLAKY: Self = Self {
         failures: 2,
         runs: 5,
@@ -80,8 +85,8 @@ struct Shrinker<'a> {
     evidence: Evidence,
     shortcuts: Shortcuts,
     progress: Box<dyn Progress>,
-    /// The number of shorter histories whose result was used. The count does not depend on the
-    /// number of jobs.
+    /// The number of shortened scenarios that have been tried, for the report to the user. Parallel
+    /// runs whose result was not needed are left out, so the count does not depend on `--jobs`.
     candidates: usize,
     /// The error that has stopped the runs. All further histories then count as passing.
     error: Option<SearchError>,
@@ -252,9 +257,10 @@ pub(crate) fn run_and_rule_out_load(
     Ok(verdict)
 }
 
-/// Makes one attempt at shrinking `found`: removes the steps and the lost files that its failure
-/// does not need, and replaces waits for calls or events by fixed delays if it can. A shorter
-/// history is accepted if it fails as `likeness` and `evidence` demand.
+/// Replaces the failed run `found` by a simpler one that still fails. Removes the steps that the
+/// failure does not need, lets fewer files lose writes in a power cut, and replaces waits for calls
+/// or events by fixed delays if it can. `likeness` says how similarly a simpler scenario must fail,
+/// and `evidence` how often.
 ///
 /// Returns the final state of `shortcuts`, which says whether the runs have skipped properties to
 /// save time.

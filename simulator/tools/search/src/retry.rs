@@ -19,37 +19,42 @@ use crate::histories::{History, Stalls};
 use crate::observer::Activity;
 use crate::{parallel, reduce};
 
-/// The number of variants that must pass before a find with stalled threads counts as fixed. Races
-/// that need a stalled thread are the rarest.
+/// The number of reruns with other seeds and timings that must pass before a saved failure counts
+/// as fixed, if its scenario holds threads in the middle of their work (`stalls`). Races that need
+/// that are the rarest.
 const STALLED_VARIANTS: usize = 500;
-/// The number of variants that must pass before a seeded find without stalls counts as fixed.
+/// The number of reruns with other seeds and timings that must pass before a saved failure counts
+/// as fixed, if its programs are scheduled deterministically and without `stalls`.
 const SEEDED_VARIANTS: usize = 100;
-/// The number of variants that must pass without a seeded schedule, where the seed decides little.
+/// The number of reruns with other seeds and timings that must pass before a saved failure counts
+/// as fixed, if its programs are not scheduled deterministically. The seed then decides little.
 const PLAIN_VARIANTS: usize = 20;
-/// The number of variants that must pass on real daemons, where the seed decides nothing.
+/// The number of reruns that must pass on real corosync daemons before a saved failure counts as
+/// fixed. The seed decides nothing there.
 const REAL_VARIANTS: usize = 3;
 
 /// The name by which messages refer to the run of a saved failing scenario with its original seed,
 /// as opposed to the runs with other seeds.
 pub(crate) const OWN_SEED: &str = "the stored scenario";
 
-/// The result of `--retry` for a stored history that no longer fails.
+/// The result of `--retry` if the saved failing scenario now passes, as after a fix.
 pub struct Passed {
     /// The number of runs with other seeds and timings that have passed too.
     pub variants: usize,
-    /// The checks that the run with the stored seed has skipped.
+    /// The checks that were skipped when the saved scenario ran with its original seed, and about
+    /// which its passing therefore says nothing.
     pub skipped: Vec<String>,
 }
 
 /// The results of running a stored history with other seeds and timings.
 #[derive(Default)]
 pub(crate) struct Variants {
-    /// The first variant that has shown the failure which the caller looks for.
+    /// The first rerun that has shown the failure which the caller looks for.
     pub(crate) wanted: Option<FailedRun>,
-    /// The variants that have failed, but not in the way that the caller looks for.
+    /// The reruns that have failed, but not in the way that the caller looks for.
     pub(crate) others: Vec<FailedRun>,
     pub(crate) passed: usize,
-    /// Whether the time was over before all variants had run.
+    /// Whether the search's time limit was reached before all reruns had been made.
     pub(crate) is_cut_short: bool,
 }
 

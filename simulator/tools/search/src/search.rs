@@ -22,7 +22,8 @@ pub struct Search<'a> {
     /// The directory of `--finds`, if given. The search then stores each distinct failure and
     /// continues.
     campaign: Option<Campaign>,
-    /// What the random histories have covered, if they have begun.
+    /// The statistics of the runs of randomly generated scenarios, or `None` if the search has not
+    /// got that far.
     pub explored: Option<Explored>,
     /// The failure that has ended a search without `--finds`, as far as it has been shrunk.
     pub found: Option<FailedRun>,
@@ -79,8 +80,9 @@ impl<'a> Search<'a> {
                 .is_some_and(Explored::has_tested_nothing)
     }
 
-    /// Runs the history without steps, then the stored finds, then random histories, and reduces
-    /// what fails.
+    /// Carries out the search. Runs the user's scenario without random steps, then the failing
+    /// scenarios that earlier searches have saved, and then new ones from `generator`. A scenario
+    /// that fails is reduced to the steps that its failure needs.
     ///
     /// # Errors
     ///

@@ -18,8 +18,9 @@ use crate::histories::History;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Shortcuts {
     Off,
-    /// Runs skip properties, but their results count only if a comparison shows that skipping [is
-    /// harmless](are_harmless).
+    /// Shrinking skips the properties that cannot show the failure, but has yet to verify that this
+    /// leaves the failure and the programs' output unchanged. If it does not, the runs are repeated
+    /// in full.
     OnTrial,
     On,
 }

@@ -17,15 +17,20 @@ pub struct Explored {
     pub rate: f64,
     /// The number of runs that have failed.
     pub failures: u64,
-    /// Whether any run [has tested](quorate_scenario::Verdict::has_tested_programs) the programs.
+    /// Whether any run has put the programs to a test: a step or a fault has reached a living
+    /// program, or the command of a check or property has run.
     pub(crate) has_tested_programs: bool,
-    /// Whether no signal or error has ended the runs early.
+    /// Whether the generated scenarios have run to their regular end, without a signal or an error
+    /// cutting them short.
     pub(crate) is_complete: bool,
-    /// The number of runs that were derived from earlier runs.
+    /// The number of runs whose scenario was made by inserting a failure into that of an earlier
+    /// passing run, instead of being generated from scratch.
     pub derived: u64,
-    /// The number of runs that have timed out beside other runs, and have passed alone.
+    /// The number of runs that have timed out while parallel runs loaded the machine, and have
+    /// passed when repeated alone.
     pub(crate) slow: usize,
-    /// The operations, errors and events that the programs have met in all runs.
+    /// Which operations, errors and events the programs under test were exposed to, summed over all
+    /// runs.
     pub coverage: Coverage,
     /// How many distinct sequences of calls and events the programs have shown, and when the last
     /// new one appeared.

@@ -8,8 +8,8 @@
 
 use std::time::{Duration, Instant};
 
-/// The least time by which shrinking and replaying may overrun `--duration`. The allowance is
-/// otherwise a tenth of `--duration`.
+/// The lower bound of the extra time that a search gets after `--duration` to shrink and replay a
+/// failure. Within its bounds, the extra time is a tenth of `--duration`.
 const LEAST_OVERTIME: Duration = Duration::from_secs(10);
 /// The upper bound of the time that a search may spend on its finds after `--duration`.
 const MOST_OVERTIME: Duration = Duration::from_secs(300);
@@ -36,7 +36,8 @@ impl TimeLimit {
         self.duration / 4
     }
 
-    /// Returns the time for shrinking, replaying and confirming the finds of `--finds`.
+    /// Returns how much time a search with `--finds` may spend on shrinking failing scenarios,
+    /// replaying them and trying them on real daemons: half of `--duration`.
     pub(crate) fn for_shrinking(self) -> Duration {
         self.duration / 2
     }

@@ -49,7 +49,8 @@ pub enum TooLarge {
         MAX_SIZE >> 20,
         time(*.0)
     )]
-    /// The rows have exceeded their memory at this time of the log.
+    /// The timeline's rows need more memory than is allowed. The value is the time in the log at
+    /// which the limit was exceeded.
     Size(Duration),
 }
 
@@ -65,8 +66,8 @@ pub struct Builder {
     end: Duration,
     /// The index of each node's cell in `current` and in the rows, by node id.
     nodes: BTreeMap<u32, usize>,
-    /// The state of each node after the latest record. Cell 0 stands for all nodes that the log has
-    /// not mentioned yet.
+    /// The state of each node after the latest entry of the log. Index 0 is no real node: it holds
+    /// the state in which a node begins when the log first mentions it.
     current: Vec<Cell>,
     rows: Vec<Row>,
     /// An estimate of the memory that the rows take, in bytes.
@@ -77,7 +78,8 @@ pub struct Builder {
     named_lines: NamedLines,
     /// The node that lost power in the previous record, if that record was a power cut.
     powered_off: Option<u32>,
-    /// Whether the log has reached the period `shown`.
+    /// Whether the entries read so far have reached the start of `shown`, the period that the
+    /// timeline covers. Earlier entries get no rows.
     is_shown: bool,
 }
 
@@ -132,7 +134,8 @@ impl Builder {
         Ok(())
     }
 
-    /// Updates the state of the nodes for a record, and adds the record's rows.
+    /// Processes one entry of the event log: updates the nodes' states, such as quorate or down,
+    /// and adds the timeline's rows for the event, if it has any.
     fn apply(&mut self, record: &Record) {
         let (at, event) = (record.at, &record.event);
         let node = record.node.map(|node| node.0);
@@ -213,8 +216,8 @@ impl Builder {
         }
     }
 
-    /// Adds rows for the last lines that a failed check has printed, and looks up the lines of
-    /// programs that the check names.
+    /// Adds rows for the last lines of `output`, which a failed check has printed. Also notes which
+    /// lines of program output it quotes or refers to, so that they are highlighted later.
     fn add_check_output(&mut self, at: Duration, output: &str) {
         if !self.is_shown {
             return;
@@ -276,7 +279,8 @@ impl Builder {
         }
     }
 
-    /// Applies `change` to the current cells of all nodes, and copies the result into the last row.
+    /// Applies `change` to the current state of every node, as for a healed network, and makes the
+    /// timeline's last row show the new states.
     fn change_all(&mut self, change: impl Fn(&mut Cell)) {
         self.current.iter_mut().for_each(change);
         if let Some(row) = self.rows.last_mut() {
@@ -324,8 +328,9 @@ impl Builder {
         });
     }
 
-    /// Applies what the node of a recording sees of the cluster. The members of its ring share its
-    /// quorum, and the state of all other nodes becomes unknown.
+    /// Updates the nodes' states from `view`, the membership and quorum that the node reports on
+    /// which the log was recorded. The members get its quorum and votes, and the state of all other
+    /// nodes becomes unknown.
     fn apply_view(&mut self, at: Duration, view: &View) {
         let members: BTreeSet<u32> = view.members.iter().copied().collect();
         let mut lost: Vec<u32> = self.nodes.keys().copied().collect();

@@ -24,7 +24,9 @@ pub(crate) fn describe(event: &LogEvent) -> Option<String> {
     }
 }
 
-/// Returns the kind of row or line that shows an event.
+/// Classifies an event of the log as an error, a crash, program output, a change of quorum or of
+/// the cluster, or a program's use of corosync. The class decides how the timeline styles the
+/// event.
 pub(crate) fn kind_of(event: &LogEvent) -> RowKind {
     match event {
         LogEvent::Violation { .. }

@@ -34,9 +34,9 @@ const FINAL_RECORDS: usize = 4;
 /// The highest number of nodes whose last line of output the excerpt shows.
 const MAX_NODES_SHOWN: usize = 30;
 
-/// The number of lines that [`FailureExcerpt::last_words`] returns for one program on one node.
+/// The most final lines of output that a failure report quotes from one program on one node.
 const LAST_WORDS_OF_PROGRAM: usize = 3;
-/// The number of lines that [`FailureExcerpt::last_words`] returns for all programs together.
+/// The most final lines of output that a failure report quotes from all programs together.
 const LAST_WORDS: usize = 9;
 
 /// Collects the records of a run up to its first failure, and selects those that help to explain
@@ -45,8 +45,8 @@ const LAST_WORDS: usize = 9;
 pub struct FailureExcerpt {
     /// The latest changes of the cluster and lines of program output, oldest first.
     records: VecDeque<Record>,
-    /// `None` until the run fails. Then the output of the failed check, which is empty for other
-    /// kinds of failure.
+    /// The output of the check that has failed the run. It is empty for other kinds of failure,
+    /// such as a crash, and `None` as long as the run has not failed.
     failure: Option<String>,
 }
 

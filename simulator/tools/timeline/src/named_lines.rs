@@ -73,11 +73,14 @@ pub(crate) fn named<'a>(
 /// that the lines which a failed check refers to can be highlighted afterwards.
 #[derive(Debug, Default)]
 pub(crate) struct NamedLines {
-    /// The latest lines that contain a digit, oldest first. A check cannot name any other line.
+    /// The latest lines of program output that contain a digit, oldest first. Only such lines are
+    /// ever matched with the message of a failed check.
     lines: VecDeque<OutputLine>,
-    /// The memory that `lines` takes, in bytes.
+    /// The memory that the remembered `lines` of program output take, in bytes. The oldest lines
+    /// are dropped when it exceeds `MAX_SIZE`.
     size: usize,
-    /// The lines that failed checks have named so far.
+    /// The lines of program output to highlight, because a failed check has quoted them or
+    /// mentioned an identifier in them.
     named: BTreeSet<OutputLine>,
 }
 
@@ -104,8 +107,8 @@ impl NamedLines {
         }
     }
 
-    /// Looks up the lines that `message`, the output of a failed check, names, and keeps them for
-    /// [`Self::mark`].
+    /// Finds the lines of program output that `message`, the output of a failed check, quotes or
+    /// refers to by an identifier. Keeps them, so that `mark` can highlight them.
     pub(crate) fn add_failure(&mut self, message: &str) {
         if self.named.len() < MAX_NAMED {
             let indexes = named(

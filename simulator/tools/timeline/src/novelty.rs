@@ -16,8 +16,8 @@
 
 use std::collections::BTreeMap;
 
-/// At this number of templates the detector forgets them all, which bounds its memory if lines
-/// contain random words.
+/// The most distinct lines of output, ignoring their numbers, that the detector remembers. At this
+/// number it forgets them all, which bounds its memory if lines contain random words.
 const MAX_TEMPLATES: usize = 10_000;
 
 /// Decides for each line of program output whether the line is novel, or only repeats the words of
@@ -30,9 +30,9 @@ pub(crate) struct NoveltyDetector {
 }
 
 impl NoveltyDetector {
-    /// Records a line that a node has printed, and returns whether the line is novel: whether its
-    /// template is new on this node, or has appeared on a further node since this node last printed
-    /// it.
+    /// Records a line that a program on `node` has printed, and returns whether it says something
+    /// new. Words with digits are ignored in the comparison. A line is new if this node has not
+    /// printed it before, or if a further node has begun to print it since this node last did.
     pub(crate) fn add(&mut self, node: u32, line: &str) -> bool {
         if self.templates.len() == MAX_TEMPLATES {
             self.templates.clear();

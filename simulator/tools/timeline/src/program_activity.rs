@@ -57,8 +57,8 @@ struct NodeRow {
     times: usize,
     /// The time of the latest repetition.
     last: Duration,
-    /// Whether the row is a [novel](crate::novelty) line of output, which is kept in preference to
-    /// routine lines.
+    /// Whether the row is program output that does not just repeat an earlier line with other
+    /// numbers. Such rows are preferred when a long output is shortened.
     is_novel: bool,
 }
 
@@ -80,9 +80,11 @@ impl NodeRow {
 /// other rows are only counted.
 #[derive(Debug, Default)]
 struct HeadAndTail<const N: usize> {
-    /// The first rows of the sequence, followed by the last rows.
+    /// The rows that are kept from the beginning of the node's activity, followed by those kept
+    /// from its end.
     items: VecDeque<NodeRow>,
-    /// The novel rows from the middle of the sequence.
+    /// The rows that are kept from the middle of the node's output, because they do not just repeat
+    /// an earlier line with other numbers.
     novel: VecDeque<NodeRow>,
     /// The position of the first row that is left out, and the number of such rows, including their
     /// repetitions.
@@ -95,8 +97,9 @@ impl<const N: usize> HeadAndTail<N> {
         self.shorten(N);
     }
 
-    /// Removes the rows between the first `kept` and the last `kept` rows. A novel row moves to
-    /// `novel`, and any other row is counted as omitted.
+    /// Drops the rows between the first `kept` and the last `kept` rows, and counts them as
+    /// omitted. Output that does not just repeat an earlier line with other numbers moves to
+    /// `novel` instead.
     fn shorten(&mut self, kept: usize) {
         // The notice about omitted rows takes a row too, so it never replaces a single row.
         if self.items.len() + usize::from(self.omitted.is_some()) > 2 * kept + 1 {
@@ -144,7 +147,8 @@ struct Burst {
 /// membership change.
 #[derive(Debug, Default)]
 struct MessageCounts {
-    /// The place in the log of the latest message.
+    /// The time and position in the log of the latest counted message. The row with the counts is
+    /// shown there.
     last: Position,
     sent: usize,
     /// The number of received messages, by the id of the sending node.
@@ -188,7 +192,8 @@ impl NodeActivity {
         }
     }
 
-    /// Turns the current burst of calls and events, if there is one, into a row.
+    /// Finishes the row that has been collecting a quick succession of library calls and events, if
+    /// there is one: joins them into one text, and adds it to the node's rows.
     fn end_burst(&mut self) {
         let Some(burst) = self.burst.take() else {
             return;
@@ -208,8 +213,9 @@ impl NodeActivity {
         }
     }
 
-    /// Turns the counts of cpg messages into a row, and resets them. `node` is this node's id. The
-    /// row mentions sent messages only if the node has not received all of them back.
+    /// Adds a row such as `receives 5 messages from node 1, 2 from 3` for the cpg messages counted
+    /// so far, and resets the counts. `node` is this node's id. The row mentions sent messages only
+    /// if the node has not received all of them back.
     fn end_messages(&mut self, node: u32) {
         let MessageCounts {
             last,
@@ -245,8 +251,10 @@ pub(crate) struct Activity {
     /// The name of the first program that has printed a line. The lines of all other programs are
     /// prefixed with their program's name.
     first_program: Option<String>,
-    /// The last two different lines of output on any node, newest first, each with the sequence
-    /// number of its record. A line that only repeats its node's previous line does not count.
+    /// The last two different lines of program output on any node, newest first, each with its
+    /// position in the log. They show whether other output has come between a line and its
+    /// repetition, which then needs its own row. A repetition that is only counted does not appear
+    /// here.
     recent: [(u64, String); 2],
     novelty: NoveltyDetector,
     /// The open connections of programs, by node id and client number, each with the time of its
@@ -406,15 +414,16 @@ impl Activity {
     }
 
     /// Returns a node's counts of sent and received cpg messages, so that the caller can count one
-    /// more. The row that will report the counts moves to the time of the current record.
+    /// more. Also notes the current log entry as the latest message, which is where the timeline
+    /// will show the counts.
     fn messages(&mut self, node: u32) -> &mut MessageCounts {
         let messages = &mut self.nodes.entry(node).or_default().messages;
         messages.last = self.now;
         messages
     }
 
-    /// Returns whether the programs of a node have done anything that [`Self::take_rows`] has not
-    /// returned yet.
+    /// Returns whether any output, library call or event of the programs on `node` has been
+    /// collected since the last `take_rows`.
     pub(crate) fn has_rows(&self, node: u32) -> bool {
         self.nodes.contains_key(&node)
     }

@@ -68,6 +68,7 @@ impl ListedStep {
 /// Returns the words that say when a step runs, such as `after 2s, `. They are empty for a step
 /// that just waits for an idle cluster.
 fn trigger_text(when: &When) -> String {
+    // Helpers for the optional parts: the nodes whose calls or events count, and the time limit.
     let on = |ids: &[NodeId]| match ids {
         [] => String::new(),
         ids => format!(" on {}", nodes(ids)),
@@ -80,6 +81,7 @@ fn trigger_text(when: &When) -> String {
         When::At(time) => format!("at {time:?}, "),
         When::After(Duration::ZERO) => "at once, ".to_owned(),
         When::After(wait) => format!("after {wait:?}, "),
+        // For example: `at call 2 of cpg_mcast_joined on node 1 since a cpg_join (or after 8s), `.
         When::Call(call) => {
             let since = match call.since {
                 None => "",
@@ -94,6 +96,7 @@ fn trigger_text(when: &When) -> String {
                 at_latest(call.or_after)
             )
         }
+        // For example: `1ms after membership change 2 on node 1 (or after 8s), `.
         When::Event(trigger) => {
             let relation = match trigger.delay {
                 Duration::ZERO => "at".to_owned(),

@@ -133,24 +133,29 @@ fn add_line(drawing: &mut Text, mut line: Vec<(&'static str, String)>, style: St
     drawing.colored_line(&line);
 }
 
-/// Returns the bars of a row's columns, as pairs of a color and a text. A bar has a label only if
-/// its state differs from that in the row `before`.
+/// Draws the part of a `row` that shows the nodes' states, as pairs of a color and a text: a bar
+/// for each column, followed by a mark for the state of its programs. A bar has a label, such as
+/// `quorate`, only if its state differs from that in the row `before`.
 fn cells(
     row: &Row,
     before: Option<&Row>,
     (width, gap): (usize, usize),
     has_programs: bool,
 ) -> Vec<(&'static str, String)> {
+    // Reserve the last character of each column for the state of its programs.
     let width = width - usize::from(has_programs);
     let mut parts = Vec::new();
     for (column, cell) in row.cells.iter().enumerate() {
+        // Label the bar only if the state has changed, and fill the rest with the state's symbol.
         let is_old = before.is_some_and(|before| before.cells[column].looks_like(cell));
         let label = cell.label(if is_old { 0 } else { width }, 1).concat();
         let (symbol, label_color, color) = symbol(cell.state());
         let rest = symbol.to_string().repeat(width - label.len());
+        // A double line between two columns marks a network partition.
         let next = row.cells.get(column + 1);
         let is_separated = next.is_some_and(|next| next.is_separated(cell));
         let separator = if is_separated { "║" } else { " " };
+        // Draw a line while the programs exist, and a cross in the row in which they end.
         let was = before.map_or(ProgramState::NotStarted, |before| {
             before.cells[column].programs
         });

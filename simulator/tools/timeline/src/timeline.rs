@@ -21,12 +21,14 @@ pub(crate) const MOMENT: Duration = Duration::from_millis(100);
 /// The highest number of nodes that a log may mention.
 pub(crate) const MAX_NODES: usize = 4096;
 
-/// The history of a cluster, ready to be drawn.
+/// A table of what has happened in a cluster, ready to be drawn: one row for each event, and
+/// columns that show the state of the nodes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Timeline {
     pub(crate) title: String,
-    /// The node ids of each column. The columns on one side of a partition are adjacent if
-    /// possible.
+    /// For each column of the drawing, the ids of the nodes that it shows. Nodes that have gone
+    /// through the same states share a column. The columns on one side of a network partition are
+    /// adjacent if possible.
     pub(crate) columns: Vec<Vec<u32>>,
     /// The rows, in chronological order.
     pub(crate) rows: Vec<Row>,
@@ -95,7 +97,8 @@ pub(crate) enum RowKind {
 }
 
 impl RowKind {
-    /// Returns whether rows of this kind are indented below the changes of the cluster.
+    /// Returns whether rows of this kind are details, such as a program's calls or output. They are
+    /// drawn indented below the preceding change of the cluster.
     pub(crate) fn is_detail(self) -> bool {
         matches!(
             self,
@@ -115,7 +118,8 @@ impl RowKind {
 /// The state of a node's corosync, network and programs at one row of the timeline.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct Cell {
-    /// The state of corosync, regardless of a pause. [`Cell::state`] also considers `paused`.
+    /// The state of the node's corosync, such as quorate or down. A paused corosync keeps its
+    /// earlier value here; `Cell::state` also considers `paused`.
     pub(crate) quorum: NodeState,
     pub(crate) paused: bool,
     /// The total and the expected votes, or `None` if the node has not reported any since its
@@ -169,7 +173,8 @@ impl NodeState {
 }
 
 impl Cell {
-    /// The cell of a node about which a recording from another node knows nothing.
+    /// The state shown for a node about which nothing is known, because the log was recorded on
+    /// another node that does not see it.
     pub(crate) const UNSEEN: Cell = Cell {
         quorum: NodeState::Unseen,
         paused: false,

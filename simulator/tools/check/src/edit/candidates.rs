@@ -28,8 +28,8 @@ use super::settings::{CLUSTER_NAME, Need, READ_AT_START};
 
 /// The number of links that knet supports.
 const MAX_LINKS: usize = 8;
-/// The number of nodes that may be missing from the node list at a time, in order to return with a
-/// new address. The limit of two lets two nodes swap their addresses.
+/// The most nodes that an intermediate corosync.conf may leave out temporarily, so that a later
+/// file can add them back with new addresses. The limit of two lets two nodes swap their addresses.
 const MAX_UNLISTED_NODES: usize = 2;
 
 /// Collects the texts of the intermediate files that could follow the current file of an edit.
@@ -69,9 +69,10 @@ impl Proposals<'_> {
         self.texts.push(text);
     }
 
-    /// Proposes to move the traffic to a link that stays, to remove a link that must change or go,
-    /// and to add a link of the new file. If the only working link must change, also proposes a
-    /// temporary link.
+    /// Adds candidates for the next intermediate corosync.conf that change its knet links. They
+    /// move the traffic to a link that stays, remove a link that must change or go, or add a link
+    /// of the new file. If the only working link must change, a further candidate adds a temporary
+    /// link.
     fn change_links(&mut self) {
         let Edit { old, new, .. } = self.rest;
         let target = &self.task.new.text;
@@ -135,7 +136,8 @@ impl Proposals<'_> {
         }
     }
 
-    /// Proposes to add a node of the new file, with only the links that the cluster has so far.
+    /// Adds candidates for the next intermediate corosync.conf, each with one more node of the new
+    /// file. The node gets only the links that the cluster has so far.
     fn add_nodes(&mut self) {
         let Edit { old, new, .. } = self.rest;
         let target = &self.task.new.text;
@@ -150,8 +152,8 @@ impl Proposals<'_> {
         }
     }
 
-    /// Proposes to remove a node that the new file lacks, or a node that must return with a new
-    /// address.
+    /// Adds candidates for the next intermediate corosync.conf, each without one node: a node that
+    /// the new file lacks, or one that a later file must add back with a new address.
     fn remove_nodes(&mut self) {
         let old = self.rest.old;
         let mut nodes = self.rest.removed();
@@ -174,9 +176,9 @@ impl Proposals<'_> {
         }
     }
 
-    /// Reduces a long list of nodes to the first node for each number of votes, separately for
-    /// running and for failed nodes. Proposals for the other nodes would have the same effect on
-    /// quorum.
+    /// Returns only one of `nodes` for each number of votes, separately for running and for failed
+    /// nodes, to limit how many intermediate files are simulated. Adding or removing the other
+    /// nodes would have the same effect on quorum. A list of up to two nodes stays as it is.
     fn representatives<'a>(
         &self,
         config: &ClusterConfig,
@@ -192,9 +194,9 @@ impl Proposals<'_> {
         nodes
     }
 
-    /// Proposes to apply the section `quorum`, or the keys that need a restart, ahead of the other
-    /// changes. Also proposes to remove the quorum device if the device or the cluster's name
-    /// changes.
+    /// Adds candidates for the next intermediate corosync.conf that take only some settings from
+    /// the new file: the section `quorum`, or the keys that need a restart. If the quorum device or
+    /// the cluster's name changes, a further candidate removes the device.
     fn change_settings(&mut self) {
         let Edit { old, new, .. } = self.rest;
         let target = &self.task.new.text;
@@ -223,8 +225,8 @@ impl Proposals<'_> {
         }
     }
 
-    /// Proposes to give a node its new number of votes, or to move its votes by one towards that
-    /// number.
+    /// Adds candidates for the next intermediate corosync.conf that each change one node's votes:
+    /// to the number in the new file, or by one towards it.
     fn change_votes(&mut self) {
         let Edit { old, new, .. } = self.rest;
         let common = self.rest.common();

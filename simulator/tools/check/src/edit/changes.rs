@@ -42,7 +42,8 @@ pub struct Change {
     pub text: String,
     /// What a reload does with the change.
     pub reload: ReloadEffect,
-    /// The usual procedure if this were the only change of the edit.
+    /// How this change would usually be applied if it were the only one, such as by a reload or by
+    /// restarting one node at a time.
     procedure: Procedure,
     #[serde(skip)]
     pub(super) need: Need,
@@ -71,8 +72,8 @@ impl<'a> Edit<'a> {
         edit
     }
 
-    /// Returns whether any change between the two files takes effect only by the measure `need`,
-    /// such as a restart.
+    /// Returns whether any change between the two files requires the action `need`, such as a
+    /// restart, to take effect.
     pub(super) fn needs(&self, need: Need) -> bool {
         self.changes.iter().any(|change| change.need == need)
     }
@@ -128,8 +129,9 @@ impl<'a> Edit<'a> {
         found
     }
 
-    /// Records a change, and derives from its `need` what a reload does and which procedure is
-    /// usual.
+    /// Appends a change of `key`, described by `text`, to the list of differences. `need` is what
+    /// the administrator must do to apply it. It decides whether a reload applies, ignores or
+    /// refuses the change, and which procedure is usual.
     fn add(&mut self, key: &str, text: String, need: Need) {
         use ReloadEffect::{Applied, Ignored, Refused, Unknown};
         let (reload, procedure) = match need {
@@ -211,7 +213,8 @@ impl<'a> Edit<'a> {
         }
     }
 
-    /// Records that a link is added or removed, or else each address that changes on the link.
+    /// Compares the link number `link` in the old and the new file, and records the differences:
+    /// that the link is added or removed, or else each node's changed address on it.
     fn compare_link(&mut self, link: usize) {
         let key = format!("nodelist.node.ring{link}_addr");
         let [had, has] = [self.old, self.new].map(|config| config.links().contains(&link));

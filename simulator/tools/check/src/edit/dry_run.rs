@@ -16,8 +16,9 @@ use thiserror::Error;
 
 use super::step::EditStep;
 
-/// The most nodes for which a simulation is repeated with that node requesting the reload, or with
-/// that node failing. In a larger cluster, the first nodes stand for all.
+/// Limits how many nodes are tried in turn as the one that requests a reload, or as the one that
+/// fails after an edit. Each try is a further simulation, so in a larger cluster the first nodes
+/// stand for all.
 const MAX_VARIED_NODES: usize = 8;
 
 /// The reason why a proposed step in changing a running cluster's corosync.conf is unsafe or
@@ -32,7 +33,8 @@ pub(super) enum Rejection {
         "votequorum would disable the quorum device, which conflicts with an option that only a restart ends"
     )]
     DisablesDevice,
-    /// The stage is ruled out without a simulation, for the reason that the text gives.
+    /// The proposed corosync.conf cannot safely be installed in the running cluster, as is known
+    /// without simulating it. The text says why.
     #[error("{0}")]
     Impossible(&'static str),
     #[error(transparent)]

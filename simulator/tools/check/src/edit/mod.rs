@@ -78,8 +78,8 @@ struct EditTask<'a> {
     is_server_down: bool,
     /// The operations that start the cluster with the old file, and cause the failures of `down`.
     setup: Vec<Operation>,
-    /// The dry run from which every plan continues: the cluster with the old file, and the manual
-    /// preparations for the edit as the first steps.
+    /// The simulated cluster running with the old file, with the user's manual preparations
+    /// recorded as the first steps. Each attempt at a plan continues from a copy of it.
     start: DryRun,
     /// A cluster that has started with the new file. The table of failures describes this cluster,
     /// so the edited cluster should behave like it.

@@ -23,7 +23,8 @@ use super::stage::{Stage, restart};
 use super::step::EditStep;
 use super::{EditTask, Procedure};
 
-/// The search for a plan gives up when it has reached more than this number of different files.
+/// The most intermediate versions of corosync.conf that are explored in search of a way from the
+/// old to the new file. Beyond this number, the search gives up.
 const MAX_FILES: usize = 400;
 
 /// A sequence of steps that gives a running cluster its new corosync.conf, all of which have been
@@ -38,8 +39,8 @@ pub(super) struct Plan {
 
 /// The reason why no way was found to install the new corosync.conf while the cluster keeps quorum.
 pub(super) enum NoPlan {
-    /// All proposed intermediate files have been tried. The value says why the new file cannot be
-    /// installed directly.
+    /// No sequence of the proposed intermediate versions of corosync.conf leads safely to the new
+    /// file. The value says why that file cannot be installed directly.
     Exhausted(Rejection),
     /// The search has given up after [`MAX_FILES`] files, so a plan may still exist.
     TooManyFiles,
@@ -70,8 +71,9 @@ pub(super) fn keeping_quorum(task: &EditTask<'_>) -> Result<Plan, NoPlan> {
     plan.or_else(|rejection| in_stages(task, rejection))
 }
 
-/// Searches breadth-first for intermediate files that lead to the new file by reloads. `rejection`
-/// is the reason why a single stage has failed, and is returned if the search fails too.
+/// Searches breadth-first for a series of intermediate versions of corosync.conf that a running
+/// cluster can reload one after another to reach the new file. `rejection` says why the new file
+/// cannot be installed directly, and is returned if there is no such series.
 fn in_stages(task: &EditTask<'_>, rejection: Rejection) -> Result<Plan, NoPlan> {
     // Files that differ only in their version or layout count as the same file.
     let identity = |text: &ConfigText| {

@@ -112,6 +112,7 @@ fn device(edit: &Edit<'_>) -> Vec<String> {
 /// need no preparation.
 pub(super) fn of_stage(edit: &Edit<'_>, first: &ClusterConfig) -> Vec<String> {
     let mut steps = Vec::new();
+    // Ask for each address that this stage gives a node, unless the node had it before the edit.
     let addresses = edit
         .new_addresses()
         .into_iter()
@@ -124,6 +125,8 @@ pub(super) fn of_stage(edit: &Edit<'_>, first: &ClusterConfig) -> Vec<String> {
             addresses.join(", ")
         ));
     }
+    // Ask to open the firewall for each link whose port or protocol is new, compared with both the
+    // original file and the previous stage.
     for link in edit.new.links() {
         let is_new = [first, edit.old]
             .iter()
@@ -136,6 +139,8 @@ pub(super) fn of_stage(edit: &Edit<'_>, first: &ClusterConfig) -> Vec<String> {
             _ => {}
         }
     }
+    // Without link 0, corosync finds its own entry by the host name. Mention that if this stage
+    // removes link 0, or renames a node while there is none.
     let is_renamed = edit.changes_key("nodelist.node.name");
     let lacks_link_0 = edit.new.transport() == Transport::Knet && !edit.new.links().contains(&0);
     if lacks_link_0 && (is_renamed || edit.old.links().contains(&0)) {

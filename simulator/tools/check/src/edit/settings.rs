@@ -22,10 +22,11 @@ pub(super) enum Need {
     NewSocket { link: usize },
     /// corosync must stop on all nodes before it starts again on any node.
     Stop,
-    /// The need is unknown, because it depends on the address of a host name that does not resolve
-    /// here.
+    /// Quorate cannot tell how to apply the change, because that depends on the address of a host
+    /// name that does not resolve on this machine.
     Hosts,
-    /// The need is unknown, because the change has not been compared with real daemons.
+    /// Quorate cannot tell how to apply the change, because its effect has not been tested on real
+    /// corosync daemons.
     Unknown,
 }
 

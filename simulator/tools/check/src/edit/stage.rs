@@ -127,8 +127,10 @@ impl<'a> Stage<'a> {
         Ok(dry_run)
     }
 
-    /// Rejects a stage that would fail on a running cluster for a reason that the simulation does
-    /// not show. `is_handled` says which kinds of change the calling method can apply.
+    /// Returns an error if installing this stage's corosync.conf in a running cluster would fail
+    /// for a reason that the simulation does not show, such as two nodes needing the same address.
+    /// `is_handled` says which kinds of change the caller's method, a reload or restarts, can
+    /// apply.
     fn check_feasible(&self, is_handled: impl Fn(Need) -> bool) -> Result<(), Rejection> {
         let Edit { old, new, .. } = self.edit;
         // corosync-qdevice keeps using the address with which it has connected. That matters if a
@@ -209,8 +211,9 @@ impl<'a> Stage<'a> {
         self.edit.new.device().is_some() && is_new
     }
 
-    /// Returns whether the quorum device's server is down before the edit, and the stage's file has
-    /// another server or the first device that works.
+    /// Returns whether this stage's corosync.conf moves on from a quorum device server
+    /// (corosync-qnetd) that is down before the edit: it names another server, or the old file had
+    /// no working device at all.
     fn replaces_failed_server(&self) -> bool {
         let old = &self.task.old.config;
         self.task.is_server_down && (old.device().is_none() || !has_same_server(old, self.edit.new))

@@ -133,8 +133,9 @@ impl EditStep {
         )
     }
 
-    /// Returns the step that makes a link work again with its new addresses. The link has failed
-    /// only because the machines have left the old addresses.
+    /// Returns the step that tells the user to make sure that the nodes reach each other on `link`
+    /// with their new addresses. In the simulation, it brings the link up on all nodes. The link
+    /// was down only because the machines had left the old addresses.
     pub(super) fn move_link(config: &ClusterConfig, link: u8) -> Self {
         let nodes = config.nodes().iter().map(|node| node.id);
         Self::new(

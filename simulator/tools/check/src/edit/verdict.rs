@@ -50,12 +50,14 @@ pub struct EditVerdict {
     /// Whether all running nodes keep quorum during the procedure, and have quorum in the end.
     /// `None` if no procedure was simulated.
     keeps_quorum: Option<bool>,
-    /// Sentences about what the procedure promises, and what it leaves open.
+    /// Sentences for the user about the recommended steps, such as whether quorum holds throughout,
+    /// and which risks remain.
     pub summary: Vec<Statement>,
     /// The texts of those sentences in `summary` that the user must read before the first step.
     #[serde(skip)]
     precautions: Vec<String>,
-    /// Whether the table of failures is known to describe the cluster after the procedure.
+    /// Whether the simulated cluster behaves after the steps as if it had been started with the new
+    /// file. Only then does the report's table of failures apply to it.
     #[serde(skip)]
     reaches_table: bool,
     /// The scenario that rehearses the steps, without the header that `--scenarios` puts before it.
@@ -91,6 +93,7 @@ impl EditVerdict {
         new: (&SourceFile, &ClusterConfig),
         down: &[SimulatedFailure],
     ) -> Self {
+        // Compare the files, and begin with a verdict that recommends nothing.
         let old = ConfigFile::of_user(old.0, old.1, OLD_CONFIG);
         let new = ConfigFile::of_user(new.0, new.1, CONFIG);
         let edit = Edit::new(&old.config, &new.config);
@@ -121,6 +124,7 @@ impl EditVerdict {
         if is_unchanged {
             return verdict;
         }
+        // Plan the steps in a simulated cluster, or tell the user why that is not possible.
         if let Some(reason) = why_not_simulated(&edit, down) {
             verdict.say_not_simulated(reason);
         } else if let Err(error) =
@@ -171,8 +175,9 @@ impl EditVerdict {
         }
     }
 
-    /// Returns the advice to raise `config_version` further, if the version has risen but leaves no
-    /// number for each intermediate file.
+    /// Returns the advice to raise `config_version` further, if the edit has raised it too little
+    /// to give each intermediate corosync.conf a number between the old and the new one. Proxmox's
+    /// manual asks for a higher version with every file.
     pub(crate) fn advice_for_proxmox(&self) -> Option<Advice> {
         let ConfigVersion { new, has_risen, .. } = self.config_version;
         if has_risen && new < self.lowest_version() {
@@ -208,7 +213,8 @@ impl EditVerdict {
         statements.partition(|statement| self.precautions.contains(&statement.text))
     }
 
-    /// Adds a sentence to the summary, with control characters escaped.
+    /// Adds a sentence to the summary that the report prints about the edit, marked as good, bad or
+    /// uncertain by `sign`. Control characters are escaped.
     fn say(&mut self, sign: Sign, text: impl AsRef<str>) {
         let text = escape(text.as_ref()).to_string();
         self.summary.push(Statement { sign, text });
@@ -256,6 +262,8 @@ impl EditVerdict {
     /// Searches for a procedure that keeps quorum, and records it. If there is none, recommends to
     /// repair the failures of `--down` if that would help, and otherwise to stop the whole cluster.
     fn recommend(&mut self, task: &EditTask<'_>, edit: &Edit<'_>) -> Result<(), OperationError> {
+        // Try to keep the cluster running, unless the edit must first bring back its whole network,
+        // or has a change that needs a stop anyway.
         let still_down = after_edit(task.down, edit.old, edit.new);
         if has_no_network(task.down, edit.old) && !has_no_network(&still_down, edit.new) {
             self.say(Sign::Fact, "no link works now, so the steps assume that the machines have moved to the new addresses");
@@ -272,6 +280,8 @@ impl EditVerdict {
                     self.say(Sign::Weakness, format!("in the running cluster, {setback}, and Quorate has found no stages that avoid this"));
                 }
             }
+            // There is no plan for the damaged cluster. If the intact cluster has one, recommend a
+            // repair instead of a stop.
             if !task.down.is_empty()
                 && keeping_quorum(&EditTask::new(task.old, task.new, &[])?).is_ok()
             {
@@ -282,6 +292,7 @@ impl EditVerdict {
                 return Ok(());
             }
         }
+        // The last resort works for any change: stop all nodes, copy the file, and start them.
         let plan = Plan {
             procedure: Procedure::Stop,
             dry_run: Stage::new(task, task.old, task.new).by_stop(&task.start)?,
@@ -290,8 +301,9 @@ impl EditVerdict {
         self.adopt(task, edit, plan)
     }
 
-    /// Makes `plan` the recommendation. Appends the closing steps, takes the printed steps and the
-    /// scenario from the plan's dry run, and adds the warnings that apply.
+    /// Records the simulated `plan` as the recommended way to apply the edit. Appends the steps for
+    /// Proxmox and Pacemaker and for checking the result, stores all steps as instructions and as a
+    /// scenario, and adds the warnings that apply.
     fn adopt(
         &mut self,
         task: &EditTask<'_>,
@@ -340,9 +352,9 @@ impl EditVerdict {
         Ok(())
     }
 
-    /// Explains how to bring back failed nodes whose addresses the edit changes, if the simulation
-    /// shows that they would join. Such a node may be down only because it has its new address
-    /// already.
+    /// Adds a sentence to the summary on how to start the nodes that are down and get a new address
+    /// from the edit, if the simulation shows that they would join. Such a node may be down only
+    /// because its machine has the new address already.
     fn describe_moved_nodes(&mut self, task: &EditTask<'_>, edit: &Edit<'_>, plan: &Plan) {
         let mut moved = Vec::from_iter(edit.new_addresses().into_iter().map(|(node, _)| node.id));
         moved.retain(|node| task.is_node_down(*node));
@@ -389,10 +401,11 @@ impl EditVerdict {
         }
     }
 
-    /// Sets `keeps_quorum`, and says whether the nodes have quorum during and after the procedure.
-    /// `may_drop_node` is true if a reload changes the encryption, which can drop a node although
-    /// the simulation does not show that.
+    /// Adds sentences to the summary on whether the nodes have quorum during and after the steps of
+    /// `plan`, and sets `keeps_quorum`. `may_drop_node` is true if a reload changes the encryption,
+    /// which can drop a node although the simulation does not show that.
     fn describe_quorum(&mut self, task: &EditTask<'_>, plan: &Plan, may_drop_node: bool) {
+        // Find the nodes that should be quorate after the last step, but are down or inquorate.
         let state = plan.dry_run.state();
         let mut missing = task.startable_nodes(&task.new.config);
         missing.retain(|node| state.get(node).is_none_or(|status| !status.quorate));
@@ -400,6 +413,7 @@ impl EditVerdict {
         self.keeps_quorum = Some(
             had_quorum && missing.is_empty() && plan.procedure != Procedure::Stop && !may_drop_node,
         );
+        // Describe the time during the steps. Only the most serious case is mentioned.
         if plan.procedure == Procedure::Stop {
             self.say(Sign::Weakness, "the whole cluster is down meanwhile");
         } else if !had_quorum {
@@ -418,6 +432,7 @@ impl EditVerdict {
                 format!("quorum holds throughout, if nothing fails besides {down}"),
             );
         }
+        // Describe the cluster after the steps, and whether the table of failures applies to it.
         if !missing.is_empty() {
             self.say_before_steps(
                 Sign::Weakness,
@@ -444,7 +459,9 @@ fn why_not_simulated(edit: &Edit<'_>, down: &[SimulatedFailure]) -> Option<&'sta
     let has_dead_link = [old, new]
         .iter()
         .any(|config| !config.addresses().dead_links.is_empty());
+    // The file configures a quorum device, but the device cannot run.
     let is_broken = |config: &ClusterConfig| config.has_device() && config.device().is_none();
+    // At least one node can start with the file, and is not named by `--down`.
     let runs_a_node = |config: &ClusterConfig| {
         let absent = config.addresses().absent;
         let mut nodes = config.nodes().iter();
@@ -452,6 +469,7 @@ fn why_not_simulated(edit: &Edit<'_>, down: &[SimulatedFailure]) -> Option<&'sta
             !absent.contains(&node.id) && !down.contains(&SimulatedFailure::Node(node.id.0))
         })
     };
+    // Only the first reason that applies is reported.
     if !old.has_votequorum() || !new.has_votequorum() {
         Some("the cluster does not use votequorum")
     } else if has_dead_link {

@@ -109,8 +109,10 @@ fn changed_keys(edit: &Edit<'_>) -> Vec<String> {
     keys
 }
 
-/// Returns the check of knet's ping timeout on the first link, if the edit may have changed that
-/// timeout. A single reload computes it from the previous token timeout.
+/// Returns a `corosync-cmapctl` command, with its expected output, by which the user verifies
+/// knet's ping timeout on the first link. Returns `None` if the edit cannot have changed that
+/// timeout. It is worth verifying because a single reload computes it from the previous token
+/// timeout.
 fn ping_timeout(edit: &Edit<'_>) -> Option<Verification> {
     let link = *edit.new.links().first()?;
     let timeout = edit.new.pings(link)?.timeout.as_millis();

@@ -24,8 +24,8 @@ use super::case::{Case, SimulatedFailure};
 #[derive(Clone)]
 pub(crate) struct Baseline<'a> {
     pub(super) config: &'a ClusterConfig,
-    /// The nodes that do not start and the links that do not work, including links that `--down`
-    /// names.
+    /// The defects that follow from the addresses in corosync.conf: which nodes cannot start, and
+    /// which links do not work. The links that `--down` names are added to the latter.
     pub(super) addresses: Addresses,
     /// The quorum device, or `None` if there is none, or if the device or its server does not run.
     pub(super) device: Option<Device>,
@@ -181,8 +181,8 @@ impl<'a> Baseline<'a> {
             .collect()
     }
 
-    /// Returns whether all running nodes certainly still reach each other and the quorum device's
-    /// server after these failures of links.
+    /// Returns whether the cluster certainly stays connected after the link `failures`: every two
+    /// running nodes share a working link, and the link to the quorum device's server still works.
     pub(super) fn stays_whole(&self, failures: &[SimulatedFailure]) -> bool {
         !has_disjoint(self.link_sets(failures).iter()) && !self.loses_server_link(failures)
     }
@@ -386,8 +386,8 @@ fn ids(nodes: &[u32]) -> Vec<NodeId> {
     nodes.iter().copied().map(NodeId).collect()
 }
 
-/// Returns whether any two of these sets of links have no link in common. An empty set counts as
-/// disjoint from itself.
+/// Returns whether any two of these `sets` have no link in common, so that nodes with these working
+/// links could not reach each other directly. An empty set always makes the answer true.
 fn has_disjoint<'a>(sets: impl Iterator<Item = &'a BTreeSet<u8>> + Clone) -> bool {
     let mut ones = sets.clone();
     ones.any(|one| sets.clone().any(|other| one.is_disjoint(other)))

@@ -115,6 +115,7 @@ pub(crate) fn simulate_failures(
         joins: baseline.members.contains_key(&node.id.0)
             || down.contains(&SimulatedFailure::Node(node.id.0)),
     });
+    // Describe the cluster before any simulated failure. `add_cases` fills in the results.
     let mut failures = Failures {
         votes: info.as_ref().map_or(0, |info| info.total_votes),
         quorum: info.as_ref().map_or(0, |info| info.quorum),
@@ -142,9 +143,11 @@ pub(crate) fn simulate_failures(
         is_restart_fatal: false,
         cold_start: None,
     };
+    // Simulate the failures, unless the simulator cannot even model the cluster without them.
     if failures.admit(&baseline, &[]) {
         failures.add_cases(&baseline)?;
     }
+    // Tell the user that the simulation substitutes another algorithm for `2nodelms`.
     if baseline.device.is_some()
         && config.keys().str("quorum.device.net.algorithm") == Some("2nodelms")
     {
@@ -159,9 +162,9 @@ impl Failures {
         self.not_simulated.insert(what.into());
     }
 
-    /// Returns whether the simulation can reproduce this combination of `failures` in the
-    /// `baseline` cluster. If it cannot, records the reason for the user, and that the failures of
-    /// links are not all covered.
+    /// Returns whether the simulator can model this combination of `failures` in the `baseline`
+    /// cluster. If it cannot, adds the reason to `not_simulated` for the user, and clears
+    /// `has_all_links`.
     fn admit(&mut self, baseline: &Baseline<'_>, failures: &[SimulatedFailure]) -> bool {
         let obstacle = baseline.obstacle(failures);
         self.not_simulated.extend(obstacle.map(str::to_owned));

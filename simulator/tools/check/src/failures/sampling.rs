@@ -22,8 +22,9 @@ use super::baseline::Baseline;
 /// The size of the largest cluster in which all combinations of nodes are simulated, so that no
 /// node stands for another.
 pub(super) const MAX_EXHAUSTIVE: usize = 8;
-/// If a large cluster has more classes of interchangeable nodes than this, only the loss of the
-/// nodes with the most and the fewest votes, and of the node that decides a tie, is simulated.
+/// The most groups of interchangeable nodes for which a large cluster has the loss of a node from
+/// each group simulated. With more groups, only the nodes with the most and the fewest votes, and
+/// the node that decides a tie, are tried.
 const MAX_CLASSES: usize = 6;
 /// If a large cluster has more different splits than this, only a few splits are simulated. The
 /// number counts each split twice, once from either side.
@@ -85,9 +86,10 @@ pub(super) fn classes(baseline: &Baseline<'_>) -> Vec<Vec<u32>> {
     classes
 }
 
-/// Returns the classes of nodes whose loss is simulated. If there are too many, these are only the
-/// classes of the two nodes with the most votes, of the node with the fewest, and of the node that
-/// runs the quorum device's server or else decides a tie.
+/// Selects from `classes`, the groups of interchangeable nodes, those from which the loss of a node
+/// is simulated. Usually these are all. If there are too many, they are only the groups of the two
+/// nodes with the most votes, of the node with the fewest, and of the node that runs the quorum
+/// device's server or else decides a tie.
 pub(super) fn simulated_classes(baseline: &Baseline<'_>, classes: &[Vec<u32>]) -> Vec<Vec<u32>> {
     if baseline.members.len() <= MAX_EXHAUSTIVE || classes.len() <= MAX_CLASSES {
         return classes.to_vec();
@@ -99,8 +101,9 @@ pub(super) fn simulated_classes(baseline: &Baseline<'_>, classes: &[Vec<u32>]) -
     classes.iter().filter(is_chosen).cloned().collect()
 }
 
-/// Returns one side of every different split of the cluster into two, or `None` if there are too
-/// many splits. Splits that take equally many nodes from each class count as the same.
+/// Lists every way to split the cluster's network in two, each as the node ids of one side. Returns
+/// `None` if there are too many to simulate. `classes` are groups of interchangeable nodes, so
+/// splits that take equally many nodes from each group are listed once.
 pub(super) fn all_splits(classes: &[Vec<u32>]) -> Option<Vec<Vec<u32>>> {
     let mut sizes = classes.iter().map(|class| class.len() + 1);
     let count = sizes.try_fold(1, usize::checked_mul)?;

@@ -20,7 +20,8 @@ use super::sampling::{MAX_EXHAUSTIVE, heaviest_first};
 /// How many nodes a cluster may lose, with an example on either side of that limit.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Limit {
-    /// After the loss of any nodes up to this number, the cluster still has a quorate part.
+    /// The number of nodes that may fail, whichever they are, while some part of the cluster stays
+    /// quorate.
     pub nodes: usize,
     /// A case in which the cluster survives the loss of `nodes` nodes. `None` if `nodes` is 0.
     pub survived: Option<Case>,
@@ -32,10 +33,11 @@ pub struct Limit {
 /// How many nodes a cluster may lose at once, and how many one after another.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Survives {
-    /// The limit if all nodes fail before the cluster has detected the first loss.
+    /// How many nodes may fail simultaneously, that is, before the cluster has detected the first
+    /// loss.
     pub at_once: Limit,
-    /// The limit if each node fails after the cluster has adapted to the previous loss. `None` if
-    /// that was not simulated.
+    /// How many nodes may fail if the cluster has time to adapt to each loss before the next.
+    /// `None` if that was not simulated.
     pub one_after_another: Option<Limit>,
 }
 
@@ -54,9 +56,9 @@ impl Limit {
         survives
     }
 
-    /// Raises the limit by one node if the cluster survives all `cases`, each of which loses one
-    /// node more than the limit permits. Otherwise keeps the limit, and records the first fatal
-    /// case.
+    /// Returns this number of tolerated node failures raised by one, if the cluster keeps quorum in
+    /// all `cases`, each of which loses that many nodes. Otherwise returns the same number, with
+    /// the first case that stops the cluster as the example.
     fn raised(self, cases: impl Iterator<Item = Case>) -> Self {
         let mut higher = self.clone();
         for case in cases {

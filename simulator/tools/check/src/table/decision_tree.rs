@@ -39,7 +39,8 @@ pub(super) enum Property {
     HasLink(u8),
     /// Whether the first failure is the loss of the node with this id.
     BeginsWith(u32),
-    /// The exact set of failed nodes, which is used if no other property tells the cases apart.
+    /// Which nodes fail exactly, so that the row lists them by name. This is the last resort if no
+    /// other property tells the simulated failures apart.
     Identity,
 }
 
@@ -48,7 +49,8 @@ pub(super) enum Property {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Rule {
     pub(super) property: Property,
-    /// The lowest and the highest value. For a property that is true or false, 1 means true.
+    /// The lowest and the highest value that the rule's property may have, inclusive. For a
+    /// property that is true or false, 1 means true.
     pub(super) range: (u64, u64),
 }
 
@@ -115,13 +117,15 @@ pub(super) fn divide<'a>(failures: &Failures, cases: Vec<&'a Case>) -> Vec<Group
     best.into_iter().flat_map(inner).collect()
 }
 
-/// Groups cases by the value of a property. Adjacent values are merged into one range if all their
-/// cases have the same outcome.
+/// Divides simulated failures into groups by their value of `property`, such as the number of lost
+/// votes, and returns each group with its range of values. Adjacent values share a group if all
+/// their cases have the same outcome.
 fn group_by<'a>(
     failures: &Failures,
     property: Property,
     cases: &[&'a Case],
 ) -> Vec<(Rule, Vec<&'a Case>)> {
+    // Sort the cases by their value of the property. True counts as 1, and false as 0.
     let mut values: BTreeMap<u64, Vec<&Case>> = BTreeMap::new();
     for case in cases {
         let nodes = failed_nodes(failures, case);
@@ -135,6 +139,8 @@ fn group_by<'a>(
         };
         values.entry(value).or_default().push(case);
     }
+    // Go through the values in ascending order. Extend the previous group's range if the group
+    // keeps a single outcome, and otherwise begin a new group.
     let mut groups: Vec<(Rule, Vec<&Case>)> = Vec::new();
     for (value, cases) in values {
         match groups.last_mut() {
@@ -151,8 +157,8 @@ fn group_by<'a>(
     groups
 }
 
-/// Adds the rules of a group to the `label` of its kind of failure. For example, `2 nodes` becomes
-/// `2 nodes including pve1`.
+/// Returns the text that names a row's failures in the table: `label`, narrowed by the conditions
+/// that select the row's cases. For example, `2 nodes` becomes `2 nodes including pve1`.
 pub(super) fn describe(failures: &Failures, label: &str, (rules, cases): &Group<'_>) -> String {
     let mut label = label.to_owned();
     let mut phrases = Vec::new();

@@ -53,9 +53,11 @@ pub(super) enum FailureKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Favored {
     Neither,
-    /// Only the side with this index reaches the quorum device's server.
+    /// Only one side of the split reaches the quorum device's server. The value is that side's
+    /// index in `Split::sides`.
     Server(usize),
-    /// The quorum device's heuristics pass only on the side with this index.
+    /// The quorum device's heuristics (commands that test a node's health) pass on only one side of
+    /// the split. The value is that side's index in `Split::sides`.
     Heuristics(usize),
 }
 
@@ -168,8 +170,9 @@ pub(super) fn keeps_first_side(failures: &Failures, case: &Case) -> bool {
     split(failures, case).is_some_and(|split| quorate_sides(&split.sides, case) == [true, false])
 }
 
-/// Returns whether a case is a split into halves in which the quorum device favors neither half,
-/// and yet exactly one half is quorate.
+/// Returns whether `case` is a network split into halves with equal votes, in which a tie-breaker
+/// has left exactly one half quorate. Splits in which only one half reaches the quorum device's
+/// server, or passes its heuristics, do not count.
 pub(super) fn is_decided_tie(failures: &Failures, case: &Case) -> bool {
     split(failures, case).is_some_and(|Split { sides, kind }| {
         let [first, second] = quorate_sides(&sides, case);
@@ -224,9 +227,9 @@ fn sizes(parts: &[Vec<u32>]) -> String {
     }
 }
 
-/// Returns the nodes that the report may mention by name, because each was simulated for itself,
-/// and not as the representative of a group of similar nodes. Returns no nodes if only some splits
-/// were simulated.
+/// Returns the nodes about which the report may make claims by name, such as "the side with pve1
+/// survives". These were each simulated individually, not as the representative of a group of
+/// similar nodes. The list is empty if only some network splits were simulated.
 pub(super) fn nameable_nodes(failures: &Failures) -> Vec<u32> {
     if !failures.has_all_splits {
         return Vec::new();
@@ -235,8 +238,9 @@ pub(super) fn nameable_nodes(failures: &Failures) -> Vec<u32> {
     unique.map(|class| class[0]).collect()
 }
 
-/// Returns a node that is quorate in all `cases`, such as the winner of a tie. Only the [nameable
-/// nodes](nameable_nodes) are considered.
+/// Returns a node that is quorate after each of the simulated failures `cases`, such as the winner
+/// of a tie. A node that was simulated only as the representative of similar nodes is never
+/// returned, and neither is any node if some network splits were not simulated.
 pub(super) fn always_quorate(failures: &Failures, cases: &[&Case]) -> Option<u32> {
     let is_quorate = |node: &u32| {
         cases

@@ -106,8 +106,9 @@ impl Table<'_> {
         }
     }
 
-    /// Adds the rows for `cases`, which all have failures of these `kinds`. Failures at once and in
-    /// each order get separate rows only if the order changes an outcome.
+    /// Adds the table's rows for one combination of failure `kinds`, such as a node and a link.
+    /// `cases` are its simulations. Simultaneous failures and each order of failures get separate
+    /// rows only if the order changes an outcome.
     fn add_kind(&mut self, kinds: &[FailureKind], mut cases: Vec<&Case>) {
         let labels = |table: &Self, kinds: &[FailureKind]| {
             Vec::from_iter(kinds.iter().map(|kind| table.label(*kind)))
@@ -151,8 +152,9 @@ impl Table<'_> {
         })
     }
 
-    /// Adds a row for each outcome among `cases`. A row's label begins with "any" only if all cases
-    /// have one outcome, and no case of that kind was left out of the simulation.
+    /// Adds one row to the table for each distinct outcome among the simulated `cases`, which
+    /// `label` names, as in `2 nodes`. A row begins with "any" only if all cases have one outcome,
+    /// and no failure of that kind was left out of the simulation.
     fn add_rows(&mut self, label: &str, cases: Vec<&Case>) {
         let loses_node = |case: &&Case| case.failures.iter().any(SimulatedFailure::is_node);
         let loses_link = |case: &&Case| case.failures.iter().any(SimulatedFailure::is_link);
@@ -180,9 +182,9 @@ impl Table<'_> {
         }
     }
 
-    /// Adds rows for the highest number of lost nodes that the cluster survives, and for one node
-    /// more. Losses of one or two nodes have rows already. `how` is `at once` or `one after
-    /// another`.
+    /// Adds the rows that show how many nodes may fail, such as `any 3 nodes at once`, which the
+    /// cluster survives, and `the worst 4 nodes at once`, which stop it. Losses of one or two nodes
+    /// are skipped, because they have rows already. `how` is `at once` or `one after another`.
     fn add_limit(&mut self, limit: &Limit, how: &str) {
         let is_new = |case: &&Case| case.failures.len() > 2;
         if let Some(case) = limit.survived.as_ref().filter(is_new) {

@@ -137,6 +137,7 @@ impl<'a> Summary<'a> {
     /// Describes the cluster before any simulated failure: what is down, the votes and the quorum,
     /// and the nodes or device that do not work.
     fn add_overview(&mut self, config: &ClusterConfig) {
+        // Name the parts that `--down` has taken away, because all later figures are without them.
         let Failures { nodes, quorum, .. } = self.failures;
         let down = &self.failures.down;
         if !down.is_empty() {
@@ -146,6 +147,7 @@ impl<'a> Summary<'a> {
                 format!("already down: {down}; every failure below comes on top of that"),
             );
         }
+        // State the numbers of nodes and votes, and the quorum.
         let running = nodes.len() - down.iter().filter(|failure| failure.is_node()).count();
         let device = match self.failures.device_votes {
             0 => String::new(),
@@ -160,6 +162,8 @@ impl<'a> Summary<'a> {
             ),
         );
         self.add_unequal_votes();
+        // Warn about the nodes and the quorum device that the file configures, but that do not
+        // work.
         for node in nodes.iter().filter(|node| !node.joins) {
             let name = name(self.failures, node.id);
             let text = format!(
@@ -353,8 +357,9 @@ impl<'a> Summary<'a> {
         }
     }
 
-    /// Says what happens if the network splits into `halves` with equal votes. `premise` is a
-    /// condition that is appended to a promise that one side survives.
+    /// Adds a sentence on what happens if the network splits into two sides with equal votes.
+    /// `halves` are the simulated splits of that kind. If one side survives, the text `premise` is
+    /// appended to say under which condition.
     fn add_halves(&mut self, halves: &[&Case], premise: &str) {
         let failures = self.failures;
         let Some(first) = halves.first().and_then(|case| split(failures, case)) else {

@@ -51,7 +51,8 @@ pub struct Campaign {
     pub(crate) finds: Vec<Find>,
     /// The real time that shrinking, replaying and confirming have taken.
     spent: Duration,
-    /// The number of failed runs that have turned out to be only slow.
+    /// The number of runs that were counted as failed, but whose timeout no replay has shown again.
+    /// They are blamed on a busy machine, and subtracted from the search's failures.
     pub(crate) withdrawn: u64,
 }
 
@@ -96,8 +97,9 @@ impl Campaign {
         paths
     }
 
-    /// Runs the finds of earlier searches again. A find that still fails is shrunk, drawn and
-    /// confirmed, as far as that is still to do.
+    /// Reruns the failing scenarios that earlier searches have saved. For each that still fails,
+    /// does what an earlier search has left undone: shrinking it, drawing its timelines, and with
+    /// `--confirm` trying it on real daemons.
     pub(crate) fn try_stored(
         &mut self,
         cx: Context<'_>,
@@ -187,8 +189,9 @@ impl Campaign {
         Ok(())
     }
 
-    /// Continues with a find that an earlier search has stored but not shrunk: merges it into a
-    /// find of the same bug, or shrinks it.
+    /// Finishes the saved failure at `index`, which an earlier search has left unshrunk and which
+    /// has just failed again as `found`. Moves it into the directory of a shrunk failure with the
+    /// same bug, if there is one, and otherwise shrinks it.
     fn resume(
         &mut self,
         cx: Context<'_>,
@@ -227,8 +230,8 @@ impl Campaign {
         self.shrink(cx, index, found, None)
     }
 
-    /// Adds a failed run to the campaign. If a find has the same bug, the run is only counted;
-    /// otherwise it is stored and shrunk.
+    /// Saves the failed run `found` in the directory of `--finds`, and shrinks it. If a saved
+    /// failure already shows the same bug, only counts the run for that failure.
     pub(crate) fn add(&mut self, cx: Context<'_>, found: FailedRun) -> Result<(), SearchError> {
         if let Some(known) = find_of_same_bug(self.finds.iter_mut(), &found) {
             known.runs += 1;
@@ -287,9 +290,9 @@ impl Campaign {
         result
     }
 
-    /// Clears away the directory of an unshrunk `find`. It is deleted if its files still match
-    /// `written`, the copy from when this search stored them. Otherwise it moves into `earlier/` of
-    /// its `successor`, the shrunk find, if there is one.
+    /// Removes `find`, the directory of a failure that was saved before shrinking. It is deleted if
+    /// its files still match `written`, the copy from when this search saved them. Otherwise it is
+    /// archived in `earlier/` of `successor`, the directory of the shrunk failure, if there is one.
     fn retire(
         &self,
         find: &Path,
@@ -303,9 +306,10 @@ impl Campaign {
         successor.map_or(Ok(()), |successor| directory::supersede(find, successor))
     }
 
-    /// Writes a failed run into a new directory, and returns the find. Without `replays`, the find
-    /// is marked as unshrunk. If another search has just stored the same shrunk find, that
-    /// directory is used instead.
+    /// Saves the failed run `found` in a new subdirectory of `--finds`, and returns the saved
+    /// entry. `replays` says how reliably the shrunk scenario fails; with `None`, the entry is
+    /// marked as unshrunk. If another search has just saved the same shrunk failure, that directory
+    /// is used instead.
     fn store(
         &self,
         cx: Context<'_>,
@@ -336,8 +340,8 @@ impl Campaign {
         })
     }
 
-    /// Returns whether another search of the same programs has stored a find at `path` since this
-    /// search began.
+    /// Returns whether the directory `path` holds a failure of the same programs as in `found`,
+    /// which a concurrent search has saved since this search began.
     fn has_other_search_stored(&self, path: &Path, found: &FailedRun) -> bool {
         let own = found.history.base_scenario();
         let has_same_programs = |find: Find| {
@@ -347,8 +351,8 @@ impl Campaign {
             && Find::open(path).is_ok_and(has_same_programs)
     }
 
-    /// Draws the timelines of a shrunk find and tries it on real daemons, as far as that is wanted
-    /// and not yet done.
+    /// Adds what the saved and shrunk failure at `index` still lacks: its event log and timelines,
+    /// and with `--confirm` the result of trying it on real daemons.
     fn complete(
         &mut self,
         cx: Context<'_>,

@@ -28,11 +28,13 @@ use crate::{reduce, retry};
 /// enough variants have passed for the find to count as fixed.
 const FRESH_VARIANTS: usize = 3;
 
-/// A find that has passed with its own seed, and has yet to be tried with other seeds and timings.
+/// A saved failing scenario whose bug may be fixed: it now passes with its original seed, and has
+/// yet to be tried with other seeds and timings.
 struct Candidate<'a> {
     find: &'a mut Find,
     history: History,
-    /// The failure that would show that the bug is still there.
+    /// The description of the saved failure. A rerun that matches it shows that the bug is still
+    /// there.
     expected: Description,
     record: PassRecord,
 }
@@ -59,8 +61,9 @@ pub(super) fn recheck(
     Ok(others)
 }
 
-/// Runs a find with its stored seed, and records the result. If the run passes, returns the find so
-/// that other seeds can be tried.
+/// Reruns the saved failing scenario `find` with its original seed. If it passes, returns it so
+/// that other seeds can be tried. If it fails or cannot be judged, sets its status and returns
+/// `None`. A run with a different failure than the saved one is added to `others`.
 fn run_own_seed<'a>(
     cx: Context<'_>,
     given: &Given,

@@ -18,7 +18,7 @@ use crate::stored::Remark;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Description {
     version: u32,
-    /// The release of Quorate that has written the scenario.
+    /// The release of Quorate that has saved the failing scenario, such as `quorate 0.1.0`.
     pub release: String,
     /// The failure that the find shows, as text.
     pub failure: String,
@@ -27,17 +27,19 @@ pub struct Description {
     /// The function and source line at which the program has crashed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crash_site: Option<String>,
-    /// The kinds of damage that the find's steps do, such as `lost_member`.
+    /// Coarse labels for what the scenario's generated steps do to the cluster, such as
+    /// `lost_member`. They help to decide whether a new failure is the same bug.
     pub(crate) effects: BTreeSet<String>,
-    /// How often the shrunk scenario has failed again; `None` until the find is shrunk.
+    /// How reliably the shrunk scenario fails, as text such as `9 of 10 replays failed`. `None`
+    /// until the scenario has been shrunk.
     pub replays: Option<String>,
     /// The result of running the find on real daemons, once `--confirm` has done that.
     pub real: Option<String>,
     /// The last lines that programs have printed before the failure.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) last_words: String,
-    /// The numbers of steps, which separate the user's own steps from the generated steps. Finds of
-    /// releases up to 0.1.1 lack this key.
+    /// How many steps the saved scenario has, and how many of them the user wrote, as opposed to
+    /// the generated steps after them. Releases up to 0.1.1 did not write this key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) step_counts: Option<StepCounts>,
     /// The keys that the user or a later release has added to `find.json`. They are preserved.
@@ -50,8 +52,8 @@ pub struct Description {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct StepCounts {
     pub(crate) own: usize,
-    /// The total when the find was stored. If the scenario now has another total, the user has
-    /// edited it, and `own` may be wrong.
+    /// The number of all steps at the time when the scenario was saved. If the scenario now has
+    /// another number, the user has edited it, and `own` may be wrong.
     pub(crate) all: usize,
 }
 
@@ -78,9 +80,10 @@ impl Description {
         }
     }
 
-    /// Returns a copy of the description that can be compared with new runs after the user has
-    /// changed the command of the failed property or check: the failure names the new command.
-    /// `scenario` is the stored scenario, and `remarks` list the replaced commands.
+    /// Returns a copy in which the failure's text names the current command of the failed property
+    /// or check, instead of the saved one. New runs can then match the description although the
+    /// user has changed that command. `scenario` is the saved scenario, and `remarks` list the
+    /// replaced commands.
     pub(crate) fn with_present_commands(&self, scenario: &Scenario, remarks: &[Remark]) -> Self {
         let mut description = self.clone();
         for remark in remarks {
@@ -126,8 +129,9 @@ impl Description {
         })
     }
 
-    /// Returns whether a run certainly shows another failure than the stored one. Release 0.1.0
-    /// described failures too coarsely to tell.
+    /// Returns whether the run `failed` certainly shows a different failure from the one described
+    /// here. The answer is always false for a description by release 0.1.0, which is too coarse to
+    /// tell.
     pub(crate) fn excludes(&self, failed: &FailedRun) -> bool {
         self.release != "quorate 0.1.0" && !self.describes(failed)
     }

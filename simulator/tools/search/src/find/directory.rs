@@ -33,7 +33,8 @@ const EARLIER: &str = "earlier";
 /// has all its artifacts.
 pub(crate) const PICTURE: &str = "timeline.svg";
 
-/// The file that keeps a find's original scenario once a search has replaced its seed or timing.
+/// The name of the backup of a saved failing scenario, made when a search first replaces the
+/// scenario by one with another seed or timing.
 const FIRST_SCENARIO: &str = "scenario.toml.orig";
 
 /// The files of a find that people open, with the most useful file first.
@@ -212,7 +213,8 @@ impl Snapshot {
     }
 }
 
-/// Moves the directory of an old find into `earlier/` of the find that supersedes it.
+/// Archives the directory `old` of a saved failure by moving it to `earlier/N` inside `new`, the
+/// directory of the saved failure that replaces it.
 pub(crate) fn supersede(old: &Path, new: &Path) -> io::Result<()> {
     move_if_present(old, &next_earlier(new))
 }
@@ -222,7 +224,8 @@ pub(crate) fn has_artifacts(find: &Path) -> bool {
     find.join(PICTURE).exists()
 }
 
-/// Moves the event log, the nodes' files and the timelines from a temporary directory into a find.
+/// Moves the event log, the nodes' files and the timelines from the temporary directory `draft`
+/// into `find`, the directory of a saved failure. Any previous ones move to `earlier/N` there.
 pub(crate) fn install_artifacts(draft: &Draft, find: &Path) -> io::Result<()> {
     move_artifacts(find, &next_earlier(find))?;
     let mut names = list_artifacts(&draft.0)?;

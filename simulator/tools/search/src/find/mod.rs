@@ -30,10 +30,10 @@ pub struct Find {
     pub(crate) stored: StoredFind,
     /// Whether the find still fails, according to this search.
     pub status: FindStatus,
-    /// Where the programs and properties with which this search has run the find differ from the
-    /// stored ones.
+    /// Notes for the user on how this search has rerun the saved scenario, such as which program or
+    /// property the command line has replaced.
     pub remarks: Vec<Remark>,
-    /// The number of this search's histories that have failed in the same way as the find.
+    /// How many runs of this search have shown the same failure as this saved scenario.
     pub runs: u64,
 }
 
@@ -42,7 +42,8 @@ pub struct Find {
 pub enum FindStatus {
     /// An earlier search has stored the find, and this search has not finished running it.
     Untried,
-    /// Another search has stored the find while this search was running. It counts as failing.
+    /// Another `quorate search` on the same directory has saved this failing scenario while this
+    /// search was running. It counts as failing.
     OfOtherSearch,
     /// "not examined": this search cannot tell whether the bug is still there, for the given
     /// reason.
@@ -52,12 +53,14 @@ pub enum FindStatus {
     /// "still fails": the find has shown its stored failure again, with its own seed. For a find of
     /// other programs or of release 0.1.0, any failure counts.
     StillFails(FailedRun),
-    /// "still fails, but with another failure": the new failure gets a find of its own.
+    /// The saved scenario still fails, but not in the way that was recorded. The new failure is
+    /// saved separately. Reported as "still fails, but with another failure".
     FailsOtherwise(FailedRun),
-    /// "still fails, but with another seed or timing": the find has passed with its own seed, but a
-    /// variant has shown the stored failure and has replaced the scenario.
+    /// The saved scenario has passed with its own seed, but this run with another seed or timing
+    /// has shown the recorded failure, and has replaced the scenario. Reported as "still fails, but
+    /// with another seed or timing".
     Refreshed(FailedRun),
-    /// "new": this search has discovered or shrunk the find.
+    /// This search has discovered the failing scenario, or has shrunk it. Reported as "new".
     New(FailedRun),
 }
 
@@ -65,9 +68,10 @@ pub enum FindStatus {
 /// another seed and timing.
 #[derive(Clone, Copy, Debug)]
 pub struct Passes {
-    /// The number of variants that have passed in this search.
+    /// The number of reruns with other seeds and timings that have passed in this search.
     pub now: usize,
-    /// The number of variants that have passed in earlier searches, and were not repeated.
+    /// The number of reruns with other seeds and timings that have passed in earlier searches, and
+    /// were not repeated.
     pub earlier: usize,
     /// The number of variants that must still pass before the find counts as fixed, and that have
     /// not run because `--duration` was over.
@@ -118,7 +122,8 @@ impl Find {
         }
     }
 
-    /// Returns whether the find keeps the search from succeeding.
+    /// Returns whether this saved scenario makes `quorate search` report a failure: it is new,
+    /// still fails, or could not be examined.
     #[must_use]
     pub fn fails_search(&self) -> bool {
         !matches!(self.status, FindStatus::Untried | FindStatus::Passes(_))
@@ -137,7 +142,8 @@ impl Find {
         }
     }
 
-    /// Returns whether the find has been shrunk and replayed.
+    /// Returns whether a search has finished reducing this saved scenario to the steps that its
+    /// failure needs, and has replayed the result.
     #[must_use]
     pub fn is_shrunk(&self) -> bool {
         self.description.replays.is_some()
@@ -156,8 +162,9 @@ impl Find {
         matches!(self.remarks[..], [Remark::OtherPrograms(_), ..])
     }
 
-    /// Returns what a new failure must have in common with this find to count as the same bug.
-    /// Returns `None` unless the find has shown its own failure in this search.
+    /// Returns the features, such as the message and the crash site, that a new failure must share
+    /// with this saved one to count as the same bug. Returns `None` unless the saved failure has
+    /// appeared in this search.
     pub(crate) fn identity(&self) -> Option<Identity> {
         if matches!(self.status, FindStatus::FailsOtherwise(_)) {
             return None;

@@ -59,8 +59,8 @@ type Counts = BTreeMap<String, BTreeMap<String, usize>>;
 pub(crate) struct PassRecord {
     campaign: PathBuf,
     find: String,
-    /// The hash of the scenario as it runs now. With another command, property or configuration,
-    /// earlier passes do not count.
+    /// The hash of the saved scenario as it runs now, under which its passing reruns are counted.
+    /// After a change of a command, property or configuration, the count therefore starts anew.
     scenario: String,
 }
 
@@ -74,13 +74,15 @@ impl PassRecord {
         }
     }
 
-    /// Returns how many variants of the find have passed in earlier searches since it last failed.
+    /// Returns how many reruns of the saved scenario, with other seeds and timings, have passed in
+    /// earlier searches since it last failed.
     pub(crate) fn passed(&self) -> usize {
         let counts = self.read().remove(&self.find).unwrap_or_default();
         counts.get(&self.scenario).copied().unwrap_or(0)
     }
 
-    /// Records the total number of variants of the find that have passed.
+    /// Writes to `passed.json` that a total of `passed` reruns of the saved scenario, with other
+    /// seeds and timings, have passed.
     pub(crate) fn remember(&self, passed: usize) {
         self.change(|counts| {
             let own = counts.entry(self.find.clone()).or_default();

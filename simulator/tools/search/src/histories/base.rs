@@ -31,7 +31,8 @@ pub struct BaseScenario {
     pub(super) has_safe_votes: bool,
     /// Whether shrinking may simplify a clean stop, pause or restart of corosync to `kill`.
     pub(super) may_kill: bool,
-    /// Whether the scenario is a saved history, to which no final repair steps must be added.
+    /// Whether the scenario was saved by an earlier search. It then runs as it is, and no steps
+    /// that repair its failures are appended.
     pub(super) is_complete: bool,
     /// The number of `[[step]]` tables that the user wrote. For a saved history it may be unknown.
     pub(super) own_steps: Option<usize>,
@@ -114,8 +115,9 @@ impl BaseScenario {
         }
     }
 
-    /// Allows quorum devices and corosync-qnetd to fail during or just before a network partition,
-    /// which can briefly make both sides quorate.
+    /// Lets the generator make quorum devices and corosync-qnetd fail during or just before a
+    /// network partition. It avoids that by default, because both sides can then briefly be
+    /// quorate.
     #[must_use]
     pub fn with_device_overlaps(mut self) -> Self {
         self.state.permits_overlaps = true;
@@ -137,7 +139,9 @@ impl BaseScenario {
         self
     }
 
-    /// Copies the check command and the restrictions on generated steps from the scenario `other`.
+    /// Returns this scenario with the search settings of `other`: the command of `--check`, whether
+    /// vote changes and quorum device failures may risk split brain, and whether shrinking may
+    /// simplify a step to `kill`.
     pub(super) fn with_rules_of(mut self, other: &Self) -> Self {
         self.check.clone_from(&other.check);
         self.has_safe_votes = other.has_safe_votes;

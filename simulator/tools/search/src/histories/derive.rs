@@ -34,8 +34,9 @@ pub(super) struct Parent {
     /// The number of the run in which the history has passed.
     pub(super) run: u64,
     pub(super) history: History,
-    /// The observed calls and events at which a failure can be inserted. Each `steps` field counts
-    /// only the random steps, not the base scenario's steps.
+    /// The library calls and cluster events that were seen in the passing run. Each is a moment at
+    /// which a failure can be inserted. Their `steps` fields count only the generated steps before
+    /// them, not the user's own steps.
     pub(super) points: Vec<Point>,
     /// How often the history has been chosen for deriving a new history.
     pub(super) children: u32,
@@ -46,13 +47,15 @@ pub(super) struct Parent {
 /// the classes that it has tried least.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Aim {
-    /// The kind of damage that the step before the inserted failure has done.
+    /// A label such as `lost_member` for what the step before the inserted failure has done to the
+    /// cluster. It is empty if that step was no failure.
     previous_effect: &'static str,
     point: PointKind,
-    /// The position of the call or event among those of its kind since the last cluster change, or
-    /// 0 for the first call by which any program reacts to that change.
+    /// Which occurrence of the library call or event the failure is inserted at: 1 for the first on
+    /// its node since the cluster last changed, 2 for the second, and so on. 0 stands for the first
+    /// call by which any program reacts to that change.
     rank: u64,
-    /// The kind of damage that the inserted failure does.
+    /// A label such as `lost_member` for what the inserted failure does to the cluster.
     effect: &'static str,
     /// Whether the failure hits the node on which the call or event happens.
     hits_own_node: bool,

@@ -36,16 +36,16 @@ use super::state::{PredictedState, victims};
 /// current state.
 const ATTEMPTS: usize = 20;
 
-/// The chance that a history is planned to end with a failure that interrupts an exchange of
-/// messages.
+/// The chance that a generated scenario is planned to end with a failure that strikes while the
+/// programs under test still exchange messages about the previous step, as in a state transfer.
 const AIMED_ENDING_PERCENT: usize = 85;
 
 /// The chance that a failure before the final one is timed to interrupt the messages that the
 /// previous step causes.
 const FAILURE_IN_ROUND_PERCENT: usize = 55;
 
-/// The chance that a node which is hit while it returns to the cluster suffers the same kind of
-/// failure as the history's previous failure.
+/// When a failure is generated for a node that is just rejoining the cluster: the chance that it is
+/// of the same kind as the previous failure, such as a second power cut.
 const RELAPSE_PERCENT: usize = 25;
 
 /// The chance that a repair waits for an idle cluster instead of getting a random timing.
@@ -54,7 +54,8 @@ const REPAIR_WHEN_IDLE_PERCENT: usize = 80;
 /// The chance that the next step is a repair when no majority of nodes is connected.
 const REPAIR_WITHOUT_MAJORITY_PERCENT: usize = 90;
 
-/// The chance that the next step is a repair after SIGSTOP or a mild fault, such as flow control.
+/// The chance that the next generated step repairs an earlier failure instead of causing a new one,
+/// if the latest failure was SIGSTOP or a mild fault such as flow control.
 const REPAIR_AFTER_MILD_FAULT_PERCENT: usize = 30;
 
 /// The chance that the next step is a repair when the majority would survive another failure.
@@ -84,13 +85,16 @@ const OMIT_FROM_REPAIR_ONE_IN: u64 = 3;
 /// such as a state transfer after a node returns. The next failure can be timed to interrupt it.
 #[derive(Clone, Copy)]
 struct Round {
-    /// The change that begins the exchange, from which a step counts the calls that it waits for.
+    /// The event that makes the programs begin to exchange messages: a new membership, a
+    /// `cpg_join`, or for `None` the step itself. A failure that waits for the Nth library call
+    /// counts from it.
     since: Option<Since>,
     /// The node that the latest step brings back into the cluster, if any.
     returning: Option<NodeId>,
 }
 
-/// Appends episodes to one history, and tracks the failures that still need a repair.
+/// Appends rounds of a few failures followed by their repairs (episodes) to one generated scenario,
+/// and tracks the failures that still need a repair.
 struct Episodes<'a, 'b> {
     generator: &'a Generator,
     history: &'b mut History,
@@ -103,7 +107,8 @@ struct Episodes<'a, 'b> {
     round: Option<Round>,
     /// The kind of the most recently generated failure.
     last: Option<StepKind>,
-    /// The first node affected by the latest step that named any nodes.
+    /// The node that the generated steps have most recently failed or repaired. If that step
+    /// affected several nodes, this is the first of them.
     victim: Option<NodeId>,
 }
 
@@ -165,8 +170,9 @@ impl Episodes<'_, '_> {
         }
     }
 
-    /// Returns the chance that the next step is a repair. When the history `is_ending`, all repairs
-    /// come before the final failure.
+    /// Returns the percent chance that the next generated step repairs a failure instead of causing
+    /// one. If the scenario `is_ending` (nearly out of steps), outstanding repairs come first, so
+    /// that only the final failure stays unrepaired.
     fn repair_percent(&self, is_ending: bool) -> usize {
         match self.last {
             _ if self.repairs.is_empty() || self.random.has_plan() => 0,
@@ -232,7 +238,8 @@ impl Episodes<'_, '_> {
         })
     }
 
-    /// Returns whether all programs except clients start again by themselves after SIGKILL.
+    /// Returns whether every program under test is restarted automatically after SIGKILL, because
+    /// it has `restart_after`. Programs marked as `client` only drive the test, and are ignored.
     fn restart_themselves(&self) -> bool {
         let mut programs = self.generator.scenario().programs.iter();
         programs.all(|it| it.is_client || it.restart_after.is_some())
@@ -263,8 +270,10 @@ impl Episodes<'_, '_> {
         all
     }
 
-    /// For even seeds, adds a final failure that keeps the likely coordinator (the lowest node id)
-    /// from sending its first message after a change. Returns whether a failure was added.
+    /// Tries to end the generated scenario with a failure of the lowest connected node id, which
+    /// programs commonly make their coordinator. The failure is timed to keep that node from
+    /// sending its first message after the previous step. Only scenarios with an even seed get this
+    /// ending. Returns whether a failure was added.
     ///
     /// A history has only one final failure, so the seeds cycle through the kinds of failure. With
     /// random draws, a short search would miss some kinds.
@@ -297,9 +306,10 @@ impl Episodes<'_, '_> {
         true
     }
 
-    /// Tries to add a failure that interrupts the exchange of messages caused by the previous step,
-    /// and returns whether a failure was added. If it `is_last` in the history, it is never the
-    /// loss of all peers of a returning node.
+    /// Tries to append a failure that strikes while the programs under test still exchange messages
+    /// about the previous step, as in a state transfer. Returns whether a failure was added. One
+    /// choice is to fail all peers of a rejoining node, but not if the step `is_last` in the
+    /// scenario.
     fn fail_in_round(&mut self, is_last: bool) -> bool {
         let (Some(round), false) = (self.round, self.random.has_plan()) else {
             return false;
@@ -359,8 +369,9 @@ impl Episodes<'_, '_> {
         self.add(Some(when), operation);
     }
 
-    /// Appends a random failure that is not timed to interrupt an exchange of messages, unless the
-    /// draw is impossible.
+    /// Appends a random failure to the generated scenario, without aiming it at a particular
+    /// message of the programs. Appends nothing if the chosen failure is impossible in the
+    /// cluster's state.
     fn fail(&mut self) {
         let Some((kind, operation)) = self.random.next_failure(self.last, &self.state) else {
             return;
@@ -378,8 +389,8 @@ impl Episodes<'_, '_> {
         self.add(when, operation);
     }
 
-    /// Appends an outstanding repair, usually the oldest. Sometimes a partition is replaced by
-    /// another partition instead of healing.
+    /// Appends a step that undoes an earlier failure, usually the oldest that is still in effect.
+    /// Sometimes a network partition is replaced by another partition instead of healing.
     fn repair(&mut self) {
         if self.repairs == [Operation::Heal] && self.random.rng.one_in(OTHER_MAJORITY_ONE_IN) {
             if let Some(partition) = self.random.other_majority(&self.state) {

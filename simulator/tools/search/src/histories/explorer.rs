@@ -29,10 +29,12 @@ const MAX_BEHAVIOURS: usize = 1 << 20;
 /// this value, because the first runs have few results to derive from.
 const DERIVED_PERCENT: u64 = 50;
 
-/// How far planning may get ahead of the results at first: the history of run N is chosen from the
-/// results of the runs up to N minus this lag. The lag also limits the number of parallel runs.
+/// The initial number of runs by which a search may start new runs ahead of the results. The
+/// scenario of run N is chosen from the results of the runs up to N minus this lag, so the lag also
+/// limits the number of parallel runs. It grows as the search goes on.
 const SHORTEST_LAG: u64 = 4;
-/// The maximum number of runs by which planning may get ahead of the results that it uses.
+/// The most runs by which a search may start new runs ahead of the results: run N never starts
+/// until the runs up to N minus this number have ended.
 const LONGEST_LAG: u64 = 1024;
 
 /// A history (generated scenario) that the search has chosen to run.
@@ -130,8 +132,9 @@ impl<'a> Explorer<'a> {
         })
     }
 
-    /// Records the result of a run. Pass no observations for a failed run, because histories
-    /// derived from that run would fail in the same way.
+    /// Records that the run `planned` has ended, with the library calls and events seen in it, at
+    /// which later runs may insert failures. Pass `None` for a failed run, because scenarios built
+    /// from that run would fail in the same way.
     pub fn end(&mut self, planned: Planned, observations: Option<Observations>) {
         self.ended
             .insert(planned.run, observations.map(|seen| (planned, seen)));
@@ -147,7 +150,8 @@ impl<'a> Explorer<'a> {
         }
     }
 
-    /// Processes the result of the next run in order, or returns `None` if that run has not ended.
+    /// Takes the result of the oldest run that has not been evaluated, and passes it to `learn` if
+    /// the run has passed. Returns `None` if that run has not ended.
     fn learn_next(&mut self) -> Option<()> {
         let ended = self.ended.remove(&self.learned)?;
         self.learned += 1;

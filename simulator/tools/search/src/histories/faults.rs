@@ -29,7 +29,8 @@ const DELAYS: [(&str, &str); 3] = [
 /// A fault that is named after a function refuses only that function.
 const BUSY: &str = "refuse requests";
 
-/// The suffix in the name of a fault whose refusals outlast a few retries.
+/// The suffix in the name of an injected fault that refuses the first 25 calls of a function
+/// instead of the first 3, and so outlasts a program that retries only a few times.
 const FOR_LONG: &str = " for long";
 
 /// The chance, as 1 in N, that a fault delays calls or events instead of refusing calls.
@@ -94,7 +95,8 @@ pub(super) fn is_generated(name: &str) -> bool {
     !tables(name).is_empty()
 }
 
-/// Returns the TOML `[[fault]]` tables that define a generated fault, initially switched off.
+/// Returns the TOML `[[fault]]` tables that define the injected fault `name`, such as
+/// `refuse requests`, for a generated scenario. The fault is off until a step turns it on.
 pub(super) fn tables(name: &str) -> Vec<String> {
     let table = |keys: &str| format!("[[fault]]\nname = \"{name}\"\non = false\n{keys}\n");
     if let Some((service, node)) = as_late_reader(name) {

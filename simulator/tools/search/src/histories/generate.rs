@@ -14,12 +14,13 @@ use super::timing::Timing;
 /// repairs.
 const EPISODES_PERCENT: usize = 90;
 
-/// The chance that a history with a `progress` property is cut off after a failure that leaves a
-/// majority running.
+/// The chance that a generated scenario with a `progress` property loses its last steps, so that it
+/// ends on a failure which leaves a majority running. Later repairs would hide most hangs.
 const END_WITHOUT_MINORITY_PERCENT: usize = 50;
 
-/// The chance that a power cut replaces a final signal, to keep the program from restarting before
-/// the `progress` check.
+/// The chance that the last step of a generated scenario, if it signals a program, is turned into a
+/// power cut of that node. A killed program would otherwise restart before the `progress` property
+/// checks whether the others still work.
 const FINAL_POWER_CUT_PERCENT: usize = 50;
 
 /// The chance, as 1 in N, that a deterministic history lets the scheduler hold threads in the
@@ -80,8 +81,10 @@ impl Generator {
         }
     }
 
-    /// Finalizes a generated history: removes impossible and excess steps, may adapt the ending to
-    /// a `progress` property, and makes power cuts lose writes if the search asks for that.
+    /// Makes a generated scenario ready to run. Removes the steps that are impossible or exceed the
+    /// step limit, and makes power cuts lose unsynced writes if the search asks for that. With a
+    /// `progress` property, sometimes also drops the steps after a late failure, which could hide a
+    /// hang.
     pub(super) fn finish(&self, history: History, random: &mut RandomSteps<'_>) -> History {
         let mut history = history.made_valid();
         history.steps.truncate(self.steps);
@@ -98,9 +101,10 @@ impl Generator {
         history.made_valid()
     }
 
-    /// Truncates a history after the last failure that leaves a majority running, where a
-    /// `progress` check is most likely to detect a hang. A later repair or program start would
-    /// cause a new exchange of messages, which cures most hangs.
+    /// Drops the steps of `history` that follow its last failure with a majority of nodes still
+    /// running. The `progress` property, which tests that the programs still work, is most likely
+    /// to detect a hang there. A later repair or program start would make the programs exchange
+    /// messages anew, which cures most hangs.
     fn end_without_minority(&self, history: &mut History, random: &mut RandomSteps<'_>) {
         let is_good_end = |count: &usize| {
             let state = history.state_after(*count);

@@ -120,7 +120,8 @@ impl Generator {
         self.scenario().schedule.is_seeded() && !self.is_for_real_daemons
     }
 
-    /// Draws the probabilities and limits from which the start times of steps are then drawn.
+    /// Returns random settings for when generated steps run, such as the percentage of steps that
+    /// wait for a library call, and how long they wait at most.
     pub(super) fn timing(&self, rng: &mut Rng) -> Timing<'_> {
         let totem = self.scenario().config.timing();
         let mut timing = Timing::draw(rng, &self.functions, totem.token + totem.consensus);

@@ -29,8 +29,8 @@ pub struct History {
     /// Whether the scheduler sometimes holds a thread in the middle of its work. A `stalls` key in
     /// the scenario takes precedence.
     pub(super) stalls: bool,
-    /// Whether some child processes start late. A `slow_children` key in the scenario takes
-    /// precedence.
+    /// Whether the scheduler deliberately delays the start of some child processes of the programs
+    /// under test. A `slow_children` key in the scenario takes precedence.
     pub(super) slow_children: bool,
     /// The files that lose unsynced writes in a power cut. `None` keeps the scenario's
     /// `lose_writes` setting.
@@ -144,8 +144,9 @@ impl History {
         state
     }
 
-    /// Returns whether each random step becomes exactly one step of the written scenario. With
-    /// `--always`, a check command can follow as a second step.
+    /// Returns whether each generated step becomes exactly one step of the written scenario, so
+    /// that their indexes correspond. That is not so with `--always`, which can add a check command
+    /// as a second step.
     pub(super) fn has_plain_steps(&self) -> bool {
         self.base.check.as_ref().is_none_or(|check| !check.always)
     }

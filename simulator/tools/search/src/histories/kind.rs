@@ -99,8 +99,9 @@ impl StepKind {
         })
     }
 
-    /// Returns how this kind of step appears to programs on other nodes, such as `lost_member`.
-    /// Kinds with the same effect commonly expose the same bugs.
+    /// Returns a coarse label for what programs on other nodes see of this kind of step:
+    /// `lost_member`, `late_member`, `votes`, or else the kind's own name. Kinds with the same
+    /// label commonly expose the same bugs.
     pub(super) fn effect(self) -> &'static str {
         match self {
             Self::Kill
@@ -118,8 +119,8 @@ impl StepKind {
         }
     }
 
-    /// Returns the reason why this kind of step cannot be used with `scenario`, or `None` if it
-    /// can.
+    /// Returns a message for the user if a search cannot add this kind of step to `scenario`, such
+    /// as a failure of a quorum device that the cluster lacks. Returns `None` if it can.
     #[must_use]
     pub fn obstacle(self, scenario: &Scenario) -> Option<&'static str> {
         let config = &scenario.config;
@@ -169,8 +170,9 @@ impl StepKind {
         )
     }
 
-    /// Returns the relative frequency of this kind of step among failures timed at a chosen call or
-    /// event. Kinds that act at once weigh most, and kinds whose timing hardly matters weigh 0.
+    /// Returns this kind's weight in the random choice of a failure that is to strike at an exact
+    /// library call or cluster event. Kinds that act at once weigh most. Kinds whose timing hardly
+    /// matters weigh 0, and are never chosen.
     pub(super) fn aimed_weight(self) -> f64 {
         match self {
             Self::Pause | Self::Sigkill | Self::FlowControl => 6.0,

@@ -28,8 +28,8 @@ use super::generator::Generator;
 use super::kind::StepKind;
 use super::state::{PredictedState, programs_on, resume_programs, start_programs};
 
-/// A history uses only a random number of the kinds of failure. This number is large enough to mean
-/// all of them.
+/// A count of failure kinds that stands for "all of them", because it is large enough. Each
+/// generated scenario picks at random how many kinds it uses, and this is one of the choices.
 const ALL_FAILURES: usize = 16;
 
 /// The sizes of jumps of a node's wall clock, in milliseconds: values below and above common
@@ -43,13 +43,15 @@ const DURATIONS: [u64; 4] = [50, 2000, 12_000, 30_000];
 /// The chance that a step deliberately targets the previous step's node again.
 const SAME_TARGET_PERCENT: usize = 35;
 
-/// The chance that a step that draws a new target deliberately takes the lowest node id.
+/// The chance that a step is applied to the lowest node id instead of a random node, unless it hits
+/// the previous step's node again. Programs commonly give that node a special role.
 const LOWEST_NODE_PERCENT: usize = 25;
 
 /// The chance that a `late_reader` step releases withheld events instead of withholding more.
 const RELEASE_EVENTS_PERCENT: usize = 50;
 
-/// The chance that a network cut between real daemons separates a node from only one peer.
+/// In a search on real corosync daemons: the chance that a network cut separates a node from only
+/// one peer instead of from all.
 const PARTIAL_CUT_PERCENT: usize = 50;
 
 /// The chance that a one-way network cut blocks a node's outgoing traffic, not its incoming
@@ -63,7 +65,9 @@ const START_PROGRAM_PERCENT: usize = 50;
 /// The chance that each further node is included in a step that targets several nodes.
 const EXTRA_TARGET_PERCENT: usize = 50;
 
-/// The chance, as 1 in N, that the draw of a failure may raise corosync's ring number.
+/// The chance, as 1 in N, that the candidates for a random failure include the step that raises
+/// corosync's ring sequence number to just below 2^32. It is rare because that step wins whenever
+/// it is a candidate.
 const RING_SEQ_ONE_IN: u64 = 8;
 
 /// The chance, as 1 in N, that a failure of all of a node's peers kills their corosync instead of
@@ -77,15 +81,15 @@ const MILD_FAULT_ONE_IN: u64 = 3;
 /// The chance that a node's corosync is paused before the node's clock jumps back.
 const PAUSE_BEFORE_CLOCK_STEP_PERCENT: usize = 60;
 
-/// The chance, as 1 in N, that a clock jump is chosen as the first step, or right after a freeze or
-/// a partition.
+/// The chance, as 1 in N, that the next step makes a node's wall clock jump, at the moments when
+/// that matters most: as the first step, or right after a pause, SIGSTOP or a partition.
 const CLOCK_STEP_ONE_IN: u64 = 2;
 
 /// The chance, as 1 in N, that SIGKILL or a power cut is chosen to follow a disk error.
 const RESTART_AFTER_DISK_ERROR_ONE_IN: u64 = 3;
 
-/// The chance, as 1 in N, that the next step stays on a node whose program was just frozen or
-/// denied its events.
+/// The chance, as 1 in N, that a node is hit again by the next step after its program was frozen by
+/// SIGSTOP or had corosync's events withheld. The program may then lose its unread events.
 const HIT_LAGGING_NODE_ONE_IN: u64 = 2;
 
 /// The chance, as 1 in N, that a mild fault, such as flow control, is accepted right after another
@@ -95,10 +99,12 @@ const REPEATED_MILD_FAULT_ONE_IN: u64 = 4;
 /// The chance, as 1 in N, that a step that could repair a failure causes another failure instead.
 const FURTHER_FAILURE_ONE_IN: u64 = 3;
 
-/// The chance, as 1 in N, that a power cut meant for a preselected node hits all nodes.
+/// The chance, as 1 in N, that a power cut is widened to all nodes when the generator was asked for
+/// a failure of one particular node.
 const AIMED_FULL_POWER_CUT_ONE_IN: u64 = 8;
 
-/// The chance, as 1 in N, that a power cut without a preselected node deliberately hits all nodes.
+/// The chance, as 1 in N, that an ordinary random power cut hits all nodes at once. A replicated
+/// service would recover data that only a few nodes have lost.
 const FULL_POWER_CUT_ONE_IN: u64 = 3;
 
 /// The chance, as 1 in N, that a network cut blocks both directions although a one-way cut is
@@ -126,18 +132,21 @@ pub(super) struct RandomSteps<'a> {
     all_kinds: &'a [StepKind],
     programs: &'a [Program],
     services: &'a [Service],
-    /// Whether the schedule is seeded. Only then do the draws favour certain nodes and sequences.
+    /// Whether the programs under test are scheduled deterministically, from a seed. Only then do
+    /// the random choices favour certain nodes and sequences of steps.
     is_seeded: bool,
     /// Whether a network cut may separate a node from only some peers, which needs real daemons.
     cuts_partly: bool,
     /// Whether a network cut may drop packets in only one direction.
     cuts_one_way: bool,
-    /// The node most recently chosen as the target of a step.
+    /// The node that was most recently chosen to be failed or repaired. The next step may hit it
+    /// again.
     target: Option<NodeId>,
     /// Whether the next step should hit the most recently targeted node again.
     keeps_target: bool,
     has_raised_ring: bool,
-    /// Whether the step being drawn must be a lasting failure of a preselected node, not a repair.
+    /// True while `aimed_failure` generates a failure of one given node. Repairs are then ruled
+    /// out, and temporary faults last long.
     is_aimed: bool,
     /// The remaining operations of a sequence, such as an administrator's steps to add a node.
     planned: VecDeque<Operation>,
@@ -223,9 +232,9 @@ impl<'a> RandomSteps<'a> {
             .filter(|(_, it)| is_planned || StepKind::of_failure(it).is_some())
     }
 
-    /// Draws a lasting failure of `node`, or returns `None` if the draw is impossible in `state`.
-    /// The kind is random if `kind` is absent or cannot target a node. A power cut sometimes hits
-    /// all nodes.
+    /// Generates a random failure of `node`, never a repair or a brief fault. Returns its kind and
+    /// operation, or `None` if the result is impossible in `state`. The kind is `kind`, or a random
+    /// one if that is absent or cannot target a node. A power cut sometimes hits all nodes.
     pub(super) fn aimed_failure(
         &mut self,
         kind: Option<StepKind>,
@@ -286,7 +295,8 @@ impl<'a> RandomSteps<'a> {
         Some((kind, state.possible(&operation)?))
     }
 
-    /// Returns whether the programs use a service whose requests flow control refuses.
+    /// Returns whether corosync's flow control can affect the programs under test, which is the
+    /// case if they use a service with requests that it refuses.
     fn meets_flow_control(&self) -> bool {
         let refused = Function::all().filter(|it| it.is_flow_controlled());
         refused
@@ -294,8 +304,9 @@ impl<'a> RandomSteps<'a> {
             .any(|it| self.services.contains(&it))
     }
 
-    /// Returns a network partition whose bare majority shares as few nodes as possible with the
-    /// current majority, if partitions are enabled.
+    /// Returns a network partition that moves the majority to other nodes: it cuts off the largest
+    /// possible minority, taken from the nodes of the current majority. Returns `None` if the
+    /// search may not partition the network.
     pub(super) fn other_majority(&mut self, state: &PredictedState) -> Option<Operation> {
         // Cut off the largest possible minority, taken from the nodes of the current majority.
         let mut leaving = state.largest_group();
@@ -346,8 +357,10 @@ impl<'a> RandomSteps<'a> {
         chosen
     }
 
-    /// Draws the kind of the next step. With a seeded schedule, the ring number is raised first, so
-    /// that later rings pass 2^32, and mild faults such as flow control seldom follow each other.
+    /// Randomly chooses the kind of the next step, usually from `kinds`, given that of the
+    /// `previous` step. Returns `None` if the caller should try again. If programs are scheduled
+    /// deterministically, the step that raises corosync's ring sequence number comes first, so that
+    /// later rings pass 2^32, and mild faults such as flow control seldom follow each other.
     fn next_kind(&mut self, kinds: &[StepKind], previous: Option<StepKind>) -> Option<StepKind> {
         if self.is_seeded && !self.has_raised_ring && kinds.contains(&StepKind::RingSeq) {
             return Some(StepKind::RingSeq);
@@ -387,8 +400,9 @@ impl<'a> RandomSteps<'a> {
             .then_some(kind)
     }
 
-    /// Draws the target of a step from `nodes`. With a seeded schedule the previous target is
-    /// favoured, so that a node often fails again while it recovers.
+    /// Randomly chooses which of `nodes` a step is applied to. If programs are scheduled
+    /// deterministically, the previous step's node is favoured, so that a node often fails again
+    /// while it recovers.
     pub(super) fn node(&mut self, nodes: &[NodeId]) -> Option<NodeId> {
         let again = self
             .target
@@ -425,15 +439,17 @@ impl<'a> RandomSteps<'a> {
         !failed.is_empty() && !self.is_aimed && !self.rng.one_in(FURTHER_FAILURE_ONE_IN)
     }
 
-    /// Draws how long a temporary fault lasts. A fault that is aimed at a preselected node gets one
-    /// of the two longest durations.
+    /// Randomly chooses how long a temporary fault, such as flow control or a disk error, lasts.
+    /// Within `aimed_failure`, which needs a lasting failure, only the two longest durations are
+    /// used.
     fn duration(&mut self) -> Duration {
         let first = if self.is_aimed { 2 } else { 0 };
         Duration::from_millis(self.rng.pick(&DURATIONS[first..]))
     }
 
-    /// Draws a failure or repair of the given kind, or returns `None` if the draw has no suitable
-    /// target. The caller must still ask `state` whether the operation is possible.
+    /// Generates an operation of the given `kind` on random nodes: a failure, or the repair of an
+    /// earlier failure of that kind. Returns `None` if no node is suitable. The caller must still
+    /// ask `state` whether the operation is possible.
     fn operation(&mut self, kind: StepKind, state: &PredictedState) -> Option<Operation> {
         let up = state.nodes_in(DaemonState::Up);
         let paused = state.nodes_in(DaemonState::Paused);

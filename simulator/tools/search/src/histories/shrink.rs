@@ -106,7 +106,8 @@ pub fn without_triggers(history: &History, waits: &[Duration]) -> Option<History
     }))
 }
 
-/// The progress of [`shrink`] on one history.
+/// The state of reducing one failing scenario to a simpler one that still fails: the best result so
+/// far, and what has been tried.
 struct Shrinking<'a> {
     /// The simplest history that has failed so far.
     best: History,
@@ -178,7 +179,9 @@ fn last_steps(history: &History) -> Vec<History> {
         .collect()
 }
 
-/// Proposes removing a third of a long history's steps, if a third begins at index `at`.
+/// Returns a copy of `history` without a third of its generated steps, from index `at` on, as a
+/// candidate for shrinking. The list is empty if `at` is not the start of a third, or if there are
+/// fewer than six steps.
 fn without_several(history: &History, at: usize) -> Vec<History> {
     let count = history.len() / 3;
     if count < 2 || at % count != 0 {

@@ -38,8 +38,9 @@ pub(super) struct PredictedState {
     has_removed_node: bool,
     /// Whether the scenario has a quorum device that votes as corosync-qnetd decides.
     has_qnetd: bool,
-    /// Whether a quorum device may fail at a moment when its stale vote can make a second partition
-    /// quorate.
+    /// Whether generated steps may make a quorum device fail although that risks split brain. A
+    /// failed device keeps its vote for a while, during which corosync-qnetd may give the vote to
+    /// the other side of a partition.
     pub(super) permits_overlaps: bool,
     has_programs: bool,
     /// The vote counts used to reject vote changes that risk split brain or a lasting loss of
@@ -88,8 +89,9 @@ impl PredictedState {
         state
     }
 
-    /// Applies `config`, which the last reload in the user's steps has loaded. Generated steps
-    /// leave a removed node alone, because that node's corosync could not start again.
+    /// Forgets the nodes and the quorum device that `config` lacks, which the last reload in the
+    /// user's steps has loaded. Generated steps then leave a removed node alone, because that
+    /// node's corosync could not start again.
     fn follow_config(&mut self, config: &ClusterConfig) {
         self.has_removed_node = self.nodes.keys().any(|node| config.node(*node).is_none());
         self.nodes.retain(|node, _| config.node(*node).is_some());
@@ -117,7 +119,8 @@ impl PredictedState {
             .unwrap_or(up)
     }
 
-    /// Returns whether a node has failed, but a majority would remain if one more node failed.
+    /// Returns whether the cluster has lost at least one node, and would still have a connected
+    /// majority after losing another.
     pub(super) fn is_below_tolerance(&self) -> bool {
         (self.nodes.len() / 2 + 2..self.nodes.len()).contains(&self.largest_group().len())
     }
@@ -136,9 +139,9 @@ impl PredictedState {
         (!groups[0].is_empty()).then_some(Operation::Partition(groups))
     }
 
-    /// Returns the operations that end injected faults, repair quorum devices and resume paused
-    /// nodes. With `are_all`, the operations also heal the network and bring back all nodes and
-    /// programs.
+    /// Returns the operations that undo what earlier steps have broken: they end injected faults,
+    /// repair quorum devices and resume paused nodes. If `are_all` is true, they also heal the
+    /// network and bring back all nodes and programs.
     pub(super) fn repairs(&self, programs: &[Program], are_all: bool) -> Vec<Operation> {
         let mut repairs = Vec::from_iter(self.damage.call_repairs());
         repairs.push(Operation::Resume(self.all()));
@@ -179,8 +182,9 @@ impl PredictedState {
         }
     }
 
-    /// Returns whether the state of the network, the quorum devices and the votes allows
-    /// `operation`.
+    /// Returns whether `operation` may be generated as the next step, as far as the network, the
+    /// quorum devices and the votes are concerned. For example, a reload is refused during a
+    /// partition, and corosync-qnetd can only come back if it is down.
     fn permits(&self, operation: &Operation) -> bool {
         match operation {
             // Every node must load the new corosync.conf, or it would ignore the added node.

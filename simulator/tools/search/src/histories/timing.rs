@@ -24,36 +24,39 @@ const EVENTS: [ClusterEvent; 3] = [
 /// The library function by which a program multicasts a message.
 const SEND: &str = "cpg_mcast_joined";
 
-/// The chance that the step after `flow_control` runs at once, while corosync still refuses
-/// multicasts.
+/// The chance that a generated step runs at once if the previous step has turned on flow control,
+/// so that it happens while corosync still refuses multicasts.
 const DURING_FLOW_CONTROL_PERCENT: usize = 80;
 
-/// The chance that a clock jump runs without delay when it is the first random step.
+/// The chance that a jump of a node's wall clock, if it is the first generated step, happens at
+/// once, so that the node starts out with a wrong date.
 const WRONG_DATE_AT_START_PERCENT: usize = 80;
 
 /// The chance that a power cut that loses unsynced writes waits for an fsync.
 const POWER_CUT_AT_SYNC_PERCENT: usize = 50;
 
-/// The chance that a failure that interrupts an exchange of messages is timed by a node's
-/// multicasts, not by a random call or event.
+/// For a failure that is to strike while programs react to the previous step: the chance that it is
+/// timed by a node's sending of cpg messages, instead of by a random library call or event.
 const AIM_AT_SEND_PERCENT: usize = 90;
 
-/// The chance that a failure timed by a node's multicasts comes at one of the first six, instead of
-/// preventing the first.
+/// For a failure that is timed by a node's sending of cpg messages: the chance that it strikes at
+/// one of the first six sends. Otherwise it is timed to keep the first message from being sent.
 const NTH_SEND_PERCENT: usize = 35;
 
-/// The chance that a waiting step counts the calls or events of one affected node, instead of all
-/// nodes.
+/// For a step that waits for the Nth library call or cluster event: the chance that only those on
+/// one of the nodes that the step hits are counted, instead of those on all nodes.
 const TRIGGER_ON_VICTIM_PERCENT: usize = 50;
 
-/// The chance that a step is triggered by a library call instead of a cluster event.
+/// For a generated step that waits for something to happen: the chance that it waits for a
+/// program's library call, instead of for a cluster event such as a membership change.
 const TRIGGER_ON_CALL_PERCENT: usize = 45;
 
 /// The probabilities and limits from which the start times of generated steps are drawn.
 pub(super) struct Timing<'a> {
     /// The percentage of steps that wait for a library call or a cluster event.
     triggered: usize,
-    /// The percentage that wait for an idle cluster, among steps not tied to a call or event.
+    /// The percentage of steps that run once the cluster is idle instead of after a fixed delay.
+    /// Steps that wait for a library call or cluster event are not counted.
     idle: usize,
     /// The time units, in microseconds, for the delay before a step. A delay is 1 to 9 units.
     units: &'static [u64],
@@ -66,8 +69,9 @@ pub(super) struct Timing<'a> {
 }
 
 impl<'a> Timing<'a> {
-    /// The timing that never waits for calls or events. Most steps wait for an idle cluster, and
-    /// the rest run after a delay, while the previous step may still be taking effect.
+    /// Settings under which no generated step waits for a library call or cluster event. Most steps
+    /// wait for an idle cluster, and the rest run after a delay, while the previous step may still
+    /// be taking effect.
     pub(super) const BY_CLOCK: Self = Self {
         triggered: 0,
         idle: 60,
@@ -77,8 +81,9 @@ impl<'a> Timing<'a> {
         aims_at_syncs: false,
     };
 
-    /// Draws the shares of steps that wait for a call or event, for an idle cluster or for a delay.
-    /// `detection` is the time that the cluster takes to drop a failed node.
+    /// Creates random settings for when generated steps run: which percentage waits for a call of
+    /// `functions` or a cluster event, for an idle cluster, or for a delay. `detection` is the time
+    /// that the cluster takes to drop a failed node. No step waits much longer for a call or event.
     pub(super) fn draw(rng: &mut Rng, functions: &'a [Function], detection: Duration) -> Self {
         Self {
             triggered: rng.pick(&[20, 60, 80, 95]),
@@ -151,9 +156,9 @@ impl<'a> Timing<'a> {
         aimed.unwrap_or_else(|| self.trigger(rng, &[node], &EVENTS))
     }
 
-    /// Returns the moment at which a failure of `kind` keeps `node` from sending its first message
-    /// after a cluster change, which its peers wait for. Returns `None` if programs never make the
-    /// call that marks this moment.
+    /// Returns when a failure of `kind` must strike to keep `node` from sending its first cpg
+    /// message after the change `since`, so that its peers wait for that message in vain. Returns
+    /// `None` if that needs a library call which the programs are not known to make.
     pub(super) fn before_first_message(
         &self,
         kind: StepKind,
@@ -200,8 +205,9 @@ impl<'a> Timing<'a> {
         }))
     }
 
-    /// Draws a call or one of `events` for a step to wait for, on one of `nodes` or on any node.
-    /// A call is possible only if `events` is the general list [`EVENTS`].
+    /// Returns a random start condition for a step: the Nth occurrence of one of `events` or of a
+    /// library call, counted on one of `nodes` or on all nodes. A call is chosen only if `events`
+    /// is the general list `EVENTS`.
     fn trigger(&self, rng: &mut Rng, nodes: &[NodeId], events: &[ClusterEvent]) -> When {
         let nodes = match nodes {
             [_, ..] if rng.chance(TRIGGER_ON_VICTIM_PERCENT) => vec![rng.pick(nodes)],

@@ -29,19 +29,22 @@ const STALLS: u64 = 4;
 /// The timeout after which a step that waits for a stalled thread runs anyway.
 const LONGEST_STALL_WAIT: Duration = Duration::from_secs(10);
 
-/// The chance, as 1 in N, that a variant of a saved history enables thread stalls, where adding
-/// stalls is allowed.
+/// When a saved failing scenario is rerun with another seed: the chance, as 1 in N, that the
+/// scheduler may also hold threads in the middle of their work, if the caller allows adding that.
 const ADD_STALLS_ONE_IN: u64 = 2;
 
-/// The chance, as 1 in N, that a variant of a saved history shifts the times of the steps.
+/// When a saved failing scenario is rerun with another seed: the chance, as 1 in N, that the times
+/// of its steps are also shifted a little.
 const SHIFT_TIMES_ONE_IN: u64 = 2;
 
-/// The chance, as 1 in N, that a variant of a history with thread stalls retimes no step to wait
-/// for a stall.
+/// A rerun of a saved scenario usually moves one step to a moment at which the scheduler holds a
+/// thread in the middle of its work, if it holds any. This is the chance, as 1 in N, of not doing
+/// so.
 const NO_STALL_WAIT_ONE_IN: u64 = 4;
 
-/// Whether variants of a saved history may enable stalls (threads held in the middle of their work)
-/// that the history did not have.
+/// Says whether reruns of a saved scenario with other seeds turn on `stalls`, which lets the
+/// scheduler hold threads in the middle of their work: in half of the reruns, or only if the
+/// scenario has it already.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stalls {
     AddedToHalf,

@@ -22,7 +22,8 @@ pub(super) struct SafeVotes {
     highest_expected: u64,
 }
 
-/// The votes that corosync.conf gives a node, and the fewest that the node has had since.
+/// Two vote counts of one node: the number in corosync.conf, and the lowest number that the node
+/// has had during the steps so far.
 #[derive(Clone, Copy, Debug)]
 struct NodeVotes {
     configured: u32,

@@ -30,7 +30,8 @@ use crate::failed_run::last_lines;
 use crate::histories::History;
 use crate::signature::signature;
 
-/// The file from which a run reads its history.
+/// The path that each `quorate run` subprocess gets as `--scenario`, so that it reads the generated
+/// scenario from its standard input.
 const SCENARIO: &str = "/dev/stdin";
 
 /// The most bytes that are kept of the output of a run.
@@ -70,10 +71,11 @@ pub struct HistoryRunner {
     /// exclusively.
     machine: RwLock<()>,
     long_runs: Mutex<LongRuns>,
-    /// The callback that shows the user a notice from the verdict of a run.
+    /// The callback that shows the user a notice from a run, such as that a program forces the
+    /// simulation to run in real time.
     show_notice: fn(&str),
-    /// The signatures of the notices that have been shown. The full texts would not reveal a
-    /// repetition, because each run has other process ids.
+    /// The notices that the user has already seen, so that each is shown only once. They are stored
+    /// without the words that vary, because each run has other process ids.
     shown: Mutex<BTreeSet<String>>,
 }
 
@@ -97,8 +99,9 @@ impl HistoryRunner {
         }
     }
 
-    /// Creates a runner with other options and another timeout, as for real daemons. The same
-    /// signals interrupt both runners.
+    /// Returns a second runner that passes other `options` to `quorate run` and has another
+    /// `timeout`, for example to repeat a simulated failure on real daemons. The same signals
+    /// interrupt both runners.
     pub fn with(&self, options: Vec<OsString>, timeout: Duration) -> Self {
         let interrupt = Arc::clone(&self.interrupt);
         Self::new(options, timeout, interrupt, self.show_notice)
@@ -160,6 +163,8 @@ impl HistoryRunner {
         is_obsolete: IsObsolete<'_>,
     ) -> Result<Verdict, SearchError> {
         self.ensure_wanted(is_obsolete)?;
+        // Write the scenario's text. `directory` goes first, because TOML needs top-level keys
+        // before any table.
         let mut scenario = history.to_toml();
         let directory = history.settings().directory.as_deref();
         if let Some(directory) = directory.and_then(Path::to_str) {
@@ -167,6 +172,7 @@ impl HistoryRunner {
         }
         let began = Instant::now();
         let output = self.output(timeout, &scenario, options, is_obsolete);
+        // A cancelled or interrupted run has no meaningful result, so rule that out first.
         self.ensure_wanted(is_obsolete)?;
         let (status, printed, verdict) =
             output.map_err(|error| SearchError::Broken(error.into()))?;
@@ -178,11 +184,13 @@ impl HistoryRunner {
                 last_lines(&printed)
             )));
         };
+        // Count a run that has passed, but has needed more time than `--timeout`.
         if began.elapsed() > self.timeout && verdict.is_success() {
             let mut long_runs = self.long_runs.lock();
             long_runs.count += 1;
             long_runs.longest = long_runs.longest.max(began.elapsed());
         }
+        // Show each notice only once in a search, although many runs may give it.
         for notice in &verdict.notices {
             let is_new = self.shown.lock().insert(signature(notice));
             if is_new {
@@ -277,9 +285,9 @@ impl HistoryRunner {
     }
 }
 
-/// Counts in the verdict's coverage the random steps of `history` that ran while a program was
-/// still alive. If the programs had ended before the first random step, reports the steps as a
-/// skipped check.
+/// Adds to the statistics in `verdict` which generated operations of `history` ran while a program
+/// was still alive. If the programs had ended before the first generated step, also adds a skipped
+/// check that tells the user so.
 fn record_random_steps(history: &History, verdict: &mut Verdict) {
     let seen = verdict.steps_seen;
     if !history.is_empty() && seen.is_some_and(|seen| seen <= history.first_step()) {

@@ -40,8 +40,8 @@ pub struct Given {
     /// The keys of the file `--scenario`, and the scenario keys that options such as `--nodes`
     /// stand for.
     pub keys: Table,
-    /// Whether the keys come from a scenario file, whose `[cluster]` then replaces the stored table
-    /// completely.
+    /// Whether the user has passed a `--scenario` file. Its table `[cluster]` then replaces that of
+    /// a saved failing scenario, instead of changing single keys.
     pub is_scenario: bool,
     /// The programs of the scenario and of the command line.
     pub programs: GivenPrograms,
@@ -61,8 +61,8 @@ pub struct StoredFind {
     table: Table,
     /// The working directory of the search that has made the find.
     directory: Option<PathBuf>,
-    /// The commands of the properties and checks that may have caused the find's failure. Merging
-    /// never drops them.
+    /// The shell commands of the properties and checks that may have caused the saved failure. They
+    /// keep running even if the current command line omits them, unless it has a replacement.
     pub(crate) essential_commands: Vec<String>,
     /// The number of tables `[[step]]` that precede the generated steps, if it is known.
     pub(crate) own_steps: Option<usize>,
@@ -73,8 +73,8 @@ pub struct StoredFind {
 #[derive(Clone, Debug)]
 pub struct Adopted {
     pub history: History,
-    /// The places in which the merged scenario differs from the stored find or from the command
-    /// line.
+    /// Notes for the user on what the command line has replaced in the saved scenario, and what was
+    /// kept.
     pub remarks: Vec<Remark>,
 }
 
@@ -83,28 +83,32 @@ pub struct Adopted {
 /// "present" from the command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Remark {
-    /// The present command of a program, a property or a check has replaced the stored command.
+    /// A program, property or check runs with the `present` command of the command line, instead of
+    /// the command that was `stored` with the saved scenario.
     Replaced { stored: String, present: String },
-    /// The command of a property or check has been replaced by one that differs in more than paths,
-    /// and so may examine something else.
+    /// Like `Replaced`, but the new command of the property or check differs from the saved one in
+    /// more than paths, and so may test something else.
     Rewritten { stored: String, present: String },
-    /// A present program with this command has no counterpart in the find, and runs in addition.
+    /// The program with this command runs in addition to those of the saved scenario, because it
+    /// replaces none of them.
     Added(String),
-    /// A stored program, property or check still runs, because the command line has no counterpart
-    /// for it.
+    /// A program, property or check of the saved scenario still runs with its saved `command`,
+    /// because the command line has no replacement for it. `kind` is a word such as `check`.
     Kept { kind: &'static str, command: String },
-    /// The given stored command was kept, although a present command uses the same tool and may be
-    /// meant as its replacement.
+    /// This command of the saved scenario still runs, although a command on the command line starts
+    /// the same tool and may be meant as its replacement.
     SameTool(String),
-    /// The named part of the scenario has changed since the find was stored, and the present
-    /// version is used.
+    /// The named part, such as `[expect]`, differs between the saved scenario and the command line,
+    /// and the command line's version is used.
     Present(&'static str),
-    /// The named part of the scenario has changed since the find was stored, and the stored version
-    /// is used.
+    /// The named part, such as `[expect]`, differs between the saved scenario and the command line,
+    /// and the saved version is used.
     Stored(&'static str),
-    /// The find has run as it was stored, because it is a find of these other programs.
+    /// The saved scenario runs unchanged, because its programs, whose names these are, could not be
+    /// matched with those of the command line.
     OtherPrograms(Vec<String>),
-    /// The program after `--` has not run, for this reason.
+    /// The program that the user has typed after `--` was left out when the saved scenario ran
+    /// again. The text says why.
     Unused(String),
 }
 
@@ -121,8 +125,9 @@ impl Remark {
         })
     }
 
-    /// Returns a warning that the `stored` command was kept, if the `present` command starts the
-    /// same tool and so may have been meant to replace it.
+    /// Returns a `SameTool` warning if the `stored` command, which a saved scenario keeps, and the
+    /// `present` command of the command line start the same tool. The user may have meant one to
+    /// replace the other.
     fn of_same_tool(stored: &str, present: &str) -> Option<Self> {
         (command::name(stored) == command::name(present)).then(|| Self::SameTool(stored.to_owned()))
     }
@@ -135,16 +140,20 @@ impl Remark {
     }
 }
 
-/// The reason for which a stored find cannot be merged with the present command line.
+/// The reason why a saved failing scenario cannot run again with the programs and settings of the
+/// current command line.
 #[derive(Debug, thiserror::Error)]
 pub enum AdoptError {
-    /// None of the programs with these names is clearly the counterpart of the program after `--`.
+    /// It is unclear which program of the saved scenario the command after `--` should replace. The
+    /// list has the names of the saved programs.
     #[error("it is unclear which program to replace; pass --replace with one of these names: {}", .0.join(", "))]
     Unclear(Vec<String>),
-    /// The present scenario has none of the programs with these names.
+    /// The saved scenario tests other programs than the current command line does. The list has the
+    /// names of the saved programs.
     #[error("it is a find of other programs: {}", .0.join(", "))]
     OtherPrograms(Vec<String>),
-    /// The steps of the find do not fit the present cluster or programs.
+    /// The saved scenario is invalid once the current cluster and programs are put in, for example
+    /// because its steps do not fit them.
     #[error("the find does not fit the present cluster and programs: {0:#}")]
     Invalid(anyhow::Error),
 }
@@ -188,8 +197,8 @@ impl StoredFind {
         list(&self.table, "step").len()
     }
 
-    /// Merges the find with the present programs, properties and cluster, and returns the history
-    /// to run.
+    /// Puts the programs, properties and cluster of the current command line into this saved
+    /// failing scenario. Returns the scenario to run, with notes on what was replaced or kept.
     pub fn adopt(&self, given: &Given) -> Result<Adopted, AdoptError> {
         let mut merge = Merge {
             find: self,
@@ -269,9 +278,9 @@ struct Merge<'a> {
 }
 
 impl Merge<'_> {
-    /// Merges the tables `[cluster]` and `[files]`. The find keeps its seed. A scenario file
-    /// replaces all other keys of the cluster, whereas options replace only the keys that they set
-    /// or contradict.
+    /// Puts the current cluster settings and `[files]` into a saved failing scenario, which keeps
+    /// its seed. A `--scenario` file replaces all other keys of `[cluster]`, whereas options such
+    /// as `--nodes` replace only the keys that they set or contradict.
     fn cluster(&mut self) {
         let mut present = section(&self.given.keys, "cluster");
         present.remove("seed");
@@ -306,8 +315,9 @@ impl Merge<'_> {
         }
     }
 
-    /// Replaces the find's table `[expect]` by the present table, if there is one, but keeps the
-    /// permissions that the generated steps need.
+    /// Replaces the table `[expect]` of a saved failing scenario by that of the current scenario,
+    /// if it has one. Keeps tolerating what the generated steps themselves cause: violated
+    /// invariants after a change of votes, and a brief split.
     fn expectations(&mut self) {
         // Ignore `exit_code = 0` in the comparison, because every search adds that default.
         let without_default = |mut expect: Table| {
@@ -341,8 +351,9 @@ impl Merge<'_> {
         self.table.insert("expect".to_owned(), present.into());
     }
 
-    /// Copies the remaining keys of the present scenario over those of the find, except for the
-    /// keys that the find needs in order to repeat its run.
+    /// Copies the current scenario's top-level keys that no other method handles into the saved
+    /// failing scenario. Skips the keys on which reproducing the failure depends, such as
+    /// `schedule` and `random`.
     fn other_keys(&mut self) {
         for (key, value) in &self.given.keys {
             match key.as_str() {

@@ -94,7 +94,8 @@ impl ProgramTable {
         self.keys.get(flag) == Some(&true.into())
     }
 
-    /// Returns whether two programs have the same name, other than that of a wrapper such as `sh`.
+    /// Returns whether two programs have the same name. The name of a wrapper such as `sh` never
+    /// counts, because it does not identify the program.
     fn has_name_of(&self, other: &Self) -> bool {
         self.name == other.name && !command::is_wrapper(&self.name)
     }
@@ -372,7 +373,8 @@ impl Merge<'_> {
         }
     }
 
-    /// Replaces the tables `[main]` and `[[program]]` by the merged programs.
+    /// Writes the programs that are to run, `merged` from the saved scenario and the command line,
+    /// into the scenario's TOML in place of its tables `[main]` and `[[program]]`.
     fn write_programs(&mut self, merged: Vec<ProgramTable>) {
         self.table.remove("main");
         let mut programs = Vec::new();

@@ -48,18 +48,21 @@ pub fn merged_properties(
     (stored.merge(given, &mut remarks), remarks)
 }
 
-/// The properties of a stored find, with the facts that decide which of them must still run.
+/// The `invariant`, `progress` and `eventually` commands of a saved failing scenario, with what is
+/// needed to decide which of them keep running if the command line does not replace them.
 struct StoredProperties<'a> {
     properties: &'a Properties,
-    /// The commands that may have caused the find's failure. These are kept unless replaced.
+    /// The commands that may have caused the saved failure. They keep running unless the command
+    /// line has a replacement.
     essential: &'a [String],
     /// The working directory of the search that has made the find.
     directory: Option<&'a Path>,
 }
 
 impl StoredProperties<'_> {
-    /// Returns the `given` properties together with the stored properties that must still run, and
-    /// adds remarks about the replaced and the kept properties.
+    /// Returns the properties with which a saved failing scenario runs again: those `given` on the
+    /// command line, and the saved ones that must still run. Adds `remarks` that tell the user
+    /// which were replaced or kept.
     fn merge(&self, given: &Properties, remarks: &mut Vec<Remark>) -> Properties {
         let stored = self.properties;
         let mut merge = |kind, stored, given| self.merge_kind(kind, stored, given, remarks);
@@ -71,7 +74,9 @@ impl StoredProperties<'_> {
         }
     }
 
-    /// Merges the stored and the given properties of one kind, such as `invariant`.
+    /// Returns the properties of one `kind`, such as `invariant`, with which a saved scenario runs
+    /// again: all that are `given` on the command line, and some `stored` ones that none of them
+    /// replaces. Adds `remarks` on what was replaced or kept.
     fn merge_kind(
         &self,
         kind: &'static str,

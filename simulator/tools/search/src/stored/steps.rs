@@ -13,8 +13,9 @@ use super::properties::successors;
 use super::{Merge, Remark, command, list, set_list};
 
 impl Merge<'_> {
-    /// Replaces the user's own steps in the find by the present scenario's steps. Returns how many
-    /// tables precede the generated steps, if that is known.
+    /// Replaces the steps that the user wrote, at the start of a saved failing scenario, by the
+    /// steps of the current `--scenario` file. The generated steps after them stay. Returns the
+    /// number of the user's steps in the result, if that is known.
     pub(super) fn steps(&mut self) -> Option<usize> {
         let present = list(&self.given.keys, "step");
         let mut own = list(&self.table, "step");
@@ -65,8 +66,9 @@ impl Merge<'_> {
         true
     }
 
-    /// Replaces the stored command of `--check` in the generated steps by the present command,
-    /// unless that would lose the check that has failed.
+    /// Puts the current `--check` command into the `generated` steps of a saved failing scenario,
+    /// in place of the saved command. A saved command that may have caused the failure stays,
+    /// unless the current one tests the same rule or its script is gone.
     fn update_checks(&mut self, generated: &mut [Table]) {
         for old in checks(generated) {
             let is_essential = self.find.essential_commands.contains(&old);
@@ -97,8 +99,9 @@ impl Merge<'_> {
         }
     }
 
-    /// Replaces the find's tables `[[fault]]` by the present ones, but keeps the faults that its
-    /// steps switch on or off.
+    /// Replaces the `[[fault]]` tables of a saved failing scenario by those of the current
+    /// scenario, if it has any. A saved fault stays if a step switches it on or off and no current
+    /// fault has its name.
     pub(super) fn faults(&mut self) {
         let mut faults = list(&self.given.keys, "fault");
         if !self.given.keys.contains_key("fault") {
@@ -117,8 +120,9 @@ impl Merge<'_> {
     }
 }
 
-/// Counts the user's own steps in a find of release 0.1.1 or earlier, which does not record their
-/// number. Returns `None` unless the find begins with the operations of the present scenario.
+/// Works out how many of the `stored` steps of a saved scenario the user wrote, which releases up
+/// to 0.1.1 did not record. Returns `None` unless they begin with the operations of `present`, the
+/// steps of the current scenario file.
 fn count_own_steps(stored: &[Table], present: &[Table]) -> Option<usize> {
     if present.is_empty() {
         return None;

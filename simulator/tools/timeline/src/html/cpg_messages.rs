@@ -40,7 +40,8 @@ struct Message {
     ring: String,
     /// The nodes on which a program has received the message.
     receivers: BTreeSet<u32>,
-    /// The id of a ring other than the sender's in which a program has received the message.
+    /// The id of the ring (corosync's membership) in which a program has received the message, if
+    /// that differs from the ring in which it was sent.
     later_ring: Option<String>,
 }
 
@@ -100,16 +101,17 @@ impl MessageTracker {
         Some(id)
     }
 
-    /// Returns whether a message was received in another ring than it was sent in, or has reached
-    /// no program.
+    /// Returns whether a cpg message is unusual enough that the page shows its lines uncollapsed:
+    /// it was received after a membership change (in another ring), or has reached no program.
     pub(super) fn is_notable(&self, id: MessageId) -> bool {
         self.all
             .get(&id)
             .is_some_and(|message| message.later_ring.is_some() || message.receivers.is_empty())
     }
 
-    /// Returns the words that follow `sends message 2#17` and say which nodes the message has
-    /// reached. Returns `None` if the message has been forgotten.
+    /// Returns the text to append to a line such as `sends message 2#17`, which says in which ring
+    /// the message was sent and which nodes it has reached. Returns `None` if the message is no
+    /// longer tracked, because only the latest ones are.
     pub(super) fn describe_delivery(&self, id: MessageId) -> Option<String> {
         let Message {
             ring,

@@ -44,7 +44,8 @@ impl Page {
         super::document(title, &body)
     }
 
-    /// Returns the HTML above the lines: the filters, the buttons, the legend and the node ids.
+    /// Returns the HTML header of the event list: the filters by node and text, the buttons, the
+    /// legend of the colors, and the node ids as column headings.
     fn header(&self, lines: &[PageLine]) -> String {
         let nodes = BTreeSet::from_iter(lines.iter().filter_map(|line| line.node));
         let options =

@@ -28,7 +28,8 @@ use crate::timeline::{Cell, NodeState, RowKind, time};
 /// The number of lines that a page keeps before the first failure. A browser opens a page of this
 /// size within a few seconds.
 const MAX_BEFORE_FAILURE: usize = 20_000;
-/// The number of lines by which a page may exceed [`MAX_BEFORE_FAILURE`] after the first failure.
+/// The number of extra lines that a full page accepts after the first failure of the run, to show
+/// what follows it. Later lines are left out.
 const MAX_AFTER_FAILURE: usize = 2000;
 
 /// The number of lines of output that are remembered after they have been dropped from the page, in
@@ -42,7 +43,8 @@ const MAX_LANES: usize = 16;
 /// The length at which the text of an event is truncated.
 const MAX_CHARACTERS: usize = 2000;
 
-/// The number of each node's last lines of output before the failure that are never folded.
+/// The number of each node's last lines of program output before the failure that the page always
+/// shows, instead of hiding them in a collapsed group.
 const UNFOLDED_LINES: usize = 3;
 
 /// One line of the page: an event of the log, or the mark of a scenario's step.
@@ -54,7 +56,8 @@ pub(super) struct PageLine {
     /// The name of the program that has printed the text. It is empty unless the line is output.
     pub(super) program: String,
     pub(super) text: String,
-    /// Whether the line is of so little interest that it is folded with its routine neighbors.
+    /// Whether the line is of so little interest that the page hides it in a collapsed group,
+    /// together with such lines next to it.
     pub(super) is_routine: bool,
     /// The number of the scenario's step, counted from 1, if the line marks a step.
     pub(super) step: Option<usize>,
@@ -80,7 +83,8 @@ pub struct Page {
     /// The period whose events get lines.
     shown: RangeInclusive<Duration>,
     pub(super) lines: VecDeque<PageLine>,
-    /// Lines of output that have been dropped from `lines`, but that a failed check may yet name.
+    /// Lines of program output that were dropped because the page was full. They are put back if
+    /// the message of a failed check quotes them or refers to them.
     earlier_output: VecDeque<PageLine>,
     /// The number of lines that have been dropped because the page is full.
     pub(super) left_out: usize,
@@ -88,7 +92,8 @@ pub struct Page {
     /// The current state of each node that has a lane (a colored stripe beside the lines).
     pub(super) lanes: BTreeMap<u32, Cell>,
     pub(super) messages: MessageTracker,
-    /// Recognizes the output that is novel since the last change of the cluster.
+    /// Recognizes the program output that does not just repeat, with other numbers, a line since
+    /// the cluster last changed. Such output is shown instead of collapsed.
     novelty: NoveltyDetector,
     /// The lines for the scenario's steps whose time the log has not reached yet.
     steps: VecDeque<PageLine>,
@@ -131,8 +136,8 @@ impl Page {
         self.steps = lines.collect();
     }
 
-    /// Adds the lines of the steps that precede `record`, or of all remaining steps if `record` is
-    /// `None`.
+    /// Adds a marker line to the page for each step of the scenario that ran before the log entry
+    /// `record`, or for all remaining steps if `record` is `None`.
     ///
     /// The log has no event for a step. Among the events of the same microsecond, a step is put
     /// just before the first event that an operation can have caused.
@@ -237,6 +242,8 @@ impl Page {
     fn line_of(&mut self, record: &Record) -> Option<PageLine> {
         let node = record.node.map_or(0, |node| node.0);
         let kind = event_text::kind_of(&record.event);
+        // Begin with the event's general text. Calls, notifications and quorum reports are
+        // collapsed.
         let mut line = PageLine {
             at: record.at,
             node: record.node.map(|node| node.0),
@@ -253,6 +260,7 @@ impl Page {
         if !line.is_routine && kind != RowKind::Output {
             self.novelty = NoveltyDetector::default();
         }
+        // Adjust the lines of program output, and follow cpg messages from sender to receivers.
         match &record.event {
             LogEvent::Output { program, text } => {
                 line.program.clone_from(program);
@@ -266,6 +274,7 @@ impl Page {
                 line.text = format!("sends message {id}");
                 line.message = Some((Direction::Sends, id));
             }
+            // corosync has only queued the message. The line comes when the program receives it.
             &LogEvent::CpgDelivered {
                 client,
                 from,
@@ -275,6 +284,7 @@ impl Page {
                 self.messages.queue(node, client, id);
                 return None;
             }
+            // The notification lacks the message's number, so take it from the client's queue.
             LogEvent::Notification {
                 client,
                 notification,
@@ -290,8 +300,9 @@ impl Page {
         Some(line)
     }
 
-    /// Appends a line. If the page is full before the first failure, drops the oldest line that is
-    /// not a step. If the page is full after the failure, drops the new line.
+    /// Appends a line to the page, and keeps the page's size bounded. On a full page, the oldest
+    /// line that marks no scenario step is dropped as long as the run has not failed. After the
+    /// failure, the new line is dropped instead.
     fn push(&mut self, line: PageLine) {
         if self.lines.len() >= MAX_BEFORE_FAILURE + MAX_AFTER_FAILURE {
             self.left_out += 1;
