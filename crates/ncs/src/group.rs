@@ -8,10 +8,11 @@ use crate::types::Address;
 
 pub(crate) const GROUP: &[u8] = b"quorate.ncs";
 
-/// Lists a group's processes without joining, up to one more than a full group has.
+/// Lists the processes in a CPG group without joining it. Stops after `MEMBERS_MAX + 1` processes,
+/// which is enough to tell that the group is overfull.
 ///
-/// This iterates, because a request for all members overflows corosync's stack if simultaneous
-/// joins have brought the group beyond 384 processes for a moment.
+/// The processes are fetched one by one, because a request for all members overflows corosync's
+/// stack if simultaneous joins have brought the group beyond 384 processes for a moment.
 pub(crate) fn processes(cpg: &Cpg, group: &[u8]) -> Result<Vec<Address>, Error> {
     let iteration = cpg.iteration_start(iter_kind::ONE_GROUP, group)?;
     let mut processes = Vec::new();

@@ -18,16 +18,20 @@ use crate::group;
 use crate::types::Address;
 use crate::v0_1_0::process_number;
 
-/// Interval and limit for repeating a connection or a request that corosync refuses for the moment.
+/// The pause before a connection or request is repeated that corosync has refused for the moment.
 const RETRY_INTERVAL: Duration = Duration::from_millis(10);
+/// The longest time for which such a connection or request is repeated.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The flags of a join: whether corosync reports the present ring, or only new rings.
+/// The flag for joining a CPG group that makes corosync report its present node membership (ring)
+/// at once, in addition to all later ones.
 pub(crate) const ALL_RINGS: u32 = 1;
+/// The flags for joining a CPG group if only later node memberships (rings) are to be reported.
 pub(crate) const NEW_RINGS: u32 = 0;
 
-/// Requests to join a group on a new connection. Returns that connection and the process's address,
-/// or `None` if the group has `places` processes already. The wait for the ring ends at `end`.
+/// Opens a CPG connection, and asks corosync to add this process to the group `name`. Returns the
+/// connection and the process's address in the group, or `None` if the group has `places` processes
+/// already. First waits, at most until `end`, until the cluster delivers messages.
 pub(crate) fn join(
     options: &Options,
     name: &[u8],
@@ -64,8 +68,9 @@ pub(crate) fn join(
     Ok(has_room.then_some((cpg, own)))
 }
 
-/// Returns as soon as the token has gone around the ring. A delivered join alone does not prove
-/// that, because the token can get here on its way to a node that has failed.
+/// Waits until corosync can deliver messages among all nodes of its membership, or fails at `end`.
+/// Tests this by joining and then leaving a CPG group with a random name. A delivered join alone is
+/// no proof, because corosync's token can get here on its way to a node that has failed.
 fn await_working_ring(options: &Options, end: Option<Instant>) -> Result<(), Error> {
     let probe = connect_with_retry(options, Cpg::connect_probe)?;
     let random = u64::from_ne_bytes(process::random());

@@ -27,58 +27,71 @@ use crate::types::{Address, nodes_of};
 use crate::v0_1_0::marked_instance;
 use crate::wire::{Message, StateRequest};
 
-/// The group of all observers that are in the SDK's group, or are about to join it. Release
-/// 0.1.3 uses `quorate.ncs.observers`, which it may have filled with dead processes.
+/// The name of the CPG group that a reader of the lock table (an observer) joins before and while
+/// it is in libncssdk's own group, so that concurrent observers can count each other. Release 0.1.3
+/// uses `quorate.ncs.observers`, which it may have filled with dead processes.
 const OBSERVERS: &[u8] = b"quorate.observers";
 
-/// Further observers wait outside [`OBSERVERS`], which must not overflow either.
+/// The maximum number of processes that may try to read the lock table at the same time. Further
+/// ones wait outside the CPG group [`OBSERVERS`], because too large a group corrupts corosync's
+/// heap.
 const MAX_OBSERVERS: usize = 32;
 
-/// The observers leave the group's last place to a process that wants to register.
+/// The number of processes in libncssdk's CPG group at which `quorate status --locks` no longer
+/// joins it. This leaves the group's last place to a program that wants to register.
 const PLACES: usize = MEMBERS_MAX - 1;
 
-/// The time after which the observer gives up. It outlasts a failover with default timeouts.
+/// The total time for which `observe` tries to get the lock table. It outlasts a failover with
+/// corosync's default timeouts.
 const TIME_LIMIT: Duration = Duration::from_secs(10);
 
-/// The time that the members get to answer in a working ring.
+/// How long the processes that use libncssdk get to send their lock table, from the moment at which
+/// corosync is known to deliver messages.
 const TIME_TO_ANSWER: Duration = Duration::from_secs(5);
 
-/// How long the observer waits for its join if the ring breaks at just that moment.
+/// How long to wait for corosync to confirm a join of a CPG group. This takes long only if a node
+/// fails at just that moment, so that a new membership must form first.
 const TIME_TO_JOIN: Duration = Duration::from_secs(120);
 
-/// The time without an answer after which the next member is asked.
+/// How long to wait for one process to send (more of) the lock table, before asking another.
 const ASK_NEXT_AFTER: Duration = Duration::from_millis(250);
 
-/// How long the observer stays out of the group before it starts over.
+/// The pause between two attempts to read the lock table, which this process spends outside
+/// libncssdk's CPG group.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// What the observer has found out.
+/// The result of asking the processes that use libncssdk for their lock table.
 #[derive(Debug)]
 pub enum Observation {
-    /// The group has no process.
+    /// No process uses libncssdk, so no lock is held.
     Empty,
-    /// These processes leave no room for the observer.
+    /// The lock table could not be requested, because libncssdk's CPG group has no room for one
+    /// more process. The value lists the processes in it.
     Full(Vec<Address>),
-    /// None of these processes has answered in time.
+    /// The listed processes use libncssdk, but none has sent the lock table in time.
     Silent(Vec<Address>),
-    /// A member has answered.
+    /// A process has sent this lock table.
     Table(Table),
 }
 
-/// The group's state at one moment.
+/// A copy of libncssdk's cluster-wide state at one moment: its locks, and the processes that use
+/// it.
 #[derive(Debug)]
 pub struct Table {
-    /// The epoch.
+    /// The number by which libncssdk counts memberships. It rises when a node joins or leaves.
     pub epoch: u32,
-    /// The id of the master's node.
+    /// The id of the node that libncssdk reports to programs as the cluster's master, if there is
+    /// one.
     pub master: Option<u32>,
     /// The registered processes.
     pub members: Vec<Address>,
-    /// For each key that is held, its holder and then its waiters in order.
+    /// For the name of each lock that is held: the process that holds it, followed by the waiting
+    /// processes in order.
     pub locks: BTreeMap<Vec<u8>, Vec<Address>>,
 }
 
-/// Asks the group for its lock table. The process is outside the group again when this returns.
+/// Fetches the cluster-wide lock table from one of the processes that use libncssdk. This process
+/// joins their CPG group for that, and has left it again when the function returns.
 ///
 /// # Errors
 ///
@@ -117,7 +130,9 @@ fn processes_without_observers(options: &Options) -> Result<Vec<Address>, Error>
     Ok(processes)
 }
 
-/// Visits the group once, if it has room. Brings `end` forward once the ring is known to work.
+/// Makes one attempt to fetch the lock table: joins libncssdk's CPG group, asks for its state, and
+/// leaves. Returns `None` if the group has no room or no answer has come. Shortens the deadline
+/// `end` once corosync is known to deliver messages.
 fn attempt(options: &Options, end: &mut Instant) -> Result<Option<State>, Error> {
     let joined = join(options, OBSERVERS, NEW_RINGS, MAX_OBSERVERS, Some(*end))?;
     let Some((among_observers, _)) = joined else {
@@ -152,13 +167,15 @@ fn table(state: State) -> Table {
     }
 }
 
-/// One stay of the observer in the group.
+/// The progress of one attempt to fetch the lock table, from joining libncssdk's CPG group to
+/// leaving it.
 struct Visit {
     own: Address,
     request: StateRequest,
     next_request_at: Instant,
     processes: BTreeSet<Address>,
-    /// The processes that are known to be no members.
+    /// The processes in the CPG group that are known to lack the lock table themselves, and so
+    /// cannot answer: those that are still joining, and this process.
     newcomers: BTreeSet<Address>,
     answers: BTreeMap<(Address, u32), Assembly>,
     state: Option<State>,
@@ -183,7 +200,9 @@ impl Visit {
         }
     }
 
-    /// Requests the state. Returns `None` if the observer has to leave without it.
+    /// Asks one process after another for the lock table and the rest of the shared state, until
+    /// one has sent it. Returns `None` at the deadline `end`, or if this process must leave the CPG
+    /// group so as not to hold up the others.
     fn run(mut self, cpg: &Cpg, end: Instant) -> Result<Option<State>, Error> {
         let mut buffer = CpgBuffer::new();
         while self.state.is_none() && !self.is_in_the_way() && Instant::now() < end {

@@ -10,8 +10,9 @@ structs! {
     LockRequest { owner, request }
 }
 
-/// Serializes the state. Omits the [`CompatState`] for an unmarked `receiver`, which may reject the
-/// extra bytes.
+/// Serializes the lock table and the rest of the shared state for the joining process `receiver`.
+/// Omits the trailing [`CompatState`] unless the receiver is known to understand it (is "marked"),
+/// because an old library may reject the extra bytes.
 pub(crate) fn encode(state: &State, receiver: Address) -> Vec<u8> {
     let mut out = Vec::new();
     (state.incarnation, state.branch).write(&mut out);
@@ -62,7 +63,8 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<State, WireError> {
     is_valid.then_some(state).ok_or(WireError::Invalid)
 }
 
-/// Splits a snapshot into fragments that fit into messages.
+/// Splits the serialized lock table and shared state into numbered pieces that each fit into one
+/// CPG message.
 pub(crate) fn fragments(bytes: &[u8]) -> impl Iterator<Item = Fragment> + '_ {
     let count = u32::try_from(bytes.len().div_ceil(MAX_FRAGMENT_LEN)).unwrap_or(u32::MAX);
     let chunks = (0..count).zip(bytes.chunks(MAX_FRAGMENT_LEN));
@@ -73,7 +75,8 @@ pub(crate) fn fragments(bytes: &[u8]) -> impl Iterator<Item = Fragment> + '_ {
     })
 }
 
-/// Reassembles the fragments of one member's reply.
+/// A buffer that puts the serialized shared state together again from the pieces in which one
+/// process sends it.
 #[derive(Debug, Default, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Assembly {
     bytes: Vec<u8>,

@@ -1,32 +1,36 @@
 //! Result codes, nodes, processes, keys and views.
 
-/// The result of a call.
+/// The result code of a libncssdk function, such as `NCS_Lock`.
 ///
-/// \[DOC\] for the names in the guide, \[OURS\] for the others. The C ABI defines the numbers.
+/// \[DOC\] marks the codes that Novell's guide to the SDK names, \[OURS\] those that Quorate has
+/// added. The C ABI defines the numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Code {
     /// \[DOC\] `NCS_SUCCESS`.
     Success,
-    /// \[DOC\] `NCS_FAILURE`.
+    /// \[DOC\] `NCS_FAILURE`: an error without a code of its own, for example that the cluster has
+    /// not answered in time.
     Failure,
     /// \[DOC\] `NCS_BAD_PARAMETER`: the key has a wrong length, or the handle locks a key that it
     /// already holds, or unlocks a key that it does not hold.
     BadParameter,
     /// \[DOC\] `NCS_NOT_SUPPORTED`, for example a node id above 32.
     NotSupported,
-    /// \[DOC\] `NCS_NO_RESOURCES`: the lock table or the group is full.
+    /// \[DOC\] `NCS_NO_RESOURCES`: there are too many lock requests or registered processes in the
+    /// cluster, or this process lacks a resource such as a descriptor.
     NoResources,
-    /// \[DOC\] `NCS_TRYLOCK_HELD`: the lock is held.
+    /// \[DOC\] `NCS_TRYLOCK_HELD`: `NCS_TryLock` has not taken the lock, because it is already
+    /// held.
     TryLockHeld,
-    /// \[DOC\] `NCS_ALLOC_ERROR`.
+    /// \[DOC\] `NCS_ALLOC_ERROR`: corosync or the kernel is out of memory.
     AllocError,
-    /// \[DOC\] `NCS_UNKNOWN`.
+    /// \[DOC\] `NCS_UNKNOWN`: an unknown error. The library never returns it of its own accord.
     Unknown,
     /// \[OURS\] `NCS_NOT_MEMBER`: this node is not in the cluster now; register again later.
     NotMember,
     /// \[OURS\] `NCS_BAD_HANDLE`: the handle is not registered.
     BadHandle,
-    /// \[OURS\] `NCS_TIMED_OUT`: the limit of a wait for a lock has passed.
+    /// \[OURS\] `NCS_TIMED_OUT`: `ncs_timed_lock` has not got the lock within its timeout.
     TimedOut,
 }
 
@@ -36,11 +40,13 @@ pub const MAX_NODES: u32 = 32;
 /// \[DOC\] The longest lock key, in bytes.
 pub const MAX_KEY: usize = 32;
 
-/// \[OURS\] The most requests in the lock table, holders and waiters together. It limits the size
-/// of a snapshot; further requests fail with [`Code::NoResources`](crate::Code).
+/// \[OURS\] The maximum number of held locks and waiting lock requests in the whole cluster. It
+/// limits the size of the lock table, which is sent to each joining process. Further requests fail
+/// with [`Code::NoResources`](crate::Code).
 pub const MAX_LOCK_REQUESTS: usize = 65_536;
 
-/// \[OURS\] The bit of corosync's node `node`: `1 << (node - 1)`, or 0 if the id is above 32.
+/// \[OURS\] Returns the bit that stands for a corosync node id in the SDK's 32-bit node masks:
+/// `1 << (node - 1)`, or 0 if the id is not between 1 and 32.
 #[must_use]
 pub fn node_bit(node: u32) -> u32 {
     if (1..=MAX_NODES).contains(&node) {
@@ -55,12 +61,14 @@ pub(crate) fn nodes_of(mask: u32) -> impl Iterator<Item = u32> {
     (1..=MAX_NODES).filter(move |node| mask & node_bit(*node) != 0)
 }
 
-/// \[OURS\] One process of the group, as CPG names it.
+/// \[OURS\] The cluster-wide identity of a process in a CPG group (corosync's multicast groups):
+/// its node and its process number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Address {
     /// corosync's node id.
     pub node: u32,
-    /// The number with which the process has joined: see [`process_number`](crate::process_number).
+    /// The number that the process has given CPG in place of its process id: see
+    /// [`process_number`](crate::process_number).
     pub pid: u32,
 }
 
@@ -71,22 +79,25 @@ pub enum Reason {
     Join,
     /// The process left the group.
     Leave,
-    /// The process's node left the ring.
+    /// The process's node has dropped out of corosync's membership.
     NodeDown,
-    /// The process's node joined the ring, and the process was in the group already.
+    /// The process's node has joined corosync's membership, and the process was already in the
+    /// group on that node, as when a partition heals.
     NodeUp,
     /// The process ended, or its connection was closed.
     ProcDown,
 }
 
 impl Reason {
-    /// Whether the change came with a new ring, and not by an ordered message.
+    /// Returns whether a whole node has joined or left corosync's membership (its ring). The other
+    /// reasons concern one process, and are delivered in order with the group's messages.
     pub(crate) fn is_of_ring(self) -> bool {
         matches!(self, Self::NodeDown | Self::NodeUp)
     }
 }
 
-/// A number that is not a reason of CPG.
+/// The error for a number that corosync has given as the reason why a process joined or left a CPG
+/// group, but that is none of the `CPG_REASON_` constants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("{0} is not a reason of a CPG configuration change")]
 pub struct UnknownReason(pub u32);
@@ -115,7 +126,8 @@ pub(crate) struct Key {
 }
 
 impl Key {
-    /// Returns `None` if `name` is empty or longer than [`MAX_KEY`].
+    /// Copies a lock's name into a key. Returns `None` if `name` is empty or longer than
+    /// [`MAX_KEY`].
     pub(crate) fn new(name: &[u8]) -> Option<Self> {
         let len = u8::try_from(name.len()).ok()?;
         let mut bytes = [0; MAX_KEY];
@@ -152,16 +164,19 @@ pub enum LockCall {
     Unlock,
 }
 
-/// \[DOC\] The parameters of an epoch callback, without the handle.
+/// \[DOC\] The cluster's membership as libncssdk reports it to a program's callback: a serial
+/// number (the epoch), and masks of nodes in which bit 0 stands for node 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct View {
-    /// \[DOC\] Rises by one for each node that joins or leaves.
+    /// \[DOC\] The serial number of this membership. It rises by one for each node that joins or
+    /// leaves.
     pub epoch: u32,
-    /// \[DOC\] The nodes in the cluster; 0 if this node is leaving the cluster.
+    /// \[DOC\] The mask of the nodes in the cluster; 0 if this node is leaving the cluster.
     pub members: u32,
-    /// \[DOC\] The nodes that failed since the last callback.
+    /// \[DOC\] The mask of the nodes that have failed since the last callback.
     pub failed: u32,
-    /// \[DOC\] The master's bit.
+    /// \[DOC\] A mask with only the bit of the master, the one node that all members agree on as
+    /// their leader.
     pub master: u32,
 }
 

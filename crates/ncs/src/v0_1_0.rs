@@ -14,18 +14,21 @@ use std::ops::Range;
 use crate::types::{Address, nodes_of};
 use crate::wire::structs;
 
-/// The process numbers of versions after 0.1.0. Version 0.1.0 joins with a process id, which is
-/// below 2^22, or with a substitute from 2^30 on.
+/// The range of the numbers that versions after 0.1.0 give CPG in place of their process id, so
+/// that other processes can tell the version. Version 0.1.0 joins with a process id, which is below
+/// 2^22, or with a substitute from 2^30 on.
 const PROCESS_NUMBERS: Range<u32> = 1_000_000_000..1 << 30;
 
-/// \[OURS\] The number with which the process `pid` joins the group. The number's last digits show
-/// the process id in corosync-cpgtool.
+/// \[OURS\] Returns the number that the process `pid` gives CPG in place of its process id. Its
+/// range tells other processes that this library is newer than 0.1.0, and its last digits still
+/// show the process id in corosync-cpgtool.
 #[must_use]
 pub const fn process_number(pid: u32) -> u32 {
     PROCESS_NUMBERS.start + pid % (PROCESS_NUMBERS.end - PROCESS_NUMBERS.start)
 }
 
-/// \[OURS\] The process id from which [`process_number`] has made a number.
+/// \[OURS\] Recovers the process id from a number that CPG lists for a process, by reversing
+/// [`process_number`]. A number of version 0.1.0 is returned as it is.
 #[must_use]
 pub fn process_id(number: u32) -> u32 {
     if PROCESS_NUMBERS.contains(&number) {
@@ -40,17 +43,23 @@ pub(crate) fn runs_v0_1_0(process: Address) -> bool {
     !PROCESS_NUMBERS.contains(&process.pid)
 }
 
-/// A part of the group that a ring merged with others, identified by its lowest process.
+/// Identifies one of the sets of processes that were separated by a partition and have met again.
+/// `ring` is the number of the corosync membership in which they met, and `head` is the set's
+/// lowest process. Under the rules of version 0.1.0, only one such set keeps its locks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Branch {
     pub(crate) ring: u64,
     pub(crate) head: Address,
 }
 
-/// The upper half of a marked instance.
+/// The magic value in the upper 32 bits of a process's otherwise random instance number, by which
+/// the process tells the others that it supports the exchange of votes and has corosync 3.1 or
+/// later.
 const MARK: u64 = u32::from_be_bytes(*b"NCS2") as u64;
 
-/// \[OURS\] The [`Config::instance`](crate::Config::instance) of a process that feeds its machine
+/// \[OURS\] Builds a process's random identifier ([`Config::instance`](crate::Config::instance))
+/// with a magic upper half. That mark tells the other processes that this one knows which nodes
+/// join and leave, and the cluster's votes. So use it only if the state machine is given
 /// [`Input::NodeList`](crate::Input::NodeList) and [`Input::Votes`](crate::Input::Votes).
 #[must_use]
 pub fn marked_instance(random: u32) -> u64 {
@@ -61,7 +70,7 @@ pub(crate) fn is_marked(instance: u64) -> bool {
     instance >> 32 == MARK
 }
 
-/// \[OURS\] The votes of a cluster.
+/// \[OURS\] The quorum votes that corosync.conf gives each node and the whole cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Votes {
     /// The votes of each configured node.
@@ -71,8 +80,9 @@ pub struct Votes {
 }
 
 impl Votes {
-    /// Whether `part` has more than half of the votes. Nodes of `seen` that were added to the
-    /// cluster later count as one vote each.
+    /// Returns whether the nodes in the mask `part` have more than half of the cluster's votes.
+    /// Nodes in the mask `seen` that were added to the cluster after the votes were read count as
+    /// one vote each.
     fn is_majority(&self, part: u32, seen: u32) -> bool {
         let of = |node| self.nodes.get(&node).map(|votes| u64::from(*votes));
         let added = nodes_of(seen).filter(|node| of(*node).is_none()).count();
@@ -82,11 +92,13 @@ impl Votes {
     }
 }
 
-/// The part of the shared state that only the 0.1.0 rules use. Unmarked processes do not receive
-/// this part.
+/// The data that all processes share only to stay compatible with version 0.1.0 of this library:
+/// the cluster's votes, and which processes may be too old to use them. It is not sent to those
+/// ("unmarked") processes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(crate) struct CompatState {
-    /// Members and joining processes that are not known to be marked.
+    /// The processes, admitted or still joining, that have not shown by the mark in their instance
+    /// number that their library and their corosync are new enough to use `votes`.
     pub(crate) unmarked: BTreeSet<Address>,
     pub(crate) votes: Votes,
 }
@@ -98,7 +110,8 @@ structs! {
 }
 
 impl CompatState {
-    /// The state of a group whose votes are unknown, and in which no process is known to be marked.
+    /// Returns the cautious default for when the state came from an old library: the votes are
+    /// unknown, and all `processes` count as too old to use them.
     pub(crate) fn unknown(processes: impl Iterator<Item = Address>) -> Self {
         Self {
             unmarked: processes.collect(),
@@ -106,8 +119,10 @@ impl CompatState {
         }
     }
 
-    /// Records whether a process that requests the state from `sender` is marked. `processes` are
-    /// all members and joining processes.
+    /// Updates the set of processes that may be too old to use the votes, when the joining process
+    /// `from` asks `sender` for the shared state. A mark in `instance` shows that `from` is new
+    /// enough. If it is, but `sender` is not, the votes are forgotten and all `processes` (admitted
+    /// and joining) count as old.
     pub(crate) fn record_request(
         &mut self,
         from: Address,
@@ -126,8 +141,10 @@ impl CompatState {
         }
     }
 
-    /// Whether it is certain that no other nodes had quorum between two rings. `before` and `now`
-    /// are the nodes of these rings, and `stayed` went directly from the first ring to the second.
+    /// Returns whether it is certain that no other nodes had quorum between two corosync
+    /// memberships (rings) that this node has seen. The arguments are node masks: `before` and
+    /// `now` are the nodes of these rings, and `stayed` went directly from the first ring to the
+    /// second.
     pub(crate) fn is_continuous(&self, before: u32, stayed: u32, now: u32) -> bool {
         // If no node seems to have changed, corosync abandoned the skipped ring before reporting
         // which nodes had merged in that ring.

@@ -1,4 +1,16 @@
 //! Selects the next epoch callback, and the thread that runs it.
+//!
+//! An *epoch callback* is a call of the function that the program has passed to `NCS_Register`. It
+//! reports a *view*: the cluster's nodes and master, and the *epoch*, which counts membership
+//! changes. A *handle* identifies one such registration. A callback is *due* from when it is queued
+//! until a thread takes it.
+//!
+//! By default the library's *callback thread* runs the callbacks, one at a time. A program can
+//! *dispatch* them instead: it polls a descriptor, and calls `ncs_dispatch` in a thread of its own.
+//! Either way, one handle's callbacks are taken in the order in which they were queued.
+//!
+//! This module only hands callbacks out. Its caller runs them without the library's mutex, so that
+//! a callback may call the library.
 
 use super::core::Core;
 use super::{Sdk, Step, Wait, wait};
@@ -9,30 +21,32 @@ use quorate_proto::ncs_report::ReportKind;
 use std::os::fd::{AsFd, AsRawFd, RawFd};
 use std::sync::Arc;
 
-/// Where a callback runs.
+/// Which thread calls the function that a program has registered for membership changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Dispatch {
-    /// In the library's callback thread.
+    /// A thread that libncssdk starts for this purpose calls the function. This is the default.
     Library,
-    /// In a thread of the program, by `ncs_dispatch`.
+    /// The function runs in whichever thread of the program calls `ncs_dispatch`.
     Program,
 }
 
-/// A callback to be run now.
+/// A function that the program has registered for membership changes, and the arguments with which
+/// the receiver of this value must now call it.
 #[derive(Clone, Copy, Debug)]
 pub struct Callback<C> {
-    /// The handle that the callback belongs to.
+    /// The number that `NCS_Register` has returned for this function.
     pub handle: u32,
-    /// The callback's parameters.
+    /// The cluster membership to report: the nodes, the master, and the epoch that numbers it.
     pub view: View,
-    /// The function to call.
+    /// The function that the program has passed to `NCS_Register`.
     pub function: C,
 }
 
 impl<C: Copy + Send + 'static> Sdk<C> {
-    /// Lets the program run a handle's callbacks from now on, with [`Self::next_callback`]. Handle
-    /// 0 stands for all handles that are registered later. Returns a descriptor that is readable
-    /// while a callback is due.
+    /// Stops the library's thread from calling a handle's callback function, so that the program
+    /// can do that in its own event loop, with [`Self::next_callback`]. Handle 0 stands for all
+    /// handles that are registered later. Returns a descriptor that is readable while a callback is
+    /// queued for the program.
     ///
     /// # Errors
     ///
@@ -42,22 +56,27 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         if handle != 0 {
             core.registered(handle)?;
         }
+        // All handles share one descriptor. It is never closed, because the program may poll it.
         let ready = match &core.ready_fd {
             Some(ready) => Arc::clone(ready),
             None => Arc::new(Wakeup::new().map_err(|_| Code::NoResources)?),
         };
         let fd = ready.as_fd().as_raw_fd();
         core.ready_fd = Some(ready);
+        // No registration has the handle 0.
         match core.handles.get_mut(&handle) {
             Some(known) => known.dispatch = Dispatch::Program,
             None => core.default_dispatch = Dispatch::Program,
         }
         core.update_ready_fd();
+        // Wait for a callback that the library's thread has begun, or the program could run the
+        // handle's next one at the same time.
         Ok(self.after_callback(&core, handle, fd))
     }
 
-    /// Takes the next callback of `handle`, or of any handle if `handle` is 0. Returns
-    /// [`Step::Wait`] while no callback is due.
+    /// Removes the oldest queued membership notification for `handle`, or for any handle if that is
+    /// 0, and returns it with the program's function that must be called. `dispatch` says whether
+    /// the library's thread or the program asks. Returns [`Step::Wait`] while there is none.
     ///
     /// # Errors
     ///
@@ -70,6 +89,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         dispatch: Dispatch,
     ) -> Result<Step<Callback<C>, Wait>, Code> {
         let mut core = self.lock_core();
+        // The program may ask only for callbacks that it has taken over. The library's thread is
+        // told to exit once no handle is left; a deregistration may be waiting for that.
         if dispatch == Dispatch::Program {
             let is_dispatched = match handle {
                 0 => core.ready_fd.is_some(),
@@ -84,6 +105,9 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             self.changed.notify();
             return Err(Code::BadHandle);
         }
+        // Skip the callbacks that are for the other kind of thread, or whose `NCS_Register` has not
+        // yet given out the handle. That skips all callbacks of a handle or none, and so keeps
+        // their order.
         let due = core.due.iter().position(|due| {
             let registered = core.handles.get(&due.handle);
             (handle == 0 || due.handle == handle)
@@ -94,6 +118,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             return Ok(Step::Wait(wait(&self.changed)));
         };
         core.update_ready_fd();
+        // Record the running callback, for which a deregistration must wait. A simulated cluster
+        // also learns that the library's thread is at work.
         if dispatch == Dispatch::Library {
             core.running = Some((process::this_thread(), next.handle));
             core.reporter.send(|| ReportKind::Busy);
@@ -109,15 +135,18 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }))
     }
 
-    /// Ends the waits that [`Self::next_callback`] has returned.
+    /// Wakes all threads that wait for a callback to be queued, so that they call
+    /// [`Self::next_callback`] again.
     pub fn wake_waiters(&self) {
         self.changed.notify();
     }
 
-    /// Records that the calling callback thread exits. If the program has ended the thread,
-    /// `restart` starts a new callback thread.
+    /// Replaces the library's callback thread by the thread that `restart` starts, if the program
+    /// has ended it, for example by `pthread_exit` in a callback. The exiting thread calls this
+    /// method. Nothing happens if it exits because no handle is left.
     pub fn callback_thread_ended(&self, restart: impl FnOnce() -> Option<Thread>) {
         let mut core = self.lock_core();
+        // After a regular exit, `next_callback` has already removed this thread from `threads`.
         if !core
             .threads
             .callbacks
@@ -132,7 +161,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         self.changed.notify();
     }
 
-    /// Records that a callback in the callback thread has returned.
+    /// Records that the program's callback function has returned to the library's thread, and wakes
+    /// the calls, such as `NCS_Deregister`, that wait for this.
     pub fn callback_ended(&self) {
         let mut core = self.lock_core();
         core.running = None;
@@ -141,8 +171,9 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         self.changed.notify();
     }
 
-    /// Holds back `result` while the callback thread runs a callback of `handle`. A call from the
-    /// callback thread itself does not wait.
+    /// Returns `result`, or a wait instead while the library's thread is in the callback function
+    /// of `handle`. A call from within that function gets `result` at once, because it would wait
+    /// for itself.
     pub(super) fn after_callback<T>(
         &'static self,
         core: &Core<C>,

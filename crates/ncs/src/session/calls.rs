@@ -1,4 +1,15 @@
-//! Calls on a handle.
+//! The calls that a program makes with a *handle*, the number that `NCS_Register` has returned:
+//! locking, unlocking, queries and deregistration.
+//!
+//! A lock call multicasts a *request* to the *group*, which consists of all processes that use
+//! libncssdk. corosync delivers requests to all of them in one order, so each process's *machine*
+//! (the protocol's state machine) decides alike who holds a lock. A request for a held lock is
+//! *queued* behind the holder.
+//!
+//! No lock call blocks in here. It runs in *steps*: each step returns the result, or a `Wait` that
+//! the caller performs before the next step. A thread may never return from that wait, for example
+//! because it is cancelled. Its call is then *abandoned*, and must be *withdrawn*, or the handle
+//! would get a lock that the program does not know of and never releases.
 
 use super::core::{Call, CallingThread, Core};
 use super::threads::{self, WAIT_FOR_THREADS};
@@ -9,16 +20,18 @@ use quorate_client::process;
 use quorate_client::wait::Hint;
 use std::time::{Duration, Instant};
 
-/// The time that the group gets to answer a request with a shorter limit. Without it, a limit of 0
-/// could not even take a free lock.
+/// The least time that `ncs_timed_lock` waits for corosync to deliver its request, even if the
+/// caller's timeout is shorter. Without it, a timeout of 0 could not even take a free lock.
 const TIME_TO_ANSWER: Duration = Duration::from_millis(100);
 
-/// The progress of [`Sdk::deregister`] between its steps.
+/// How far a call of `NCS_Deregister` has got. [`Sdk::deregister`] returns whenever it has to wait,
+/// and its caller passes this value in again so that it continues at the same place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Deregistration {
-    /// The handle still exists.
+    /// The deregistration has not begun, so the handle is still registered.
     New,
-    /// The handle is removed, but its callback may be running.
+    /// The handle is removed. The call waits for the handle's callback function to return, if the
+    /// library's thread is in it.
     AwaitsCallback,
     /// The call waits for the end of the library's threads, until this deadline.
     AwaitsThreads(Option<Instant>),
@@ -27,9 +40,10 @@ pub enum Deregistration {
 /// Why a lock or unlock call failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Refused {
-    /// The result.
+    /// The error code that the C function returns.
     pub code: Code,
-    /// With [`Code::TryLockHeld`], the bit of the node that holds the lock.
+    /// With [`Code::TryLockHeld`], a node mask with only the bit of the node that holds the lock.
+    /// Otherwise 0.
     pub holder: u32,
 }
 
@@ -54,6 +68,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         progress: &mut Deregistration,
     ) -> Result<Step<(), Wait>, Code> {
         let mut core = self.lock_core();
+        // Only the first step removes the handle. The counter makes the library's threads stay
+        // joinable when they exit, instead of detaching themselves.
         if *progress == Deregistration::New {
             core.registered(handle)?;
             let fault = core.reporter.called("NCS_Deregister", b"");
@@ -63,9 +79,12 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             core.threads.deregistrations += 1;
             *progress = Deregistration::AwaitsCallback;
         }
+        // The program may free the callback's data once this call returns.
         if let waiting @ Step::Wait(_) = self.after_callback(&core, handle, ()) {
             return Ok(waiting);
         }
+        // The time for the threads to exit starts after the callback has returned, and is not
+        // renewed by later steps. Running out of it is no error.
         let deadline = match *progress {
             Deregistration::AwaitsThreads(deadline) => deadline,
             Deregistration::New | Deregistration::AwaitsCallback => after(Some(WAIT_FOR_THREADS)),
@@ -81,11 +100,14 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }
     }
 
-    /// Removes a handle from this process, and the handle's lock requests from the group.
+    /// Deletes a registration and its queued callbacks, and tells the other processes to release
+    /// its locks and drop its waiting lock requests.
     pub(super) fn remove(&self, core: &mut Core<C>, handle: u32) {
         let membership = core.handles.remove(&handle).and_then(|it| it.membership);
         core.due.retain(|due| due.handle != handle);
         core.update_ready_fd();
+        // Only the machine with which the handle was registered knows it. If that membership has
+        // ended, the handle's locks are gone already.
         if membership.is_some() && membership == core.membership.as_ref().map(|member| member.id) {
             self.feed(core, Input::Deregister { handle });
         }
@@ -96,7 +118,9 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         self.changed.notify();
     }
 
-    /// The result of a function that has no counterpart on corosync.
+    /// Implements a function of Novell's SDK that has no counterpart on corosync, such as
+    /// `NCS_WherePools`. Returns `NotSupported`, unless the handle is invalid or a simulated
+    /// cluster injects another error into the C function named `function`.
     pub fn unsupported(&self, function: &str, handle: u32) -> Code {
         let core = self.lock_core();
         let checked = core
@@ -105,8 +129,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         checked.err().unwrap_or(Code::NotSupported)
     }
 
-    /// The bit of the node on which the handle was registered, even if that node has left the
-    /// cluster.
+    /// Returns a node mask with only the bit of the local node, on which the handle was registered.
+    /// This also works after that node has left the cluster.
     ///
     /// # Errors
     ///
@@ -115,7 +139,9 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         Ok(node_bit(self.lock_core().registered(handle)?.node))
     }
 
-    /// The current view. It can be ahead of the callbacks.
+    /// Implements `NCS_Query_Epoch`: returns the cluster's present nodes, its master, and the
+    /// epoch, which counts membership changes. The program's callback may not have been told of
+    /// them yet.
     ///
     /// # Errors
     ///
@@ -123,7 +149,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
     pub fn view(&self, handle: u32) -> Result<View, Code> {
         let mut core = self.lock_core();
         if core.reporter.is_simulated() {
-            // The preload library may let time pass, during which the reader needs the lock.
+            // The program may be polling, so let the simulator charge virtual time for the call.
+            // The reader thread needs the mutex while that time passes.
             drop(core);
             Hint::SdkQuery.give();
             core = self.lock_core();
@@ -132,15 +159,17 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         core.membership_of(handle)?.machine.view(handle)
     }
 
-    /// Runs one step of a lock or unlock call. Pass `None` as `request` in the first step, and keep
-    /// the updated value for later steps.
+    /// Takes or releases the cluster-wide lock named `key`, without blocking: while the result is
+    /// outstanding, returns a `Wait`, after which the caller calls this method again. Pass `None`
+    /// as `request` the first time, and keep the updated value for the later times. `limit` is the
+    /// timeout of `ncs_timed_lock`.
     ///
     /// # Errors
     ///
-    /// The errors of the [`Machine`](crate::Machine); [`Code::Failure`]: the group did not order
+    /// The errors of the [`Machine`](crate::Machine); [`Code::Failure`]: corosync did not deliver
     /// the request in time, or the same thread has made another call since. A request for a lock is
-    /// withdrawn then; a lock that was to be released is released when the group orders the
-    /// request. The wait for a lock's holder ends only at `limit`, with [`Code::TimedOut`].
+    /// withdrawn then; a lock that was to be released is released when the request is delivered.
+    /// The wait for a lock's holder ends only at `limit`, with [`Code::TimedOut`].
     pub fn call(
         &'static self,
         call: LockCall,
@@ -156,6 +185,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             Ok(Step::Done(())) => core.reporter.returned(Code::Success),
             Err(refused) => core.reporter.returned(refused.code),
         }
+        // The program may repeat a failed call in a loop. Let the simulator charge virtual time for
+        // it, so that the loop does not stop the clock.
         if result.is_err() && core.reporter.is_simulated() {
             drop(core);
             Hint::SdkQuery.give();
@@ -163,6 +194,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         result
     }
 
+    /// Starts a lock or unlock call if `request` is `None`, and then returns its result, or a wait
+    /// for that result. Withdraws the call if its time is up.
     fn call_step(
         &'static self,
         core: &mut Core<C>,
@@ -176,9 +209,12 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             Some(request) => request,
             None => *request.insert(self.start(core, call, handle, key, limit)?),
         };
+        // The call is gone if it was taken for abandoned: by a later call of this thread, as from a
+        // signal handler, or by the reader thread.
         let Some(pending) = core.calls.get(&request) else {
             return Err(Code::Failure.into());
         };
+        // A result counts even if the deadline has passed meanwhile.
         if let Some((code, holder)) = pending.result {
             core.calls.remove(&request);
             return match code {
@@ -196,6 +232,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }
     }
 
+    /// Records a new lock or unlock call on the lock `name`, multicasts its request, and returns
+    /// the request's number.
     fn start(
         &self,
         core: &mut Core<C>,
@@ -204,6 +242,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         name: &[u8],
         limit: Option<Duration>,
     ) -> Result<u64, Refused> {
+        // Report the call to a simulated cluster, whose scenario may make it fail. An injected
+        // `NCS_TRYLOCK_HELD` must name a holder, as a real one does.
         let function = match call {
             LockCall::Lock if limit.is_some() => "ncs_timed_lock",
             LockCall::Lock => "NCS_Lock",
@@ -217,10 +257,13 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             }
             other => other?,
         }
+        // Validate the handle, and then the key.
         let deadline = after(core.membership_of(handle)?.connections.limit);
         let key = Key::new(name).ok_or(Code::BadParameter)?;
+        // A thread waits in one call at a time, so it has abandoned any earlier call of its own.
         let thread = process::this_thread();
         self.withdraw_if(core, |call| call.caller.thread == thread);
+        // Record the call before the machine sees the request, which it may refuse at once.
         let request = core.new_request();
         core.calls.insert(
             request,
@@ -244,7 +287,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             key: name,
         };
         let input = match call {
-            // In a queue, the lock would pass from one expired request to the next.
+            // A timeout of 0 only tries the lock. If such requests were queued, the lock would pass
+            // from one expired request to the next.
             LockCall::Lock if limit == Some(Duration::ZERO) => Input::TryLock(request_input),
             LockCall::Lock => Input::Lock(request_input),
             LockCall::TryLock => Input::TryLock(request_input),
@@ -254,7 +298,9 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         Ok(request)
     }
 
-    /// Undoes the calls that their threads have abandoned.
+    /// Cancels each pending lock or unlock call that `is_abandoned` selects, and releases any lock
+    /// that it has won. This cleans up after threads that have left a call by `longjmp`,
+    /// cancellation or exit.
     pub(super) fn withdraw_if(&self, core: &mut Core<C>, is_abandoned: impl Fn(&Call) -> bool) {
         let left = core.calls.iter().filter(|(_, call)| is_abandoned(call));
         for request in left.map(|(request, _)| *request).collect::<Vec<_>>() {
@@ -262,12 +308,18 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }
     }
 
+    /// Forgets a call whose result the program will never see, and makes sure that it leaves no
+    /// lock behind. An unlock still takes effect.
     fn withdraw(&self, core: &mut Core<C>, request: u64) {
         let Some(call) = core.calls.remove(&request) else {
             return;
         };
         match call.result {
+            // The request is still under way. Should it be granted first, the withdrawal releases
+            // the lock.
             None => self.feed(core, Input::Withdraw { request }),
+            // The lock was granted, but the program does not know. Nobody waits for this unlock, so
+            // it gets no entry in `calls`.
             Some((Code::Success, _)) if call.acquires => {
                 let release = Request {
                     handle: call.handle,
@@ -282,8 +334,11 @@ impl<C: Copy + Send + 'static> Sdk<C> {
 }
 
 impl Call {
-    /// Returns when the call is given up, and its result then.
+    /// Returns the deadline of a pending lock or unlock call, or `None` if it may wait for ever,
+    /// and the error that the call returns at that deadline.
     fn timeout(&self) -> (Option<Instant>, Code) {
+        // The program's own timeout covers the whole call. Without one, only the delivery of the
+        // request has a deadline, because a holder may keep its lock for as long as it likes.
         match self.limit {
             Some((began, limit)) if self.is_queued => (began.checked_add(limit), Code::TimedOut),
             Some((began, limit)) => (began.checked_add(limit.max(TIME_TO_ANSWER)), Code::TimedOut),
@@ -293,8 +348,8 @@ impl Call {
     }
 }
 
-/// The holder that an injected `NCS_TRYLOCK_HELD` names: the lowest other member, or else this
-/// node.
+/// Invents the holder of a lock when a test scenario makes a call fail with `NCS_TRYLOCK_HELD`.
+/// Returns the bit of the lowest other node in the cluster, or of this node if it is alone.
 fn holder_for_fault<C>(core: &Core<C>, handle: u32) -> Result<u32, Code> {
     let membership = core.membership_of(handle)?;
     let own = node_bit(membership.node);

@@ -1,10 +1,14 @@
-//! Reads corosync's node list from cmap.
+//! Reads the nodes and votes of corosync.conf from *cmap*, corosync's key-value database.
+//!
+//! The *node list* has every configured node, whether it is up or not. Its addresses decide which
+//! node libncssdk reports as the cluster's *master*: when one is elected, the highest IP address
+//! wins. Its votes serve to recognize a majority under the rules of version 0.1.0 of this library.
 
 use std::net::{IpAddr, ToSocketAddrs};
 
 use quorate_client::{Cmap, Error, Value};
 
-/// An entry of corosync's node list.
+/// The id, address and votes of one node in the `nodelist` of corosync.conf.
 #[derive(PartialEq, Eq)]
 pub(super) struct ConfiguredNode {
     pub(super) node: u32,
@@ -14,8 +18,9 @@ pub(super) struct ConfiguredNode {
 }
 
 impl ConfiguredNode {
-    /// Returns the node's IP address, resolving a host name if necessary. A node without an address
-    /// is the last candidate for master.
+    /// Returns the node's IP address. Resolves a host name if necessary, which may block. Returns
+    /// `None` if that fails or no address is configured; the node then ranks last when the
+    /// cluster's master is elected by the highest address.
     pub(super) fn resolve(&self) -> Option<IpAddr> {
         let text = self.address.as_deref()?;
         let parsed = text.parse().ok();
@@ -23,6 +28,7 @@ impl ConfiguredNode {
     }
 }
 
+/// Returns the value of a cmap key, or `None` if the key is missing or has another type than `u32`.
 pub(super) fn get_u32(cmap: &Cmap, key: &str) -> Result<Option<u32>, Error> {
     Ok(match cmap.get(key)? {
         Some(Value::U32(number)) => Some(number),
@@ -30,8 +36,9 @@ pub(super) fn get_u32(cmap: &Cmap, key: &str) -> Result<Option<u32>, Error> {
     })
 }
 
-/// The votes of the complete cluster. A quorum device without configured votes counts with its
-/// maximum, the number of nodes minus one.
+/// Returns the number of votes that the cluster has when everything is up: those of all `nodes` and
+/// of the quorum device, or `quorum.expected_votes` if that is higher. A quorum device without
+/// configured votes counts with its maximum, the number of nodes minus one.
 pub(super) fn expected_votes(cmap: &Cmap, nodes: &[ConfiguredNode]) -> Result<u32, Error> {
     let device = match cmap.get("quorum.device.model")? {
         Some(_) => {
@@ -45,6 +52,8 @@ pub(super) fn expected_votes(cmap: &Cmap, nodes: &[ConfiguredNode]) -> Result<u3
     Ok(sum.max(get_u32(cmap, "quorum.expected_votes")?.unwrap_or(0)))
 }
 
+/// Reads the node list from the keys `nodelist.node.N.*`. An entry without a `nodeid` is left out,
+/// and one without `quorum_votes` has one vote.
 pub(super) fn configured_nodes(cmap: &Cmap) -> Result<Vec<ConfiguredNode>, Error> {
     let mut nodes = Vec::new();
     for key in cmap.keys("nodelist.node.")? {

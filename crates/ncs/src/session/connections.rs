@@ -1,4 +1,16 @@
-//! A membership's connections to corosync.
+//! Opens and closes the connections to corosync for one *membership*: one stay of this process in
+//! the *group*, the CPG group of all processes that use libncssdk.
+//!
+//! Four services of corosync are used:
+//!
+//! * cpg delivers the group's messages, its changes, and each new *ring* (corosync's numbered set
+//!   of nodes that reach each other);
+//! * quorum says whether a ring is *quorate*, that is, has enough votes to act;
+//! * votequorum has the nodes' votes, and announces nodes that shut down cleanly;
+//! * cmap has the configuration and statistics.
+//!
+//! The *reader* thread receives their events, and passes them as *inputs* to the *machine*, the
+//! state machine of the lock protocol.
 
 use super::after;
 use super::configuration::{configured_nodes, expected_votes};
@@ -17,50 +29,68 @@ use quorate_proto::cpg::MEMBERS_MAX;
 use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
 
-/// votequorum's state of a node that has announced that it leaves.
+/// `NODESTATE_LEAVING`, the state that votequorum reports for a node that has announced its clean
+/// shutdown.
 const LEAVING: u32 = 3;
 
+/// This process's connections to the services of the local corosync.
 pub(super) struct Connections {
     pub(super) cpg: Cpg,
     pub(super) quorum: Quorum,
     pub(super) votes: VoteQuorum,
     pub(super) cmap: Cmap,
-    /// Ends the reader's wait.
+    /// An eventfd by which other threads interrupt the reader thread's `poll` on these connections.
     pub(super) wakeup: Wakeup,
+    /// Where the connections lead: to the machine's corosync, or to a simulated node.
     pub(super) endpoint: Endpoint,
-    /// Timeout for replies of corosync and of the group.
+    /// How long to wait for a reply of corosync, or for the delivery of a lock request. `None`
+    /// means for ever.
     pub(super) limit: Option<Duration>,
 }
 
-/// The configuration and first inputs of a new machine.
+/// What this process has learned about itself and the cluster while connecting to corosync. The
+/// lock protocol's state machine is initialized from it.
 pub(super) struct Start {
     pub(super) config: Config,
+    /// The sequence number of the ring (corosync's membership) that was found to be quorate.
     pub(super) ring: u64,
+    /// The ids of the nodes in that ring.
     pub(super) nodes: Vec<u32>,
     pub(super) votes: Votes,
-    /// The nodes that have announced that they leave.
+    /// The ids of the nodes that have announced their clean shutdown to votequorum.
     pub(super) leaving: Vec<u32>,
 }
 
 impl Connections {
-    /// Connects and joins the group, if this node is in a quorate cluster.
+    /// Connects to corosync's services, and joins the CPG group of all processes that use
+    /// libncssdk. Returns the connections and the cluster's initial state, or the error for
+    /// `NCS_Register`, such as `NotMember` if this node has no quorum.
     pub(super) fn join(options: &Options) -> Result<(Self, Start), Code> {
         let refused = |error: Error| refusal(&error);
+        // A forked child must not keep the connections open, or corosync would not notice this
+        // process's death, and its locks would stay held.
         process::keep_connections_from_children().map_err(|error| refusal(&error.into()))?;
+        // Subscribe to quorum changes, and refuse to join unless the first report says "quorate".
         let quorum = connect_with_retry(options, Quorum::connect).map_err(refused)?;
         quorum.track(TrackFlags::CHANGES).map_err(refused)?;
         let (ring, quorate, nodes) = current_quorum(&quorum, options.timeout).map_err(refused)?;
         if !quorate {
             return Err(Code::NotMember);
         }
+        // The SDK describes sets of nodes by 32-bit masks. So no node id may exceed 32, even that
+        // of a configured node that is down.
         let cmap = connect_with_retry(options, Cmap::connect).map_err(refused)?;
         let configured = configured_nodes(&cmap).map_err(refused)?;
         let has_no_bit = |node: &u32| node_bit(*node) == 0;
         if nodes.iter().any(has_no_bit) || configured.iter().any(|it| has_no_bit(&it.node)) {
             return Err(Code::NotSupported);
         }
+        // Learn which nodes are shutting down cleanly, so that they are not reported as failed.
         let votes = connect_with_retry(options, VoteQuorum::connect).map_err(refused)?;
         let leaving = track_leaving_nodes(&votes).map_err(refused)?;
+        // A random number tells this stay in the group from earlier ones with the same address. A
+        // mark in it tells the other processes that this corosync (3.1 or later) lists the nodes
+        // that join and leave; see `v0_1_0.rs`.
         let instance = match quorum.has_node_lists().map_err(refused)? {
             true => marked_instance(u32::from_ne_bytes(process::random())),
             false => u64::from_ne_bytes(process::random()),
@@ -70,6 +100,8 @@ impl Connections {
             expected: expected_votes(&cmap, &configured).map_err(refused)?,
         };
         let wakeup = Wakeup::new().map_err(|error| refusal(&error.into()))?;
+        // Join only now that everything else has succeeded, because the other processes may have to
+        // wait for each process in the group. `None` means that the group is full.
         let end = after(options.timeout);
         let joined = join(options, GROUP, ALL_RINGS, MEMBERS_MAX, end).map_err(refused)?;
         let (cpg, process) = joined.ok_or(Code::NoResources)?;
@@ -92,7 +124,8 @@ impl Connections {
         Ok((connections, start))
     }
 
-    /// Waits for events or the wakeup, which it clears.
+    /// Blocks until corosync has sent an event, another thread has signalled the eventfd `wakeup`,
+    /// or `limit` has passed. Resets the eventfd.
     pub(super) fn wait(&self, limit: Option<Duration>) -> Result<(), Error> {
         let ([a, b], [c, d], [e, f]) = (
             self.cpg.descriptors(),
@@ -107,7 +140,8 @@ impl Connections {
         Ok(())
     }
 
-    /// Leaves the group after all sent messages, and closes everything.
+    /// Leaves libncssdk's CPG group, and closes all connections to corosync. The other processes
+    /// still receive every message that was sent before.
     pub(super) fn close(&self) {
         // Closing leaves the group as well, but may overtake sent messages.
         if let Err(Error::Ipc(IpcError::Disconnected)) = self.cpg.leave(GROUP) {
@@ -125,7 +159,9 @@ impl Connections {
     }
 }
 
-/// Converts an event of the quorum service, in model 0 or 1, to an input of the machine.
+/// Converts an event of corosync's quorum service to an input for the lock protocol's state
+/// machine. The old and the new version of that service's API (models 0 and 1) report quorum by
+/// different events, which give the same input.
 pub(super) fn quorum_input(event: QuorumEvent<'_>) -> Input<'_> {
     match event {
         QuorumEvent::Notification {
@@ -156,7 +192,8 @@ pub(super) fn quorum_input(event: QuorumEvent<'_>) -> Input<'_> {
     }
 }
 
-/// The nodes that an event of votequorum reports as leaving.
+/// Returns the ids of the nodes that, according to an event of votequorum, have announced their
+/// clean shutdown.
 pub(super) fn leaving_nodes(event: Event<'_>) -> Vec<u32> {
     let Event::Quorum { nodes, .. } = event else {
         return Vec::new();
@@ -165,7 +202,8 @@ pub(super) fn leaving_nodes(event: Event<'_>) -> Vec<u32> {
     leaving.map(|node| node.nodeid).collect()
 }
 
-/// Subscribes to votequorum, and reads the current state with which corosync answers.
+/// Subscribes to votequorum's notifications, and returns the ids of the nodes that are shutting
+/// down cleanly now. corosync answers the subscription with the state of all nodes.
 fn track_leaving_nodes(votes: &VoteQuorum) -> Result<Vec<u32>, Error> {
     votes.track_start(0, CS_TRACK_CHANGES)?;
     let mut buffer = EventBuffer::new();
@@ -176,6 +214,8 @@ fn track_leaving_nodes(votes: &VoteQuorum) -> Result<Vec<u32>, Error> {
     Ok(leaving)
 }
 
+/// Waits at most `limit` for the quorum service's first report after a subscription. Returns the
+/// ring's sequence number, whether the ring is quorate, and the ids of its nodes.
 fn current_quorum(
     quorum: &Quorum,
     limit: Option<Duration>,
@@ -200,8 +240,8 @@ fn current_quorum(
     }
 }
 
-/// The result of `NCS_Register` for an error. While corosync does not run, the node is not in the
-/// cluster.
+/// Converts an error in connecting to corosync to the code that `NCS_Register` returns. A corosync
+/// that is not running or not ready gives `NotMember`, which tells the program to try again later.
 fn refusal(error: &Error) -> Code {
     match error {
         Error::Reply(ReplyError::Rejected(CS_ERR_TRY_AGAIN)) => Code::NotMember,

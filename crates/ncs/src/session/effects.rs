@@ -1,12 +1,23 @@
 //! Passes inputs to the machine and applies its effects.
+//!
+//! The *machine* is the state machine of the lock protocol, and does no I/O. An *input* is an event
+//! of corosync or a call of the program. The machine answers with *effects*: orders to multicast a
+//! message, queue a callback, complete a waiting call, or end the *membership* (this process's stay
+//! in the CPG group of libncssdk).
+//!
+//! Both the program's threads and the *reader* thread, which receives corosync's events, feed the
+//! machine. They hold the library's mutex meanwhile, so nothing here may block or run the program's
+//! code. Messages therefore go through a queue, the *outbox*, which keeps their order while
+//! corosync has no room for them.
 
 use super::Sdk;
 use super::core::{Core, DueCallback, Membership, Registration};
 use crate::{Code, Effect, Input, View};
 use quorate_client::{Error, IpcError};
 
-/// The view that tells a handle that its node has left the cluster, if the machine has not reported
-/// the loss.
+/// The arguments of the callback that tells the program that its node has left the cluster: no
+/// members. They are used if the connection ends without the protocol's state machine having made
+/// such a callback, for example after a panic.
 const NOT_MEMBER_VIEW: View = View {
     epoch: 0,
     members: 0,
@@ -15,7 +26,9 @@ const NOT_MEMBER_VIEW: View = View {
 };
 
 impl<C: Copy + Send + 'static> Sdk<C> {
-    /// Passes an input to the machine and applies its effects in order.
+    /// Passes an event of corosync or a call of the program to the lock protocol's state machine,
+    /// and carries out the resulting actions in order: queues callbacks, completes waiting calls,
+    /// and sends messages. Does nothing while the process is not in the CPG group.
     pub(super) fn feed(&self, core: &mut Core<C>, input: Input<'_>) {
         let Some(membership) = &mut core.membership else {
             return;
@@ -30,19 +43,23 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }
     }
 
-    /// Ends the membership, or the attempt to join. With a `refusal`, all registrations that wait
-    /// for a membership fail with that code. Notifies the callers and handles that the machine has
-    /// not notified.
+    /// Cleans up after this process has left libncssdk's CPG group, or has failed to join it.
+    /// Pending lock calls fail with `NotMember`, and each registration that does not know yet gets
+    /// a callback without members. If `refusal` is set, all waiting `NCS_Register` calls fail with
+    /// that code.
     pub(super) fn end_membership(&self, core: &mut Core<C>, refusal: Option<Code>) {
         let ended = core.membership.take().map(|membership| membership.id);
         for (handle, found) in &mut core.handles {
             let was_member = found.membership.is_some() && found.membership == ended;
             match found.registration {
+                // Without a refusal, a registration that is tied to no membership keeps waiting,
+                // and the reader joins again for it.
                 Registration::Requested if was_member || found.membership.is_none() => {
                     if let Some(code) = refusal.or(was_member.then_some(Code::Failure)) {
                         found.registration = Registration::Refused(code);
                     }
                 }
+                // Each handle hears of the loss exactly once.
                 Registration::Accepted | Registration::Registered
                     if was_member && !found.has_left_cluster =>
                 {
@@ -53,6 +70,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                 _ => {}
             }
         }
+        // A call that has completed keeps its result, even if its thread has yet to fetch it.
         for (request, call) in &mut core.calls {
             call.result.get_or_insert((Code::NotMember, 0));
             self.completions(*request).notify();
@@ -61,6 +79,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         self.changed.notify();
     }
 
+    /// Carries out one action that the state machine has asked for, and wakes the threads that wait
+    /// for it. A result for a handle or call that no longer exists is dropped.
     fn apply_effect(&self, core: &mut Core<C>, effect: Effect) {
         let Some(membership) = &mut core.membership else {
             return;
@@ -84,6 +104,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                 }
                 self.changed.notify();
             }
+            // Wake the caller, whose deadline changes now that it waits for the lock's holder.
             Effect::Queued { request } => {
                 if let Some(call) = core.calls.get_mut(&request) {
                     call.is_queued = true;
@@ -96,7 +117,9 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                 holder,
             } => {
                 if let Some(call) = core.calls.get_mut(&request) {
-                    // `ncs_timed_lock` with the limit 0 only tries the lock, but keeps its results.
+                    // `ncs_timed_lock` with the limit 0 is sent as a try-lock, but must return the
+                    // errors of a waiting lock call: `BadParameter` if the handle already holds or
+                    // awaits the lock, and otherwise `TimedOut`.
                     call.result = Some(match (code, call.limit) {
                         (Code::TryLockHeld, Some(_))
                             if membership.machine.has_requested(call.handle, &call.key) =>
@@ -125,18 +148,22 @@ impl<C: Copy + Send + 'static> Sdk<C> {
 }
 
 impl Membership {
+    /// Discards the unsent messages, and wakes the reader thread so that it leaves the CPG group.
     fn begin_closing(&mut self) {
         self.is_closing = true;
         self.outbox.clear();
         self.connections.wakeup.wake();
     }
 
-    /// Sends the outbox, as far as corosync has room. The reader sends the rest.
+    /// Multicasts the queued messages in order, until corosync's flow control refuses one. Never
+    /// blocks; the reader thread sends the rest later.
     pub(super) fn flush(&mut self) {
         while let Some(message) = self.outbox.front() {
             match self.send(message) {
                 Ok(()) => drop(self.outbox.pop_front()),
                 Err(Error::Ipc(IpcError::FlowControl)) => {
+                    // Wake the reader so that it starts its retry timer, but only once: it calls
+                    // this method itself, and would otherwise never sleep.
                     if !std::mem::replace(&mut self.is_backlogged, true) {
                         self.connections.wakeup.wake();
                     }

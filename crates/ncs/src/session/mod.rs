@@ -1,4 +1,16 @@
-//! The SDK of one process: drives a [`Machine`](crate::Machine) with a corosync daemon.
+//! The run-time part of libncssdk in one process: connects the program's calls and a corosync
+//! daemon to a [`Machine`](crate::Machine), the state machine of the lock protocol.
+//!
+//! # Terms
+//!
+//! * The *SDK* is Novell's cluster API, which offers cluster-wide locks and membership callbacks.
+//! * A *handle* stands for one registration by `NCS_Register`, and owns the locks taken with it.
+//! * An *epoch callback* tells the program of a change of the cluster's nodes. The *epoch* is the
+//!   number that counts these changes.
+//! * The *group* is the CPG group (corosync's ordered multicast) of all processes that use the SDK.
+//! * A *membership* is one stay of this process in the group, with its own connections and machine.
+//!
+//! # Threads
 //!
 //! The SDK runs two threads:
 //!
@@ -12,7 +24,9 @@
 //!
 //! A program's thread can leave a call at any time: it exits in a signal handler, is cancelled, or
 //! calls `longjmp`. Methods that may have to wait therefore return [`Step::Wait`] and are called
-//! again afterwards; no lock is held between two steps. An abandoned call is cleaned up
+//! again afterwards. Each such invocation is a *step*, and no mutex is held between two steps. The
+//! last step *collects* the result. A call whose thread never returns is *abandoned*, and is
+//! cleaned up
 //!
 //! * by the thread's next call, because a thread waits in one call at a time;
 //! * by the reader, which releases a lock or handle that has not been collected for ten seconds.
@@ -46,26 +60,33 @@ use self::core::Core;
 use quorate_client::wait::Notifier;
 use std::time::{Duration, Instant};
 
-/// The SDK of one process. `C` is a pointer to a program's callback.
+/// The process-wide state behind the C functions of libncssdk, a cluster-wide lock service: the
+/// program's registrations, its pending lock calls, and the connections to corosync. `C` is a
+/// pointer to the function that the program wants called when nodes join or leave.
 pub struct Sdk<C: 'static> {
+    /// Everything that the program's threads and the library's threads share.
     core: Mutex<Core<C>>,
-    /// Counts changes of registrations, callbacks and handles.
+    /// The futex on which threads wait for a registration's result, for a callback to be queued or
+    /// to return, and for the library's threads to exit.
     changed: Notifier,
-    /// Counts completed calls, by request number, so that a result wakes few other callers.
+    /// The futexes on which lock and unlock calls wait for their results. A call uses the entry at
+    /// its request number modulo 64, so that a result wakes few other callers.
     completions: [Notifier; 64],
 }
 
-/// What a call waits for before its next step.
+/// A prepared wait on a futex, with an optional timeout. Methods of `Sdk` return it instead of
+/// blocking. The caller performs the wait without holding a mutex, and calls the method again.
 #[derive(Clone, Copy, Debug)]
 pub struct Wait {
     notifier: &'static Notifier,
+    /// The futex's counter when the wait was prepared. The wait ends once the counter differs.
     seen: u32,
     limit: Option<Duration>,
 }
 
 impl Wait {
-    /// Blocks until a change or the timeout, and may wake spuriously. The thread may exit, be
-    /// cancelled or call `longjmp` meanwhile.
+    /// Blocks until another thread signals the futex or the timeout expires, and may wake
+    /// spuriously. The thread may exit, be cancelled or call `longjmp` meanwhile.
     #[inline(always)]
     pub fn wait(self) {
         self.notifier.wait(self.seen, self.limit);
@@ -73,7 +94,7 @@ impl Wait {
 }
 
 impl<C> Sdk<C> {
-    /// An SDK without handles.
+    /// Creates the library's initial state, with no registration, connection or thread.
     pub const fn new() -> Self {
         Self {
             core: Mutex::new(Core::new()),
@@ -87,6 +108,7 @@ impl<C> Sdk<C> {
         self.core.lock()
     }
 
+    /// Returns the futex on which the lock or unlock call with this request number waits.
     fn completions(&self, request: u64) -> &Notifier {
         &self.completions[request as usize % self.completions.len()]
     }
@@ -98,13 +120,14 @@ impl<C> Default for Sdk<C> {
     }
 }
 
-/// The deadline `limit` from now; `None` if there is no limit or the clock would overflow.
+/// Returns the instant at which the timeout `limit` expires if it starts now; `None` if there is no
+/// limit or the clock would overflow.
 fn after(limit: Option<Duration>) -> Option<Instant> {
     limit.and_then(|limit| Instant::now().checked_add(limit))
 }
 
-/// Prepares a wait for the next notification. The caller must hold the lock of [`Core`], so that no
-/// change is missed.
+/// Returns a `Wait` that lasts until the futex `notifier` is next signalled. The caller must hold
+/// the mutex of [`Core`], so that no change is missed between its test of the state and this call.
 fn wait(notifier: &'static Notifier) -> Wait {
     let (seen, limit) = (notifier.count(), None);
     Wait {
@@ -114,8 +137,8 @@ fn wait(notifier: &'static Notifier) -> Wait {
     }
 }
 
-/// Prepares a wait for the next notification or `deadline`. Returns `None` if the deadline has
-/// passed.
+/// Returns a `Wait` that lasts until the futex `notifier` is next signalled, but at most until
+/// `deadline`. Returns `None` if the deadline has passed.
 fn wait_until(notifier: &'static Notifier, deadline: Option<Instant>) -> Option<Wait> {
     let limit = deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()));
     let wait = wait(notifier);

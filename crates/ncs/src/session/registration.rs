@@ -1,4 +1,15 @@
-//! Registering a callback.
+//! Implements `NCS_Register`, by which a program gets a *handle* for its lock calls, and has a
+//! *callback* function called whenever nodes join or leave.
+//!
+//! A registration needs a *membership*: this process must have been admitted to the CPG *group* of
+//! all processes that use libncssdk. The first registration starts the *reader* thread, which
+//! connects to corosync and joins the group. Later registrations share that membership.
+//!
+//! The call runs in *steps*, between which the program's thread waits without the library's mutex.
+//! A registration goes from `Requested` to `Accepted` or `Refused` when the result is known. Only
+//! the registering thread makes it `Registered`, after it has stored the handle for the program. So
+//! no callback reports a handle that the program does not know, and a registration whose thread
+//! never returns can be recognized and removed.
 
 use super::core::{CallingThread, Core, Handle, Registration};
 use super::reporter::Reporter;
@@ -7,13 +18,17 @@ use crate::{Code, Input};
 use quorate_client::process::{self, Signals, Thread};
 use quorate_client::{Options, OptionsError};
 
-/// The size of the reader's stack, in bytes.
+/// The stack size, in bytes, of the library's thread that receives corosync's events.
 const STACK_SIZE: usize = 2 << 20;
 
 impl<C: Copy + Send + 'static> Sdk<C> {
-    /// Registers a callback. Pass `None` as `handle` in the first step, and keep the updated value
-    /// for later steps. `publish` gives the handle to the program, before the handle's first
-    /// callback. `start_callback_thread` is called if the callback thread is not running.
+    /// Implements `NCS_Register`: joins the cluster's lock service if necessary, and arranges for
+    /// `callback` to be called whenever nodes join or leave. While the result is outstanding,
+    /// returns a `Wait`, after which the caller calls this method again.
+    ///
+    /// Pass `None` as `handle` the first time, and keep the updated value for the later times.
+    /// `publish` gives the handle to the program, before the handle's first callback.
+    /// `start_callback_thread` is called if the thread that runs callbacks is not running.
     ///
     /// # Errors
     ///
@@ -36,12 +51,15 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             Ok(Step::Done(())) => core.reporter.returned(Code::Success),
             Err(code) => {
                 core.reporter.returned(code);
+                // If this was the only registration, the reader thread may have ended. Join it.
                 threads::clean_up(core);
             }
         }
         result
     }
 
+    /// Begins a registration if `handle` is `None`, and then returns its result, or a wait for that
+    /// result. A registration that fails is removed.
     fn registration_step(
         &'static self,
         core: &mut Core<C>,
@@ -54,8 +72,11 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             Some(handle) => handle,
             None => *handle.insert(self.request(core, callback)?),
         };
+        // The handle is gone if the call was taken for abandoned: by a later registration of this
+        // thread, or by the reader thread.
         let registered = core.handles.get_mut(&handle).ok_or(Code::Failure)?;
         match registered.registration {
+            // The group has not yet admitted this process. Wait, or give up at the deadline.
             Registration::Requested => {
                 match wait_until(&self.changed, registered.caller.deadline) {
                     Some(wait) => Ok(Step::Wait(wait)),
@@ -65,6 +86,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                     }
                 }
             }
+            // Make sure that the callback thread runs, while the registration can still fail.
             Registration::Accepted => {
                 core.threads.callbacks =
                     core.threads.callbacks.take().or_else(start_callback_thread);
@@ -72,6 +94,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                     self.remove(core, handle);
                     return Err(Code::NoResources);
                 }
+                // The first callback is already queued. It may run as soon as the state is
+                // `Registered`, so the program must have the handle before that.
                 publish(handle);
                 registered.registration = Registration::Registered;
                 core.update_ready_fd();
@@ -86,10 +110,16 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }
     }
 
+    /// Creates the handle for a new registration, and sets about getting it admitted: through the
+    /// existing connections to corosync, or else by having the reader thread connect.
     fn request(&'static self, core: &mut Core<C>, callback: C) -> Result<u32, Code> {
         let options = Options::from_environment().map_err(|_: OptionsError| Code::BadParameter)?;
+        // A thread waits in one call at a time, so it has abandoned any earlier registration that
+        // it has not completed.
         let thread = process::this_thread();
         self.remove_if(core, |caller| caller.thread == thread);
+        // Share the present membership unless it is ending. While a handle uses it, that holds even
+        // if the environment now names another node.
         let shares_membership = core.membership.as_ref().is_some_and(|membership| {
             let is_used = core
                 .handles
@@ -99,6 +129,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             !membership.is_closing
                 && (is_used || membership.connections.endpoint == options.endpoint)
         });
+        // A new membership may be on another simulated node, to which reports must go from now on.
+        // The report of this call fails if a scenario injects an error.
         if !shares_membership {
             core.reporter = Reporter::to(&options.endpoint);
         }
@@ -120,6 +152,9 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                 },
             },
         );
+        // Without a membership to share, the reader thread takes on the handle when it next joins
+        // the group. Start that thread if necessary, with all signals blocked, so that the
+        // program's handlers never run in it.
         if shares_membership {
             self.request_membership(core, handle);
         } else if core.threads.reader.is_some() {
@@ -135,7 +170,9 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         Ok(handle)
     }
 
-    /// Registers a handle with the current membership.
+    /// Ties a new registration to this process's present stay in the CPG group, and passes it to
+    /// the protocol's state machine, which accepts it once the other processes have admitted this
+    /// one.
     pub(super) fn request_membership(&self, core: &mut Core<C>, handle: u32) {
         if let (Some(registered), Some(membership)) =
             (core.handles.get_mut(&handle), &core.membership)
@@ -150,7 +187,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }
     }
 
-    /// Removes handles whose threads have left `NCS_Register` early.
+    /// Deletes each unfinished registration whose thread, according to `has_left`, will never
+    /// return from `NCS_Register`, for example because it was cancelled or has called `longjmp`.
     pub(super) fn remove_if(&self, core: &mut Core<C>, has_left: impl Fn(&CallingThread) -> bool) {
         let left = core.handles.iter().filter(|(_, handle)| {
             handle.registration != Registration::Registered && has_left(&handle.caller)

@@ -1,5 +1,12 @@
-//! Tells a simulated cluster about calls and callbacks, and asks it for faults: see
-//! [`quorate_proto::ncs_report`].
+//! Tells a simulated cluster about the program's calls and callbacks, and asks it for faults. On a
+//! real corosync, nothing here has an effect.
+//!
+//! Locks and callbacks exist only inside this library, so the simulator cannot see them in the
+//! requests to corosync. A *report* is a line about one of them, written to a FIFO of the cluster.
+//! A *fault* is an error that the test's *scenario* wants a function to return; the library asks
+//! for it on a socket that has the function's name. The socket is in the simulated node's *run
+//! directory*, and the FIFO is beside that directory. [`quorate_proto::ncs_report`] has the
+//! formats.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
@@ -13,13 +20,16 @@ use quorate_proto::ncs_report::{FIFO, Report, ReportKind};
 
 use crate::Code;
 
-/// The directory of the simulated node. On a real corosync it is `None`, and the methods do
-/// nothing.
+/// The channel through which libncssdk tells Quorate's simulator about the program's calls, and
+/// receives errors to inject. It holds the directory of the simulated node. On a real corosync that
+/// is `None`, and the methods do nothing.
 pub(super) struct Reporter(Option<PathBuf>);
 
 impl Reporter {
     pub(super) const SILENT: Self = Self(None);
 
+    /// Returns the reporter for the corosync at `endpoint`, which is silent unless that is a
+    /// simulated node.
     pub(super) fn to(endpoint: &Endpoint) -> Self {
         match endpoint {
             Endpoint::RunDir(run_dir) => Self(Some(run_dir.clone())),
@@ -32,7 +42,9 @@ impl Reporter {
         self.0.is_some()
     }
 
-    /// Reports the start of a call, and fails if the scenario injects an error into it.
+    /// Tells the simulator that the program has called the C function `function` for the lock
+    /// `key`, which is empty if the call has none. Returns the error that the test scenario injects
+    /// into the call, if any.
     pub(super) fn called(&self, function: &str, key: &[u8]) -> Result<(), Code> {
         self.send(|| {
             // Programs often pass a string with its terminating NUL.
@@ -45,20 +57,25 @@ impl Reporter {
         self.apply_fault(function)
     }
 
-    /// Lets the scenario act on a call, and fails with the error that the scenario injects.
+    /// Asks the simulator whether this call of the C function `function` must fail, and returns the
+    /// error if so. Blocks until the answer arrives, so that the test scenario can also act at this
+    /// moment, for example kill a node.
     pub(super) fn apply_fault(&self, function: &str) -> Result<(), Code> {
         let Some(run_dir) = &self.0 else {
             return Ok(());
         };
+        // If the simulator cannot be asked, or names no known error, the call proceeds.
         let answer = ask(run_dir, function).unwrap_or_default();
         let injected = NAMES_IN_C.iter().find(|(_, name)| *name == answer);
         injected.map_or(Ok(()), |(code, _)| Err(*code))
     }
 
+    /// Tells the simulator the result of the call that this thread has reported with `called`.
     pub(super) fn returned(&self, code: Code) {
         self.send(|| ReportKind::Return(name_in_c(code).to_owned()));
     }
 
+    /// Writes a report to the simulator. `kind` builds it, and is not called on a real corosync.
     pub(super) fn send(&self, kind: impl FnOnce() -> ReportKind) {
         if let Some(run_dir) = &self.0 {
             // Ignore errors: the program must keep working if the simulator has ended or is an
@@ -68,7 +85,10 @@ impl Reporter {
     }
 }
 
+/// Writes one report as a line to the cluster's FIFO. Returns `None` if that fails. A full FIFO
+/// loses the report instead of blocking the program.
 fn write(run_dir: &Path, kind: ReportKind) -> Option<()> {
+    // Extracts the node id from `…/nodeN`, and the thread id from `PID/task/TID`.
     let number_in = |path: &Path| {
         path.file_name()?
             .to_str()?
@@ -90,14 +110,16 @@ fn write(run_dir: &Path, kind: ReportKind) -> Option<()> {
         .custom_flags(libc::O_NONBLOCK | libc::O_NOFOLLOW)
         .open(run_dir.with_file_name(FIFO))
         .ok()?;
+    // Never write into another kind of file that has taken the FIFO's name.
     if !fifo.metadata().ok()?.file_type().is_fifo() {
         return None;
     }
     fifo.write_all(format!("{report}\n").as_bytes()).ok()
 }
 
-/// Asks the simulated cluster which error to inject into a call. Fails if the scenario does not
-/// intercept `function`.
+/// Reads from the simulator's socket for the C function `function` the name of the error to inject,
+/// which is empty if the call may proceed. Fails if there is no such socket, because the test
+/// scenario does not intercept the function.
 fn ask(run_dir: &Path, function: &str) -> io::Result<String> {
     let path = run_dir.join(function);
     path.metadata()?;
@@ -114,6 +136,7 @@ fn ask(run_dir: &Path, function: &str) -> io::Result<String> {
     Ok(answer)
 }
 
+/// Each result code with its name in the C header, by which reports and scenarios refer to it.
 const NAMES_IN_C: [(Code, &str); 11] = [
     (Code::Success, "NCS_SUCCESS"),
     (Code::Failure, "NCS_FAILURE"),

@@ -1,5 +1,13 @@
-//! Asks corosync for the join counts, votes and addresses that the machine needs in each quorate
-//! ring.
+//! Asks corosync for the facts from which this process decides whether it may keep its locks after
+//! a membership change.
+//!
+//! A *ring* is corosync's numbered set of nodes that reach each other. In each ring that has
+//! quorum, the lock protocol needs a *survey*: the nodes' votes and *join counts*. A join count
+//! says how often a node has joined the local node's ring. It also counts rings that broke before
+//! corosync reported them, and so reveals a node that has left and returned unnoticed.
+//! `continuity.rs` draws the conclusions.
+//!
+//! The nodes' IP addresses, by which the master node is elected, are refreshed at the same time.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -10,16 +18,21 @@ use quorate_client::{Cmap, CsError, Error, ReplyError, VoteQuorum};
 use super::configuration::{ConfiguredNode, configured_nodes, get_u32};
 use crate::{Half, JoinCounts, Survey, node_bit};
 
-/// Where corosync 3 and corosync 2 keep `N.join_count`.
+/// The prefixes, in corosync 3 and corosync 2, of the cmap keys `N.join_count`, which count how
+/// often node N has joined the local node's membership.
 const MEMBER_KEYS: [&str; 2] = ["runtime.members.", "runtime.totem.pg.mrp.srp.members."];
 
 /// The node id with which votequorum is asked about the local node.
 pub(super) const LOCAL_NODE: u32 = 0;
 
-/// Takes the survey of the ring `ring`.
+/// Reads from corosync the votes of each node, how often each node has joined, and whether half of
+/// the votes can be a quorum. These show whether other nodes can have had quorum without this one.
+///
+/// `ring`, the sequence number of the present membership, only labels the result. corosync answers
+/// with its latest values, so the caller must check that no newer membership has formed meanwhile.
 pub(super) fn survey(ring: u64, cmap: &Cmap, votequorum: &VoteQuorum) -> Result<Survey, Error> {
-    // Give up early if corosync is busy: while the reader waits for a reply, it can report neither
-    // a verdict nor a loss of quorum.
+    // Give up early if corosync is busy: while the reader thread waits for a reply, it can process
+    // neither the group's decision about which nodes continue nor a loss of quorum.
     cmap.check_flow_control()?;
     let joins = join_counts(cmap)?;
     let mut votes = BTreeMap::new();
@@ -33,6 +46,8 @@ pub(super) fn survey(ring: u64, cmap: &Cmap, votequorum: &VoteQuorum) -> Result<
     }
     let local = votequorum.info(LOCAL_NODE)?;
     let has = |flag| local.flags.contains(flag);
+    // These options let exactly half of the votes be a quorum. With `wait_for_all`, one of two
+    // nodes can keep quorum alone, but cannot gain it alone after a restart.
     let half = if has(InfoFlags::TWO_NODE) && has(InfoFlags::WAIT_FOR_ALL) {
         Half::QuorateUnlessRestarted
     } else if has(InfoFlags::TWO_NODE) || has(InfoFlags::AUTO_TIE_BREAKER) {
@@ -49,7 +64,8 @@ pub(super) fn survey(ring: u64, cmap: &Cmap, votequorum: &VoteQuorum) -> Result<
     })
 }
 
-/// The join counts of all nodes that have been in a ring with this node since its corosync started.
+/// Reads from cmap how often each node has joined this node's ring (corosync's membership) since
+/// the local corosync started. Nodes that have never joined are absent.
 fn join_counts(cmap: &Cmap) -> Result<JoinCounts, Error> {
     let mut joins = JoinCounts::new();
     for prefix in MEMBER_KEYS {
@@ -65,23 +81,28 @@ fn join_counts(cmap: &Cmap) -> Result<JoinCounts, Error> {
     Ok(joins)
 }
 
-/// The node whose joins `key` counts, if the SDK has a bit for that node.
+/// Extracts the node id N from a cmap key that consists of `prefix` and `N.join_count`. Returns
+/// `None` for other keys, and for ids outside 1 to 32, which the SDK's node masks cannot hold.
 fn counted_node(key: &str, prefix: &str) -> Option<u32> {
     let id = key.strip_prefix(prefix)?.strip_suffix(".join_count")?;
     id.parse().ok().filter(|node| node_bit(*node) != 0)
 }
 
-/// Follows the addresses in corosync's node list, which a reload can change.
+/// The last reading of corosync's node list, kept to detect the node addresses that a reload of
+/// corosync.conf has added or changed.
 #[derive(Default)]
 pub(super) struct Addresses {
     nodes: Vec<ConfiguredNode>,
-    /// The join counts when `nodes` was read.
+    /// How often each node had joined the cluster when `nodes` was read. The node list is read
+    /// again only when these numbers change.
     joins: Option<JoinCounts>,
 }
 
 impl Addresses {
-    /// Returns the addresses that are new. A new address matters only once its node joins, and only
-    /// new names are resolved, so that a failover never waits for a name server.
+    /// Reads corosync's node list again, and returns the id and IP address of each entry that is
+    /// new or has changed. `joins` says how often each node has joined the cluster; if that is as
+    /// in the last call, nothing is read, because a new address matters only once its node joins.
+    /// Only new entries are resolved, so that a failover never waits for a name server.
     pub(super) fn refresh(
         &mut self,
         cmap: &Cmap,
@@ -95,6 +116,7 @@ impl Addresses {
         let addresses = new
             .filter_map(|it| Some((it.node, it.resolve()?)))
             .collect();
+        // An entry whose name could not be resolved counts as known too, and is not tried again.
         self.nodes = nodes;
         self.joins = Some(joins.clone());
         Ok(addresses)

@@ -1,8 +1,11 @@
-//! Joins or detaches the reader and the callback thread when they exit.
+//! Joins or detaches the library's two threads when they exit: the *reader*, which receives
+//! corosync's events, and the *callback thread*, which calls the program's callback functions.
 //!
-//! Both threads end when the last handle is gone. The call that has removed the handle joins them,
-//! so that a program which exits next is clean under a leak checker. A thread for which no call
-//! waits detaches itself, because ThreadSanitizer reports threads that nobody has joined.
+//! Both threads end when the last *handle* (a registration by `NCS_Register`) is gone. The call
+//! that has removed the handle joins them, so that a program which exits next is clean under a leak
+//! checker. For this, an exiting thread *retires*: it puts itself on a list of threads to join. A
+//! thread for which no call waits detaches itself, because ThreadSanitizer reports threads that
+//! nobody has joined.
 
 use std::time::Duration;
 
@@ -11,17 +14,22 @@ use quorate_ffi::MutexGuard;
 
 use super::core::{Core, Registration};
 
-/// The longest wait for a thread. The reader can be waiting for a frozen corosync, and the callback
-/// thread runs the destructors of the program's thread-local variables.
+/// How long a call such as `NCS_Deregister` waits for a thread of the library to exit. The wait
+/// needs a limit, because one thread can be waiting for a frozen corosync, and the other runs the
+/// destructors of the program's thread-local variables.
 pub(super) const WAIT_FOR_THREADS: Duration = Duration::from_millis(500);
 
+/// The threads that libncssdk has started, and has neither joined nor detached.
 pub(super) struct Threads {
-    /// While the reader runs, it takes on the registrations that have no membership.
+    /// The thread that connects to corosync and receives its events. While it is set, no second one
+    /// is needed: before it exits, it connects again for any registration that still waits.
     pub(super) reader: Option<Thread>,
+    /// The thread that calls the program's callback functions, if it is running.
     pub(super) callbacks: Option<Thread>,
     /// The number of calls of `NCS_Deregister` that have not returned.
     pub(super) deregistrations: u32,
-    /// Threads that are about to exit, and that a call will join.
+    /// The library's threads that have finished their work. `NCS_Deregister` or a failing
+    /// `NCS_Register` will `pthread_join` them.
     retired: Vec<Thread>,
 }
 
@@ -37,28 +45,33 @@ impl Threads {
 }
 
 impl<C> Core<C> {
-    /// Whether no handle is left, but a library thread other than the calling thread still runs.
+    /// Returns whether `NCS_Deregister` has a thread to wait for: no registration is left, so the
+    /// library's threads will exit, but one of them other than the calling thread still runs.
     pub(super) fn has_ending_thread(&self) -> bool {
         let mut running = self.threads.reader.iter().chain(&self.threads.callbacks);
         self.handles.is_empty() && running.any(|thread| !thread.is_current())
     }
 
-    /// Keeps a thread that is about to exit if a call will join it, and otherwise detaches it.
+    /// Disposes of a library thread that is about to exit. Keeps it for `pthread_join` if an
+    /// `NCS_Deregister` or a refused `NCS_Register` has yet to return, and otherwise detaches it.
     pub(super) fn retire(&mut self, thread: Option<Thread>) {
         let has_refusal = self
             .handles
             .values()
             .any(|handle| matches!(handle.registration, Registration::Refused(_)));
+        // Otherwise `thread` is dropped, which detaches it.
         if has_refusal || self.threads.deregistrations > 0 {
             self.threads.retired.extend(thread);
         }
     }
 }
 
-/// Frees what the removed handles have left behind: memory, and the retired threads.
+/// Joins the library's threads that have finished their work, and frees unused memory, so that a
+/// leak checker finds nothing after the last deregistration. Unlocks `core`.
 pub(super) fn clean_up<C>(mut core: MutexGuard<'_, Core<C>>) {
     core.free_empty_collections();
     let retired = std::mem::take(&mut core.threads.retired);
+    // An exiting thread may still need the mutex.
     drop(core);
     for thread in retired {
         thread.join(WAIT_FOR_THREADS);

@@ -6,7 +6,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use super::WireError;
 use crate::types::{Address, Key, Owner};
 
-/// A value that messages and snapshots contain.
+/// A type that can be encoded to and decoded from the little-endian byte format in which
+/// libncssdk's processes exchange messages and their shared state.
 pub(crate) trait Wire: Sized {
     fn write(&self, out: &mut Vec<u8>);
     fn read(from: &mut Reader<'_>) -> Result<Self, WireError>;

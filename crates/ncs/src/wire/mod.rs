@@ -29,14 +29,15 @@ use crate::v0_1_0::Votes;
 const MAGIC: u32 = u32::from_le_bytes(*b"NCSQ");
 const VERSION: u16 = 1;
 
-/// Bytes of a snapshot per message: far below CPG's limit of 1 MiB, so that other messages are sent
-/// in between.
+/// The maximum number of bytes of the serialized shared state that one message carries to a joining
+/// process. It is far below CPG's limit of 1 MiB, so that other messages are sent in between.
 pub(crate) const MAX_FRAGMENT_LEN: usize = 64 * 1024;
 
-/// The maximum number of fragments of a snapshot. A full lock table needs fewer.
+/// The maximum number of messages into which the shared state may be split for a joining process.
+/// Even a full lock table needs fewer.
 pub(crate) const MAX_FRAGMENTS: u32 = 256;
 
-/// Why bytes are not a message.
+/// The reason why received bytes could not be decoded as a message of libncssdk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum WireError {
     #[error("the message ends too early")]
@@ -47,44 +48,54 @@ pub(crate) enum WireError {
     Unknown,
 }
 
-/// Identifies a group from its bootstrap to the end of its last member.
+/// Identifies one lifetime of libncssdk's shared state, from its creation by the first processes
+/// until the last process leaves. It names the corosync membership (ring) and the process that
+/// began it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Incarnation {
     pub(crate) ring: u64,
     pub(crate) initiator: Address,
-    /// The initiator's instance, because one process may bootstrap twice in one ring.
+    /// The random number that the creating process chose when it joined the CPG group. It is needed
+    /// because one process may create the shared state twice within one corosync membership.
     pub(crate) instance: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Message {
-    /// A process without the group's state announces itself in a quorate ring.
+    /// Says that the sender has quorum, but lacks the shared state (the lock table). If all
+    /// processes in the CPG group say so, they create a new state.
     JoinAnnounce(JoinAnnounce),
-    /// A member announces its state before a merge in the ring `ring`.
+    /// Tells the processes of formerly separate partitions, which have met in the corosync
+    /// membership `ring`, how far the sender's partition has got. `head` is that partition's lowest
+    /// process. The highest `epoch` wins. Only the rules of version 0.1.0 use this message.
     MemberState {
         ring: u64,
         epoch: u32,
         head: Address,
     },
-    /// A joining process requests the state.
+    /// A joining process asks for a copy of the shared state, which includes the lock table.
     StateRequest(StateRequest),
-    /// A fragment of the state as it was when `target`'s request number `serial` was delivered.
+    /// One piece of the serialized shared state, for the joining process `target`. It shows the
+    /// state as it was when that process's request number `serial` was delivered.
     Snapshot {
         target: Address,
         instance: u64,
         serial: u32,
         fragment: Fragment,
     },
-    /// A joining process has the state, and becomes a member when this message is delivered.
+    /// A joining process says that it has received the shared state. From the delivery of this
+    /// message on, it is a full member and may take locks.
     Ready {
         instance: u64,
         incarnation: Incarnation,
     },
-    /// A node's address.
+    /// Shares a node's IP address, so that all processes elect the same master node, namely the one
+    /// with the highest address.
     NodeAddress { node: u32, ip: IpAddr },
-    /// A node has announced that it leaves.
+    /// Says that a node has announced its clean shutdown, so that no process reports it as failed
+    /// when it is gone.
     Leaving { node: u32 },
-    /// A request for one key.
+    /// Asks to take, try or release the lock named `key` for one of the sender's registrations.
     Lock {
         op: LockCall,
         handle: u32,
@@ -95,27 +106,37 @@ pub(crate) enum Message {
     Release { handle: u32 },
     /// Withdraws a request, or releases the lock if the request has been granted.
     Withdraw { handle: u32, request: u64, key: Key },
-    /// The cluster's votes, from a process with a marked instance.
+    /// Shares the votes that corosync.conf gives the nodes, which the rules of version 0.1.0 need
+    /// to recognize a majority. It also shows that the sender is new enough to use them.
     Votes(Votes),
-    /// A member without a majority says how its node has come into the current ring.
+    /// After a membership change, a process that cannot show a majority reports which nodes stayed
+    /// together with its own. The processes of the merged partitions compare these reports to
+    /// decide which partition keeps its locks.
     Claim(Claim),
-    /// A member has proof that its side may continue.
+    /// Decides which nodes keep their locks after a membership change: those that stayed together
+    /// with the sender, which has proof that the cluster has not continued without them. The first
+    /// such message counts, and the processes of all other nodes leave.
     Verdict(Verdict),
-    /// A process proposes a new group, because all processes that it lists have announced
-    /// themselves.
+    /// Proposes to create a new shared state without locks, because every process that the sender
+    /// sees in the CPG group has said that it has none. The first proposal that is delivered
+    /// counts.
     Started(Bootstrap),
 }
 
-/// How the members of one side apply the rings at which they have stopped.
+/// The message that decides, after one or more changes of corosync's membership (its ring), which
+/// nodes' processes keep their locks, and how these processes must apply each change. They apply no
+/// later message until it arrives.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Verdict {
-    /// The current ring. The verdict is void if it is delivered in another ring.
+    /// The sequence number of the corosync membership for which the decision was made. The message
+    /// is ignored if it is delivered in another membership.
     pub(crate) ring: u64,
-    /// The nodes whose members continue.
+    /// The mask of the nodes that stayed together with the sender. Their processes keep their
+    /// locks, and all others must leave.
     pub(crate) together: u32,
     pub(crate) steps: Vec<RingStep>,
-    /// The joins that totem has counted since the last applied ring; `None` if the sender does not
-    /// know the counts in that ring.
+    /// How often corosync has counted each node as joining since the last membership that the
+    /// processes have applied; `None` if the sender does not know the counters of that membership.
     pub(crate) joins: Option<JoinCounts>,
     /// New addresses of nodes outside `together`, for example of nodes that a configuration reload
     /// has added.
@@ -124,7 +145,8 @@ pub(crate) struct Verdict {
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct JoinAnnounce {
-    /// Distinguishes the process from earlier processes with the same address.
+    /// A random number that distinguishes the sender from earlier processes with the same node and
+    /// process number.
     pub(crate) instance: u64,
     pub(crate) ring: u64,
     pub(crate) addresses: Vec<(u32, IpAddr)>,
@@ -134,7 +156,8 @@ pub(crate) struct JoinAnnounce {
 pub(crate) struct StateRequest {
     pub(crate) instance: u64,
     pub(crate) serial: u32,
-    /// Selects the member that answers: the oldest first, then the others in turn.
+    /// Selects the process that must send the state: 0 is the one that has been a member longest,
+    /// and higher numbers select the others in turn, in case that one is stopped.
     pub(crate) attempt: u32,
 }
 
