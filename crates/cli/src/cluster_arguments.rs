@@ -296,7 +296,8 @@ impl ClusterArguments {
 fn raise_open_file_limit(nodes: usize) -> anyhow::Result<()> {
     /// The number of descriptors that are budgeted for each node.
     const PER_NODE: u64 = 10;
-    /// The number of descriptors that a raised limit adds for the programs and their connections.
+    /// The number of descriptors for the programs and their connections, which is added to the
+    /// nodes' needs when the open-file limit has to be raised.
     const FOR_PROGRAMS: u64 = 1024;
     let needed = PER_NODE * (nodes as u64 + 1);
     match getrlimit(Resource::RLIMIT_NOFILE) {

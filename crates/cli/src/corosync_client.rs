@@ -44,8 +44,9 @@ pub(crate) fn connection_error(error: &Error) -> String {
     }
 }
 
-/// The client number under which the log lists notifications of votequorum. A simulated log has
-/// many clients, but this command has only one connection that tracks changes.
+/// The value of the field `client` in each votequorum notification that this command logs. In the
+/// log of a simulated cluster, that field tells the receiving connections apart, but this command
+/// has only one connection that tracks changes.
 const CLIENT: u64 = 1;
 
 /// The maximum number of attempts to read the state of all nodes without a membership change in

@@ -42,9 +42,10 @@ impl Exit {
         matches!(self, Self::Success | Self::Program(0))
     }
 
-    /// Returns the exit status of a `quorate run` or `quorate serve` that has reached a verdict. A
-    /// run for which the machine has lacked memory, descriptors or disk space has no verdict, and
-    /// ends with 125.
+    /// Returns the exit status for the result of a `quorate run` or `quorate serve`: 123 if an
+    /// expectation has failed, else 125 if the event log is incomplete, else the status of a failed
+    /// program, or 0. A run for which the machine has lacked memory, descriptors or disk space has
+    /// no such result, and ends with 125.
     ///
     /// The header of `simulator/model/scenario/src/verdict.rs` lists the expectations that give
     /// 123. A run also ends with 123 if a failed program's own status is 123; the run then prints

@@ -136,8 +136,9 @@ pub(crate) fn named_by<'a>(
 /// empty, and does not begin like a log, a test report or a failing scenario that Quorate has
 /// written.
 fn has_user_content(path: &Path) -> bool {
-    /// Texts near the beginning of Quorate's event log, TAP report, JUnit report and stored failing
-    /// scenario, in this order.
+    /// The strings by which a file is recognized as Quorate's own output, which may be overwritten.
+    /// They occur near the beginning of an event log, a TAP report, a JUnit report and a stored
+    /// failing scenario, in this order.
     const MARKS: [&str; 4] = [
         "{\"time_us\":",
         "TAP version",

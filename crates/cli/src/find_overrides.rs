@@ -11,9 +11,10 @@ use quorate_timeline::text::truncate;
 /// The number of characters after which a shell command in a message is cut off.
 const COMMAND_WIDTH: usize = 100;
 
-/// Prints how the command line changes the programs and properties of a find (a stored failing
-/// scenario) that is replayed by itself, outside a directory of `--finds`. Stored commands that
-/// simply stay as they are go unmentioned.
+/// Tells the user how the command line has changed the programs and properties (shell commands that
+/// must succeed) of a stored failing scenario, with one line for each change. This is for a
+/// scenario that is replayed by itself, outside a directory of `--finds`. Stored commands that stay
+/// as they are go unmentioned.
 pub(crate) fn show(remarks: &[Remark]) {
     let is_change = |remark: &&Remark| !matches!(remark, Remark::Kept { .. });
     for remark in remarks.iter().filter(is_change) {

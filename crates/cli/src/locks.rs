@@ -40,7 +40,8 @@ enum TableState {
     Empty,
     /// No process has answered in time, so the lock table is unknown.
     Silent,
-    /// The group has no room for this command to join, so the lock table is unknown.
+    /// The lock table is unknown, because this command must join libncssdk's CPG group to ask for
+    /// it, and that group has no room for another process.
     Full,
 }
 
@@ -84,7 +85,9 @@ impl LockGroup {
         })
     }
 
-    /// Returns a group with these processes, whose lock table is unknown.
+    /// Builds the result of `--locks` with only the `processes` that use libncssdk and the outcome
+    /// `state` of asking them. The locks, epoch and master stay unknown unless the caller fills
+    /// them in.
     fn new(state: TableState, mut processes: Vec<Address>) -> Self {
         processes.sort_unstable();
         Self {

@@ -92,8 +92,8 @@ enum Command {
     Agent(agent::Arguments),
 }
 
-/// The size in bytes of the stack of the thread in which the command runs if its inherited stack
-/// limit is too small, namely below a quarter of this size.
+/// The stack size, in bytes, of the thread to which the command moves if `RLIMIT_STACK` is too
+/// small. That is the case if the limit is below a quarter of this size.
 const STACK_SIZE: usize = 8 << 20;
 
 fn main() -> ExitCode {

@@ -28,9 +28,10 @@ use quorate_spawn::environment::{find_program, other_preloads};
 
 use crate::exit::CommandError;
 
-/// Executes this command again without `QUORATE_SCENARIO` and `QUORATE_OPTIONS`, if the preload
-/// library has started the command, or is loaded into a subcommand that starts programs. In all
-/// other cases, returns without doing anything.
+/// Turns a program that was started with `LD_PRELOAD` and `QUORATE_SCENARIO` into the equivalent
+/// `quorate run`, by executing this command again without `QUORATE_SCENARIO` and `QUORATE_OPTIONS`.
+/// A subcommand that starts programs is also executed again without them if the preload library is
+/// loaded, so that its children start no further clusters. In all other cases, does nothing.
 pub(crate) fn consume_variables() -> Result<(), CommandError> {
     let scenario = env::var_os(variable(SCENARIO));
     if scenario.is_none() && env::var_os(variable(OPTIONS)).is_none() {

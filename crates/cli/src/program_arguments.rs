@@ -190,9 +190,10 @@ impl ProgramArguments {
     }
 }
 
-/// Splits the words after the first `--` into the command line of the main program and the commands
-/// of `--on`. `on` is the value of a `--on` before that `--`. Without such an option, all words
-/// belong to the main program.
+/// Splits the words after the first `--` into the main program's command line and the further
+/// programs that `--on` places on nodes. For example, `--on 2 -- a --on 3 -- b -- c` runs `a` on
+/// node 2, `b` on node 3, and `c` as the main program. `on` is the value of the first `--on`, which
+/// precedes the words. Without it, all words belong to the main program.
 fn split_commands<'a>(
     words: &'a [OsString],
     on: Option<&str>,

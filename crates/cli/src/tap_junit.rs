@@ -17,8 +17,9 @@ use quorate_scenario::{Check, CommandResult, Verdict};
 const WHITE_SPACE: [(char, &str, &str); 2] =
     [('\n', "\u{2028}", "&#10;"), ('\t', "\u{2029}", "&#9;")];
 
-/// Returns the output to show with a check: the output of the check's shell command if it has a
-/// command, or else the output of the programs if the check has failed.
+/// Returns the captured output that a TAP or JUnit report shows with one test case (`check`): that
+/// of the case's shell command if it has one, or else, if the case has failed, that of the run's
+/// programs.
 fn output_of<'a>(verdict: &'a Verdict, check: &'a Check) -> Option<&'a str> {
     match &check.command {
         Some(command) => Some(&command.output),

@@ -75,6 +75,7 @@ Examples:
 /// Runs `quorate check`: analyses the corosync.conf, writes the scenarios of `--scenarios`, and
 /// prints the report as text or JSON.
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
+    // Read the input files, and collect the options that affect the analysis.
     let question = Question {
         hosts: arguments.hosts.as_deref().map(read).transpose()?,
         file: read(&arguments.file.clone().map_or_else(installed_file, Ok)?)?,
@@ -83,12 +84,14 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
         down: arguments.down.clone(),
         watchdog: arguments.watchdog,
     };
+    // Analyse the file. A file that corosync would refuse is a result, and not an error here.
     let (machine, warnings) = question.machine();
     warnings.iter().for_each(output::warn);
     let verdict = Assessment::new(&question, &machine).map_err(|error| match error {
         CheckError::OldFile(_) | CheckError::Down(_) => CommandError::usage(error),
         CheckError::Simulation(_) => CommandError::new(error, Exit::Failure),
     })?;
+    // Write the scenario files with which the user can replay what the report describes.
     match &arguments.scenarios {
         Some(directory) if verdict.has_scenarios() => {
             write_scenarios(directory, &question, &verdict).map_err(|error| {
@@ -103,6 +106,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     } else {
         output::print_text(&report::report(&verdict, arguments.color.is_on()))?;
     }
+    // A risky configuration changes the exit status only with `--strict`.
     Ok(if !verdict.valid {
         Exit::Refused
     } else if arguments.strict && !verdict.is_safe() {

@@ -86,6 +86,8 @@ pub(super) fn report(verdict: &Assessment, has_colors: bool) -> Text {
     if let Some(edit) = &verdict.edit {
         report.edit(edit);
     }
+    // Describe the cluster. A file that is refused can still have a summary, which then holds for
+    // corosync 2.
     if !verdict.summary.is_empty() {
         let name = verdict.cluster_name.as_deref().unwrap_or("without a name");
         let version = if verdict.valid {
@@ -98,6 +100,8 @@ pub(super) fn report(verdict: &Assessment, has_colors: bool) -> Text {
     report.statements(&verdict.summary);
     report.advice("Advice", (WARNING, "!"), &verdict.advice);
     report.advice("Notes", ("", "-"), &verdict.notes);
+    // The table has a row for each kind of failure: who keeps quorum, who runs without it, and for
+    // how long corosync delivers no messages.
     if !verdict.rows.is_empty() {
         report.line(&[]);
         report.table_line(TITLE, ["Failure", "Quorate", "Without quorum", "Stall"]);
@@ -131,8 +135,8 @@ impl Report {
         }
     }
 
-    /// Appends the sections for `--from`: the changed keys, and the steps that apply the changes
-    /// safely.
+    /// Appends the sections that compare corosync.conf with its older version in `--from`: each
+    /// changed key with what a reload would do to it, and the steps that apply the changes safely.
     fn edit(&mut self, edit: &EditVerdict) {
         self.title(&format!("Changes from {}", edit.from));
         // A single change that corosync refuses keeps a reload from applying the others.
@@ -140,6 +144,7 @@ impl Report {
             .changes
             .iter()
             .any(|change| change.reload == ReloadEffect::Refused);
+        // List each changed key with the effect that a reload has on it.
         for change in edit.changes.iter().take(SHOWN) {
             let (color, mark, effect) = match change.reload {
                 ReloadEffect::Applied if is_refused => (
@@ -158,6 +163,7 @@ impl Report {
             self.item("", " ", "none");
         }
         self.more(edit.changes.len());
+        // Name the procedure in the title. The warnings that must be read first precede its steps.
         let what = match edit.procedure {
             Procedure::Nothing => "nothing",
             Procedure::Reload => "reload",
@@ -170,6 +176,7 @@ impl Report {
         self.title(&format!("What to do: {what}"));
         let (precautions, rest) = edit.precautions_and_rest();
         self.statements(&precautions);
+        // Only the first line of a step shows its number. Further lines are aligned below it.
         for (number, step) in (1..).zip(&edit.steps) {
             let mut mark = format!("{number}.");
             for line in step.lines() {

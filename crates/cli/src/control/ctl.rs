@@ -71,8 +71,9 @@ pub(crate) fn ctl(arguments: &Ctl) -> Result<Exit, CommandError> {
     })
 }
 
-/// Stops the cluster, and prints the failures and warnings of its verdict. The client does the
-/// printing, because a server in the background has no terminal.
+/// Implements `quorate ctl stop`: stops the test cluster, and prints the failures and warnings that
+/// it has collected, such as crashed programs. This command does the printing, because a server in
+/// the background has no terminal.
 fn stop(client: Client) -> Result<Exit, CommandError> {
     // Only a decisive failure, such as a crash or a failed expectation, fails this command. A
     // script may provoke other failures on purpose, so they are only warnings.
@@ -111,10 +112,14 @@ fn command_line() -> String {
 /// Translates a subcommand of `quorate ctl` into a request, sends that to the cluster, and waits
 /// for the reply. `list` and `stop` are handled elsewhere.
 fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
+    // Build the request. Most subcommands stand for an operation of a scenario, with the node names
+    // resolved to ids.
     let mut nodes = NodeResolver(&mut client);
     let change = |operation| Request::from(&operation);
     let request = match command {
         Command::List | Command::Stop => unreachable!("they have their own functions"),
+        // Only `status` prints a reply. Its JSON also has the old key names, which scripts may
+        // read.
         Command::Status { json } => {
             let status = client.status(ALL_EVENTS)?;
             if *json {
@@ -131,6 +136,7 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
             connected,
             connections,
         } => {
+            // `limit` is in microseconds. Round up, so that a short limit does not become 0.
             let limit_ms = limit.div_ceil(1000);
             match connected {
                 None => Request::Wait { limit_ms },
@@ -171,6 +177,7 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
             on: on.as_ref().map(|on| nodes.one(on)).transpose()?,
         })),
         &Command::Setexpected { votes, ref on } => {
+            // Without `--on`, the first node that is up makes the request.
             let node = match on {
                 Some(node) => nodes.one(node)?,
                 None => {
@@ -192,6 +199,7 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
                 Device::Unregister => DeviceAction::Unregister,
             },
         })),
+        // This command reads the file, and the request carries its content to the cluster.
         Command::Reload { file } => {
             let text = quorate_conf::input::bytes(file);
             let text = text.map_err(CommandError::usage)?;
@@ -232,6 +240,7 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
             Switch::On => Operation::FaultOn(fault.clone()),
             Switch::Off => Operation::FaultOff(fault.clone()),
         }),
+        // The cluster parses the step's text itself.
         Command::Do { step } => Request::Change {
             step: step.clone(),
             files: Default::default(),

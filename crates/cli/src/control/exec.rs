@@ -139,13 +139,17 @@ pub(crate) fn env(arguments: &Env) -> Result<Exit, CommandError> {
         output::print_bytes(cluster_directory(&run_dir).as_os_str().as_encoded_bytes())?;
         return Ok(Exit::Success);
     }
+    // Variables are not enough to reach a node that runs a real corosync.
     if real::is_real(&run_dir) {
         return Err(CommandError::usage(anyhow!(
             "a running process cannot enter a real node; 'quorate exec' starts one there"
         )));
     }
+    // The shell outlives this command, so the path of the preload library must stay valid.
     let library = preload::lasting_library().map_err(anyhow::Error::from)?;
     let variables = environment::of_node(&run_dir, &library);
+    // Warn of what variables cannot do: keep the shell away from this machine's real corosync, and
+    // move it into the node's namespaces.
     if !run_dir.parent().is_some_and(is_run) {
         warn_about_shell();
     }
@@ -154,6 +158,7 @@ pub(crate) fn env(arguments: &Env) -> Result<Exit, CommandError> {
             "warning: a shell does not see the private paths of its node; 'quorate exec' does",
         );
     }
+    // JSON strings must be UTF-8, whereas the shell lines below may contain any bytes.
     if arguments.json {
         let mut object = serde_json::Map::new();
         for (name, value) in variables {

@@ -28,17 +28,20 @@ pub(crate) fn page(status: &Status) -> Page {
             programs.push(name);
         }
     }
+    // The first column fits the longest node id, and at least its heading "node".
     let ids = status.nodes.iter().map(|node| node.id.to_string().len());
     let width = ids.max().unwrap_or(0).max(4);
     let rows = status.nodes.iter().map(|node| {
         let programs = programs.get(&node.id).map(|names| names.join(" "));
         row(node, width, &programs.unwrap_or_default())
     });
+    // An event that belongs to no node is attributed to the cluster.
     let events = status.events.iter().map(|event| {
         let node = event.node.map(|node| format!("node {node}"));
         let place = node.unwrap_or_else(|| "cluster".to_owned());
         format!("{:>18} {place:<10} {}", seconds(event.time_us), event.text)
     });
+    // The title says how virtual time advances. At speed 0 it does so only on request.
     let pace = match status.speed {
         0.0 => "on request".to_owned(),
         1.0 => "with real time".to_owned(),
@@ -75,6 +78,8 @@ fn program_name(connection: &Connection) -> String {
 /// Returns the lines that the status page shows above its table of nodes: the number of quorate
 /// nodes, the partitions, the scenario's remaining steps and the failures.
 fn summary(status: &Status) -> Vec<(Style, String)> {
+    // The first line counts the nodes, and is good news if any node is quorate. A paused or leaving
+    // node counts as up.
     let up = status
         .nodes
         .iter()
@@ -86,6 +91,7 @@ fn summary(status: &Status) -> Vec<(Style, String)> {
         if quorate > 0 { GOOD } else { BAD },
         format!("{quorate} of {all} nodes quorate, {up} up{activity}"),
     )];
+    // A single group means that the network is not partitioned.
     if status.groups.len() > 1 {
         summary.push((WARNING, format!("partitions: {}", groups(&status.groups))));
     }
@@ -93,6 +99,8 @@ fn summary(status: &Status) -> Vec<(Style, String)> {
         let text = format!("{} steps of the scenario remain", status.steps_left);
         summary.push((PLAIN, text));
     }
+    // Last come the errors: of the event log, the first few failed expectations with a count of the
+    // rest, and violated invariants.
     let mut errors: Vec<String> = status.log_error.iter().cloned().collect();
     let failures = status.failures.iter().take(MAX_FAILURES);
     errors.extend(failures.map(|failure| format!("FAILED: {failure}")));

@@ -12,8 +12,8 @@ use std::path::Path;
 
 use fnv::FnvHasher;
 
-/// The first words of a manifest in every release. They tell a manifest from a user's file of the
-/// same name.
+/// The first words of the manifest, the file in which `quorate export` lists what it has written.
+/// They are the same in every release, and tell a manifest from a user's file of the same name.
 const SIGNATURE: &str = "# 'quorate export' wrote these files";
 
 /// The text of the file that lists what `quorate export` has written into a directory. A later

@@ -289,9 +289,9 @@ impl Arguments {
     }
 }
 
-/// Returns the programs of the command line that run in the foreground, as opposed to the
-/// scenario's `[[program]]` entries, with the main program first. If `--node` names several nodes,
-/// adds all programs to `scenario` as such entries instead, and returns none.
+/// Returns the programs of the command line that `quorate run` starts directly, with the main
+/// program first. If `--node` names several nodes, returns none, and adds all these programs to
+/// `scenario` as `[[program]]` entries instead, so that the scenario starts them.
 fn distribute_programs(placement: Placement, scenario: &mut Scenario) -> Vec<Spec> {
     let words = placement.words;
     let others = placement.others.into_iter();

@@ -97,9 +97,10 @@ fn describe_activity(activity: &Activity) -> String {
     }
 }
 
-/// Describes the first wake-up of a thread (a turn) in which the two runs of `--check-determinism`
-/// differ, or returns `None` if there is none. Wake-ups are recorded only with a seeded schedule,
-/// in which the seed decides the order of threads.
+/// Compares the order in which the programs' threads were woken in the two runs of
+/// `--check-determinism`, and describes the first difference. Returns `None` if there is none.
+/// Wake-ups are recorded only if the simulator runs the threads one at a time, in an order that the
+/// seed decides.
 fn first_different_turn(runs: &[Trace; 2]) -> Option<String> {
     let is_turn = |activity: &&Activity| matches!(activity.kind, ActivityKind::Continues(_));
     let [first, second] = runs

@@ -159,7 +159,8 @@ const RUNS: u64 = 1000;
 /// The real time without progress after which a simulated run counts as hanging, unless `--timeout`
 /// is given.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// The default of `--timeout` with `--real`, where no time can be skipped.
+/// The default of `--timeout`, after which a run counts as hanging, if the search uses real
+/// corosync daemons. It is long because their timeouts pass in real time.
 const REAL_TIMEOUT: Duration = Duration::from_secs(600);
 
 impl Arguments {
@@ -236,10 +237,14 @@ impl Arguments {
     /// in the list. For example, `all,-pause` selects every possible kind but `pause`, and `-pause`
     /// alone removes it from the default kinds.
     pub(super) fn kinds(&self, scenario: &Scenario) -> anyhow::Result<Vec<StepKind>> {
+        // Work out what the names `all` and `default` stand for. With real daemons, the default
+        // also includes `cut`.
         let all = self.possible_kinds(scenario);
         let mut default = all.clone();
         default
             .retain(|kind| kind.is_default(scenario) || (self.real.real && *kind == StepKind::Cut));
+        // Separate the names to remove from those to add. If none is to be added, start from the
+        // default kinds.
         let (left_out, added): (Vec<_>, Vec<_>) = self
             .operations
             .iter()
@@ -251,6 +256,8 @@ impl Arguments {
         } else {
             Vec::new()
         };
+        // Add the named kinds, each only once. `--faults` adds `fault`. A kind that this search
+        // cannot generate is an error if the user names it explicitly.
         let faults = self.faults.then_some("fault");
         for name in added.into_iter().chain(faults) {
             let mut named = match (name, StepKind::named(name)) {
@@ -265,6 +272,7 @@ impl Arguments {
             named.retain(|kind| !kinds.contains(kind));
             kinds.append(&mut named);
         }
+        // Remove last, so that the position of a `-NAME` in the list does not matter.
         for name in left_out {
             let unwanted = StepKind::named(&name[1..]).ok_or_else(|| unknown(name))?;
             // Only a power cut loses writes, so removing `power_off` also removes `lose_writes`.
@@ -290,8 +298,8 @@ impl Arguments {
     }
 
     /// Returns the number of parallel runs: the value of `--jobs`, or else a default.
-    /// `is_in_lockstep` says whether the scenario has a seeded schedule, in which the simulator and
-    /// the programs take turns, so that a run does not keep a processor busy.
+    /// `is_in_lockstep` says whether the simulator and the programs run one at a time, in an order
+    /// that the seed decides. Such a run does not keep a processor busy, so the default is higher.
     fn jobs(&self, is_in_lockstep: bool) -> usize {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         let default = match self.check {

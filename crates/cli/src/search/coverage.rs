@@ -16,8 +16,9 @@ use quorate_timeline::text::{plural, wrap};
 /// The width of the table's first column, which has the titles of the rows.
 const INDENT: usize = 14;
 
-/// Returns the coverage table of a search, wrapped to `width` columns. Items that never happened
-/// are listed too, with a count of 0.
+/// Returns a table of how often each operation, library call, error and event has occurred in the
+/// runs of a search, wrapped to `width` columns. Items that never happened are listed too, with a
+/// count of 0.
 pub(super) fn text(explored: &Explored, width: usize) -> String {
     let coverage = &explored.coverage;
     let mut rows = vec![

@@ -10,8 +10,8 @@ use quorate_timeline::text::plural;
 
 use crate::find_overrides;
 
-/// The text that is shown in place of how reliably a find (a stored failing scenario) fails, if the
-/// find was stored before it could be shrunk to the steps that the failure needs.
+/// The note that is shown for a stored failing scenario which has not yet been reduced to the steps
+/// that its failure needs. It takes the place of the note on how reliably the scenario fails.
 pub(super) const NOT_SHRUNK: &str = "not shrunk yet, which the next search will do";
 
 /// Returns the status of a find (a stored failing scenario) in words, such as "still fails",

@@ -24,7 +24,8 @@ const WIDTH: usize = 120;
 pub(super) enum Stage<'a> {
     Running,
     Ended {
-        /// The statistics of the random histories, if the search has run any.
+        /// The statistics of the randomly generated scenarios, such as how many have run and
+        /// failed, or `None` if the search has run none.
         explored: Option<&'a Explored>,
         /// The errors and warnings of the search, which the page shows above the finds.
         notes: Vec<String>,
@@ -65,8 +66,9 @@ fn document(options: &Options, mut finds: Vec<&Find>, stage: &Stage<'_>) -> Stri
     html::document(&title, &body)
 }
 
-/// Returns two pieces of HTML: the state of the search, which precedes the finds, and its coverage,
-/// which follows them.
+/// Returns the HTML that goes above and below the list of failing scenarios. Above go the search's
+/// errors and warnings, or a note that it has not ended. Below goes the table of the operations and
+/// events that its runs have exercised.
 fn describe(stage: &Stage<'_>) -> (String, String) {
     let Stage::Ended { explored, notes } = stage else {
         return (

@@ -32,8 +32,8 @@ use crate::exit::{CommandError, Exit};
 use crate::files;
 use crate::output::{describe, report, warn};
 
-/// Runs `quorate search`: generates random histories or retries a given one, writes the results,
-/// and returns the exit status.
+/// Runs `quorate search`: tests the user's programs under random sequences of cluster failures, or
+/// with `--retry` repeats one failing scenario. Writes the results, and returns the exit status.
 pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     let plan = arguments.plan().map_err(CommandError::usage)?;
     arguments

@@ -42,9 +42,11 @@ pub(super) struct Plan {
 /// What `quorate search` is to do: look for new failures in random histories (sequences of steps),
 /// or with `--retry` check whether one known failure is fixed.
 pub(super) enum Work {
-    /// Run the random histories that this generator produces.
+    /// Look for new failures, by running the scenarios with random steps, such as killing a node,
+    /// that this generator produces.
     Explore(Generator),
-    /// For `--retry`, run one given history with other seeds and timings.
+    /// For `--retry`, run one scenario that has failed before, with other seeds and timings, to see
+    /// whether it still fails.
     Retry(Adopted),
 }
 
@@ -174,10 +176,10 @@ impl Arguments {
         })
     }
 
-    /// Returns the scenario keys that the user has chosen explicitly, which alone may override
-    /// those of a stored failing scenario. These are `keys` without the default number of nodes,
-    /// and with the keys that `--libraries` and `--within` stand for. `is_scenario` says whether
-    /// `keys` come from a file.
+    /// Reduces the scenario's TOML table `keys` to the settings that the user has chosen
+    /// explicitly, because only these may override a failing scenario that an earlier search has
+    /// stored. Removes the default number of nodes, and adds the values of `--libraries` and
+    /// `--within`. `is_scenario` says whether `keys` come from a file.
     fn explicit_keys(&self, mut keys: Table, is_scenario: bool) -> Table {
         if !is_scenario && !self.cluster.has_cluster_option() {
             if let Some(Value::Table(cluster)) = keys.get_mut("cluster") {
@@ -194,8 +196,9 @@ impl Arguments {
         keys
     }
 
-    /// Decides what to run for a scenario that no search has stored: the scenario with random
-    /// further steps, or with `--retry` the scenario as it is. `name` is the scenario's name in
+    /// Turns the merged scenario into the search's task: a generator that appends random failures
+    /// to it, or with `--retry` the scenario itself, to be run repeatedly. Failing scenarios that a
+    /// search has stored are retried by `retry_find` instead. `name` is the scenario's name in
     /// error messages.
     fn work(&self, name: &str, combined: &Combined) -> anyhow::Result<Work> {
         let text = toml::to_string(&combined.table)?;

@@ -28,8 +28,8 @@ use super::{coverage, html_overview};
 use crate::files::{create, write};
 use crate::output;
 
-/// The message for a search whose runs have passed only because nothing has happened to the
-/// programs.
+/// The error message for a search that proves nothing: all its runs have passed, but no simulated
+/// failure has hit a running program, and no check command has run.
 pub(super) const NOTHING_TESTED: &str = "the search has tested nothing, because no step or fault has \
     reached a living program; keep your program running, or give the search a property";
 
@@ -218,9 +218,9 @@ fn check_of(find: &Find) -> Check {
     Check::new(name, Duration::ZERO, failure)
 }
 
-/// Returns a skipped test case for each property (a shell command that must succeed) of a stored
-/// scenario that the command line has replaced by a different command, if the scenario now passes.
-/// That pass says nothing about the stored property.
+/// Returns JUnit test cases, marked as skipped, that warn of a doubtful pass: a stored failing
+/// scenario (`find`) now passes, but the command line has replaced one of its properties (shell
+/// commands that must succeed). There is one case for each replaced command, which was not tested.
 fn rewritten_properties(find: &Find) -> impl Iterator<Item = Check> {
     find.remarks
         .iter()
@@ -234,8 +234,8 @@ fn rewritten_properties(find: &Find) -> impl Iterator<Item = Check> {
         })
 }
 
-/// Returns a skipped test case for each check that some runs of the search had to skip, with the
-/// number of these runs.
+/// Returns a JUnit test case, marked as skipped, for each thing that some runs of the search should
+/// have verified but could not. Its message says in how many runs that happened.
 fn unexamined(explored: &Explored) -> Vec<Check> {
     let runs = plural(explored.runs, "run");
     let skipped = explored.skipped.iter();

@@ -72,16 +72,19 @@ fn run(
             if let Ok(Some(_)) = termination.read_signal() {
                 return Ok(());
             }
+            // Skip to the newest page, and keep the user's scroll position.
             if let Some(latest) = pages.try_iter().last() {
                 let scroll = page.scroll;
                 page = latest;
                 (page.scroll, page.keys) = (scroll, KEYS);
                 break;
             }
+            // Wait only briefly for the terminal, because signals and pages do not end this wait.
             if !event::poll(TICK)? {
                 continue;
             }
             match event::read()? {
+                // Some terminals also report the release of a key, which must not scroll again.
                 Event::Key(key) if key.kind != KeyEventKind::Release => {
                     if is_quit(key) {
                         return Ok(());
