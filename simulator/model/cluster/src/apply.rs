@@ -30,6 +30,7 @@ impl Cluster {
     ///
     /// If the operation is not possible in the cluster's state, or is not simulated.
     pub fn operate(&mut self, operation: &Operation) -> Result<CsError, OperationError> {
+        // Check all nodes first, so that an operation on several nodes is not left half done.
         self.permits(operation)?;
         match operation {
             Operation::Up(nodes) => self.on_each(nodes, Self::up)?,
@@ -60,11 +61,14 @@ impl Cluster {
             Operation::Heal => self.heal(),
             Operation::LinkDown(link) => self.change_link(*link, false)?,
             Operation::LinkUp(link) => self.change_link(*link, true)?,
+            // These two are requests to votequorum, so they return its answer.
             Operation::SetVotes(set) => return self.set_votes(set.sender(), set.node, set.votes),
             Operation::SetExpected(set) => return self.set_expected(set.node, set.votes),
             Operation::Qdevice(device) => self.device(device.node, device.action)?,
             Operation::Reload(reload) => {
                 let (node, config) = reload.loaded.clone().ok_or_else(|| unread(&reload.file))?;
+                // The new file replaces corosync.conf on all nodes. If the node that would request
+                // the reload is down, the file only changes on the disks.
                 self.remove_own_configs();
                 match self.daemon_state(node) {
                     Some(DaemonState::Down) => self.replace_config(*config),
@@ -79,6 +83,8 @@ impl Cluster {
                 self.set_key(node, key, value)?;
             }
             Operation::RingSeq(ring) => self.raise_ring_seq(ring.node, ring.seq),
+            // The model has no programs, disks or wall clocks. Operations on those are only queued,
+            // for the caller to carry out.
             Operation::Signal(sent) => {
                 self.act_on_programs(sent.target(), ProgramAction::Signal(sent.signal))
             }

@@ -21,13 +21,15 @@ use crate::node::Node;
 /// expects.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Event {
-    /// The token of the ring with this key completes a round, or that round's messages arrive.
+    /// Message delivery on the ring with this key takes its next step. Either the token goes once
+    /// around the ring so that the members send, or the messages from its last trip arrive.
     Rotate(u64),
     /// The next ring of a group of connected nodes is due to form.
     Form { group: usize },
     /// knet marks a link down or up.
     Link,
-    /// The ring with this number in a real cluster's recording is due to form.
+    /// A ring that the simulation copies from a real cluster is due to form. The number is the
+    /// ring's key in the cluster's `Recording`.
     Recorded(u64),
     /// A timer of a node's votequorum expires. The number identifies the start of the timer.
     Timer(Node, Timer, u64),
@@ -39,14 +41,17 @@ pub(crate) enum Event {
     /// A node's simulated quorum device tells votequorum its vote. The number identifies the poll,
     /// so that the event is ignored if another poll has been scheduled since.
     Poll(Node, u64),
-    /// A timeout between a node's quorum device and `corosync-qnetd` may expire, or the device
-    /// tries to connect.
+    /// The connection between a node's quorum device and `corosync-qnetd` must be examined, because
+    /// one end's timeout may have expired, or the device's next attempt to connect is due.
     Heartbeat(Node),
     /// The programs that wait to register their own quorum devices try again.
     Register,
-    /// An injected delay ends. The cluster is not idle until then.
+    /// An empty event that gives the cluster's caller control at this time, for example to release
+    /// a request that a fault has delayed. The cluster does not count as idle until it has run.
     Wakeup,
-    /// Time passes for a client that tracks statistics. The cluster may be idle before then.
+    /// An empty event that gives the cluster's caller control for periodic work, such as updating
+    /// the statistics that a cmap client tracks. Unlike `Wakeup`, it does not keep the cluster from
+    /// being idle.
     Tick,
 }
 
@@ -59,11 +64,13 @@ pub(crate) struct EventQueue {
     pending: BTreeMap<(Duration, u64), Event>,
     /// The number of events that have ever been scheduled, which provides the serial numbers.
     scheduled: u64,
-    /// The last result of [`Self::new_number`].
+    /// The counter from which [`Self::new_number`] takes unique numbers for rings, timers and
+    /// clients. It holds the number that was handed out last.
     last_number: u64,
     /// The generator for random delays, and for the choices of the membership protocol.
     pub(crate) rng: Rng,
-    /// Whether the seed decides the outcomes that corosync leaves to chance when a ring breaks; see
+    /// Whether message delays and the detection of failures vary at random, as on a real cluster,
+    /// instead of taking the simplest course. See
     /// [`Cluster::set_ring_races`](crate::Cluster::set_ring_races).
     pub(crate) has_ring_races: bool,
     pub(crate) log: Vec<Record>,

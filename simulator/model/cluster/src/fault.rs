@@ -11,13 +11,15 @@ use quorate_ipc::Service;
 use quorate_random::Rng;
 use quorate_scenario::fault::{Action, Call, CallFilter, Fault};
 
-/// A scenario's injected faults, which make chosen calls of programs fail, wait or vanish. It
-/// tracks which faults are active and how many calls each has counted, to decide which call is hit.
+/// The faults that a scenario injects into programs' calls of corosync, which make chosen calls
+/// fail, wait or vanish. It tracks which faults are active and how many matching calls each has
+/// seen, to decide which call is affected.
 #[derive(Clone, Debug)]
 pub struct Faults {
     /// Each fault, with the number of matching calls since it was last switched on.
     list: Vec<(Fault, u64)>,
-    /// The indices of the faults that have applied to a call.
+    /// The indices in `list` of the faults that have affected at least one call of a program. They
+    /// show which faults never took effect.
     pub(crate) used: BTreeSet<usize>,
     /// The generator for faults that apply with a probability. It is separate from the cluster's
     /// generators, so that a fault does not change the cluster's other random choices.
@@ -85,8 +87,8 @@ impl Faults {
         self.list.iter().map(|(fault, _)| fault.clone()).collect()
     }
 
-    /// Returns whether a fault is still active, or a step of the scenario has switched it off.
-    /// `number` is the fault's index, as [`apply`](Self::apply) returns it.
+    /// Returns whether a fault is active, which it no longer is once a step of the scenario has
+    /// switched it off. `number` is the fault's index, as [`apply`](Self::apply) returns it.
     pub fn is_on(&self, number: usize) -> bool {
         self.list[number].0.on
     }

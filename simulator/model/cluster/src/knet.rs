@@ -42,7 +42,7 @@ const STARTUP: Duration = Duration::from_millis(600);
 #[derive(Clone, Copy)]
 pub(crate) struct RunningNode<'a> {
     pub(crate) state: DaemonState,
-    /// Packets pass between the nodes that have the same side.
+    /// A number that is equal for the nodes between which packets pass.
     pub(crate) side: usize,
     pub(crate) config: &'a ClusterConfig,
     /// Bit N is set if the node's link N works.
@@ -63,8 +63,9 @@ struct Pinger {
     started_at: Duration,
     /// The time at which the node last lost a peer, or stopped answering.
     lost_at: Duration,
-    /// A time at which the node is known to have sent pings, which fixes the times of all its later
-    /// pings. If `None`, the seed chooses those times.
+    /// The time of one of the node's pings, if known. All its other pings are whole ping intervals
+    /// away from that time. It is set when the node resumes from a pause, and until then the seed
+    /// chooses when the node pings.
     pinged_at: Option<Duration>,
 }
 
@@ -73,9 +74,11 @@ struct Pinger {
 pub(crate) struct Outage {
     /// The time at which packets stopped passing.
     pub(crate) lost_at: Duration,
-    /// Pings from this time on get an answer. A paused peer also answers earlier pings, late.
+    /// The end of the outage: pings that are sent from this time on get an answer. If the peer was
+    /// paused, this lies before its resumption, because it answers the pings that have waited.
     pub(crate) answered_from: Duration,
-    /// The time at which the link last went down, if that still raises its timeout.
+    /// When the link went down in an earlier outage, if known. For some seconds after that time,
+    /// knet multiplies the link's ping timeout (backoff), and so notices this outage later.
     pub(crate) backoff_from: Option<Duration>,
 }
 
@@ -95,7 +98,8 @@ impl Downtime {
         }
     }
 
-    /// Returns the period from the first link's going down to the last link's coming up.
+    /// Returns the shortest period that contains both periods: from the earlier `down` to the later
+    /// `up`.
     fn span(self, other: Self) -> Self {
         Self {
             down: self.down.min(other.down),
@@ -113,8 +117,9 @@ struct Hold {
     until: Duration,
 }
 
-/// The moment at which packets begin to pass between sets of nodes (sides) that were apart, and
-/// whether a node's start or resumption is the cause.
+/// Describes the end of a network outage, when packets begin to pass between sets of nodes that
+/// were apart: its time, and whether the cause is that a node has started or resumed from a pause.
+/// When the links come up depends on that.
 #[derive(Clone, Copy)]
 struct SideMerge {
     now: Duration,
@@ -122,12 +127,14 @@ struct SideMerge {
     has_node_resumed: bool,
 }
 
-/// Where a node was before separated sets of nodes (sides) merged. Nodes of the same origin keep
-/// their links to each other, and wait together for their links to the rest.
+/// Identifies the set of connected nodes that a node belonged to just before a network outage
+/// ended. Nodes from the same set have kept their links to each other, and wait together for their
+/// links to the rest.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Origin {
     Side(usize),
-    /// A node that has just started or been resumed counts as a side of its own.
+    /// The node was connected to no other node, because it has just started or resumed from a
+    /// pause.
     Alone(Node),
 }
 
@@ -135,12 +142,17 @@ enum Origin {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Knet {
     seed: u64,
-    /// Whether links follow the network at once, without waiting for pings.
+    /// Whether links go down and come up at the very moment at which the network fails or recovers.
+    /// Otherwise they do so only when knet's pings have noticed the change.
     pub(crate) is_instant: bool,
-    /// Whether the parts of a merged side may get their links back at different times.
+    /// Whether separated sets of nodes may rejoin one after another when an outage ends, each as
+    /// soon as its own links are up. Otherwise all wait for the slowest set.
+    /// `Cluster::set_ring_races` sets this.
     pub(crate) has_ring_races: bool,
     pingers: BTreeMap<Node, Pinger>,
-    /// The present and coming holds, and the past holds that still raise a link's timeout.
+    /// The present and future periods in which some nodes exchange no data with the others, because
+    /// they wait for knet's links. An ended period is kept for as long as knet lengthens the ping
+    /// timeout of links that have recently been down.
     holds: Vec<Hold>,
     /// The times at which links will change, until the cluster takes them and schedules events.
     changes: Vec<Duration>,
@@ -149,8 +161,8 @@ pub(crate) struct Knet {
 }
 
 impl RunningNode<'_> {
-    /// Returns the number of the set of nodes (side) whose pings this node answers, or `None` if it
-    /// answers none because it is paused.
+    /// Returns the number of the set of nodes with which this node exchanges packets, or `None` if
+    /// the node is paused and so answers no pings.
     fn answering_side(&self) -> Option<usize> {
         self.state.is_reachable().then_some(self.side)
     }
@@ -182,9 +194,9 @@ impl Knet {
         std::mem::take(&mut self.changes)
     }
 
-    /// Returns the indices of the *holds* that apply to a node now: the periods in which it is kept
-    /// from other nodes until knet has its links up. Two nodes exchange data only if they are in
-    /// the same holds.
+    /// Returns the indices in `holds` of the waits for knet's links that keep `node` apart from
+    /// other nodes at `now`. Two nodes can exchange data only if this list is equal for both, and
+    /// it is normally empty.
     pub(crate) fn holds_of(&self, node: Node, now: Duration) -> Vec<usize> {
         let applies =
             |hold: &Hold| (hold.from..hold.until).contains(&now) && hold.nodes.contains(&node);
@@ -248,9 +260,9 @@ impl Knet {
         destinations.into_keys().collect()
     }
 
-    /// Returns a node's updated record after a change of the network: whom it reaches, when it last
-    /// lost a peer, and when it pings. `split` numbers the sets of connected nodes that have just
-    /// fallen apart.
+    /// Returns what the model must remember of a node after a change of the network: whom it
+    /// reaches, when it last lost a peer, and when it pings. `split` has the numbers of the sets of
+    /// connected nodes that have just fallen apart.
     fn next_pinger(
         &self,
         now: Duration,
@@ -316,9 +328,9 @@ impl Knet {
         }
     }
 
-    /// Returns the period for which the nodes in `part` stay cut off although packets reach the
-    /// other nodes again, because their links are down. Returns `None` if no node of `part` notices
-    /// the outage.
+    /// Computes how long the nodes in `part` stay cut off from the others after a network outage
+    /// has ended (`merge`), because knet has yet to mark their links up. Returns `None` if the
+    /// outage was too short for any of them to notice.
     fn hold_for(
         &self,
         part: &BTreeSet<Node>,
@@ -353,9 +365,10 @@ impl Knet {
         })
     }
 
-    /// Returns the period for which knet marks all of a node's working links down, because of the
-    /// outage that ends with `merge`. Returns `None` if any of these links stays up. `backoff_from`
-    /// is when they last went down, which raises their timeout for some seconds.
+    /// Computes when a node has lost its last link and when it gets the first one back, for a
+    /// network outage that has just ended (`merge`). Returns `None` if the outage was so short that
+    /// knet kept one of the node's working links up. `backoff_from` is when the links went down in
+    /// an earlier outage, which lengthens their ping timeout for some seconds.
     fn node_downtime(
         &self,
         node: Node,
@@ -370,9 +383,10 @@ impl Knet {
         of_links?.into_iter().reduce(Downtime::overlap)
     }
 
-    /// Returns the period for which knet marks one link of a node down, because of the outage that
-    /// ends with `merge`. Returns `None` if the link stays up. `pings` are the link's settings, and
-    /// `backoff_from` is when it last went down, which raises its timeout for some seconds.
+    /// Computes when knet marks one link of a node down and up again, for a network outage that has
+    /// just ended (`merge`). Returns `None` if the outage was too short to notice. `pings` are the
+    /// link's ping settings. `backoff_from` is when the link went down in an earlier outage, which
+    /// lengthens its ping timeout for some seconds.
     fn link_downtime(
         &self,
         node: Node,
@@ -457,7 +471,9 @@ impl Knet {
         }
     }
 
-    /// Returns the period for which a node marks a link down, or `None` if it misses the outage.
+    /// Computes when knet on `node` marks a link down and up again because of an `outage`, given
+    /// the link's ping settings. Returns `None` if the outage is too short for the pings to time
+    /// out.
     pub(crate) fn downtime(&self, node: Node, pings: Pings, outage: Outage) -> Option<Downtime> {
         if self.is_instant {
             return Some(Downtime {
@@ -471,8 +487,8 @@ impl Knet {
         (down <= first_ping).then_some(Downtime { down, up })
     }
 
-    /// Returns when a node marks a link down during an `outage`, unless a pong comes before. The
-    /// timeout runs from the last ping that was answered.
+    /// Returns the time at which knet on `node` will mark a link down, if the `outage` lasts that
+    /// long. That is one ping timeout after the last ping that was answered.
     fn down_at(&self, node: Node, pings: Pings, outage: Outage) -> Duration {
         let last_pong = self
             .next_ping(node, pings, outage.lost_at)

@@ -43,11 +43,14 @@ use crate::services::RunningConfig;
 struct Endpoint {
     state: DaemonState,
     partition: usize,
-    /// The number of the node's island. A cut separates any two nodes of different islands.
+    /// A number that is equal for two nodes if no operation `cut` drops the packets between them.
+    /// Each such set of nodes is called an island.
     island: usize,
-    /// The number of the node's side. Packets pass between the nodes of one side.
+    /// A number that is equal for the nodes between which packets pass, even if knet has not yet
+    /// marked their links up. Each such set of nodes is called a side.
     side: usize,
-    /// The number of the node's group: the nodes of its side with which knet exchanges data.
+    /// A number that is equal for the nodes that can form a ring together: packets pass between
+    /// them, and knet has marked their links up. Each such set of nodes is called a group.
     group: usize,
     config: Arc<ClusterConfig>,
     /// Bit N is set if the node's configuration has link N.
@@ -65,8 +68,9 @@ impl Endpoint {
         self.links & !self.cut_links
     }
 
-    /// Returns whether two snapshots of one node are equal in all that affects the status of its
-    /// links, so that the node's history needs no new entry.
+    /// Returns whether two snapshots of one node agree in all that affects the status of its links:
+    /// the daemon's state, partitions and cuts, working links, and configuration. If so, the
+    /// network need not store the newer snapshot for its link statistics.
     fn is_like(&self, other: &Endpoint) -> bool {
         let parts = |of: &Endpoint| {
             (
@@ -81,8 +85,10 @@ impl Endpoint {
         parts(self) == parts(other)
     }
 
-    /// Returns whether this node's end of `link` works towards the node `id`, whose state and
-    /// configuration are `other`. The link is up only if that holds in both directions.
+    /// Returns whether nothing on this node blocks the link number `link` to the node `id`, whose
+    /// properties are `other`. This node must be neither down nor paused, have the link working,
+    /// and know the other node under the right address. No partition or cut may separate the two.
+    /// The link is up only if the same holds in the other direction.
     fn reaches(&self, (id, other): (NodeId, &Endpoint), link: usize) -> bool {
         (self.partition, self.island) == (other.partition, other.island)
             && self.links_up() & 1 << link != 0
@@ -100,13 +106,15 @@ struct Class {
     island: usize,
     known: Arc<BTreeSet<NodeId>>,
     config: Arc<ClusterConfig>,
-    /// Bit N is set if link N works on the members.
+    /// The links that work on these nodes, as a mask in which bit N stands for link N.
     links: u8,
     members: Vec<Node>,
 }
 
 impl Class {
-    /// Returns whether all members of this class are connected to all members of `other`.
+    /// Returns whether packets pass between all nodes of this class, a set of nodes with equal
+    /// network settings, and all nodes of `other`. That requires a common working link, no cut
+    /// between them, and node lists that name each other.
     fn reaches(&self, other: &Class) -> bool {
         let knows = |one: &Class, other: &Class| {
             let mut members = other.members.iter();
@@ -129,17 +137,20 @@ impl Class {
 pub(crate) struct Network {
     nodes: BTreeMap<u32, Node>,
     endpoints: PerNode<Endpoint>,
-    /// The past states of each endpoint, with the times at which they began. The statistics of a
-    /// link are computed from this history on request, because updating counters for every pair of
-    /// nodes would take too long.
+    /// For each node, every state that its daemon, configuration and connectivity have had, with
+    /// the time at which that state began. How often a link has gone up and down is computed from
+    /// this on request, because updating counters for every pair of nodes would take too long.
     history: PerNode<Vec<(Duration, Endpoint)>>,
-    /// The number of the partition for all nodes that the last call of
-    /// [`partition`](Self::partition) did not name. No partition has a higher number.
+    /// The highest partition number in use. It belongs to the partition of all remaining nodes:
+    /// those that the last call of [`partition`](Self::partition) did not name, and those added
+    /// since.
     last_partition: usize,
     /// For each cut, the two sets of nodes that it separates.
     cuts: Vec<[BTreeSet<Node>; 2]>,
-    /// Whether a node that is down could, by starting, connect two nodes that have no common link.
-    /// The simulation must refuse such a start.
+    /// Whether failed links have left some node with working links to two nodes that share no
+    /// working link, if nodes that are down are counted too. If so, every start of a node is
+    /// checked, and refused if it creates that situation among running nodes, which the simulation
+    /// does not model.
     pub(crate) has_stopped_bridge: bool,
     /// The partition that contains `corosync-qnetd`, or `None` if all nodes reach that server.
     pub(crate) qnetd_partition: Option<usize>,
@@ -194,14 +205,14 @@ impl Network {
         self.endpoints[node].side
     }
 
-    /// Returns whether `node` answers the set of connected nodes with the number `group`: it
-    /// belongs to that set, and is neither down nor paused.
+    /// Returns whether the set of connected nodes with the number `group` can exchange messages
+    /// with `node`. That is so if `node` belongs to that set, and is neither down nor paused.
     pub(crate) fn reaches(&self, group: usize, node: Node) -> bool {
         self.group(node) == group && self.state(node).is_reachable()
     }
 
-    /// Splits the network. `named` assigns nodes to the partitions `0..partitions`, and all other
-    /// nodes form one more partition.
+    /// Splits the network into partitions between which no packets pass. `named` maps nodes to
+    /// partition numbers below `partitions`, and all other nodes form one more partition.
     pub(crate) fn partition(&mut self, named: &BTreeMap<Node, usize>, partitions: usize) {
         self.last_partition = partitions;
         for node in self.nodes.values() {
@@ -236,9 +247,10 @@ impl Network {
             .any(|cut| runs_from(cut, &one, &other) || runs_from(cut, &other, &one))
     }
 
-    /// Divides all nodes into *islands*, sets of nodes that no `cut` separates, so that cuts run
-    /// only between islands. If one of the `running` nodes reaches both ends of a cut, changes
-    /// nothing and returns that node as the error.
+    /// Sorts all nodes into sets (islands) so that the operations `cut` drop packets between
+    /// different sets and never within one, and stores each node's set. That is impossible if one
+    /// of the `running` nodes still reaches two nodes that are cut apart. Then nothing changes, and
+    /// that node is the error.
     pub(crate) fn divide_into_islands(&mut self, running: &[Node]) -> Result<(), Node> {
         let mut islands: Vec<Vec<Node>> = Vec::new();
         // The running nodes are placed first, because only their conflicts are errors.
@@ -496,9 +508,10 @@ impl Network {
         self.hold_apart(now, first_unused)
     }
 
-    /// Divides each partition into *sides*, sets of nodes between all of which packets pass, and
-    /// stores each node's side. `partitions` has each partition's running nodes, in classes of
-    /// nodes that are alike. Returns the first number that no side has.
+    /// Divides each partition into sets of nodes between all of which packets pass (sides), and
+    /// stores the number of each node's set. A partition can have several, because cuts, failed
+    /// links and differing node lists separate nodes too. `partitions` has each partition's running
+    /// nodes, bundled by equal network settings. Returns the first unused number.
     fn assign_sides(&mut self, partitions: BTreeMap<usize, Vec<Class>>) -> usize {
         let mut unused = self.last_partition + 1;
         for (partition, classes) in partitions {
@@ -524,10 +537,12 @@ impl Network {
         unused
     }
 
-    /// Divides each set of nodes between which packets pass (a side) into the groups that can form
-    /// a ring, by which nodes still wait for knet's links to come up. A node that does not wait has
-    /// its side's number as its group, and further groups are numbered from `first`. Returns
-    /// whether any running node has changed its group.
+    /// Decides which running nodes can form a ring together, and gives each such set a group
+    /// number. Returns whether any node's number has changed.
+    ///
+    /// Nodes between which packets pass (a side) stay in separate groups while knet has yet to mark
+    /// their links up. A node that does not wait for links has its side's number as its group, and
+    /// further groups are numbered from `first`.
     fn hold_apart(&mut self, now: Duration, first: usize) -> bool {
         let mut facts = BTreeMap::new();
         for node in self.running() {

@@ -100,8 +100,9 @@ impl Nodes for Cluster {
         })
     }
 
-    /// Applies a change of a link that another change follows at the same instant. The state in
-    /// between is not checked, so it may be one that the simulation does not model.
+    /// Takes a link down or brings it up, without checking that the simulation can model the
+    /// resulting network. This is for a change that another one follows at the same instant, so
+    /// that the state in between does not matter. Any other operation is applied as usual.
     fn apply_transient(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
         let (Operation::LinkDown(link) | Operation::LinkUp(link)) = operation else {
             return self.apply(operation);

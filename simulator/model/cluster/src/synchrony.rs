@@ -40,8 +40,9 @@ pub enum Error {
     /// higher sequence number than that node's previous ring.
     #[error("node {node} received ring {ring} out of order, or with the wrong members")]
     Ring { node: u32, ring: RingId },
-    /// Nodes that enter a ring together must agree on which nodes those are, and must come from the
-    /// same ring.
+    /// A node's report of which nodes came with it from its previous ring contradicts another
+    /// report. Nodes that enter a ring together must agree on which nodes those are, and must come
+    /// from the same ring.
     #[error("node {node} disagrees on which nodes have entered ring {ring} together")]
     Transition { node: u32, ring: RingId },
     /// Nodes that enter a ring together must have received the same messages in their previous
@@ -97,23 +98,28 @@ struct NodeHistory {
 struct RingHistory {
     members: Vec<u32>,
     transitions: Vec<Transition>,
-    /// For each node that a transition names, the index of that transition.
+    /// For each node that is reported to have entered this ring, the index in `transitions` of the
+    /// set of nodes with which it came from its previous ring.
     transition_of: BTreeMap<u32, usize>,
     /// The ring's messages, in the order in which they were first reported.
     order: Vec<MessageId>,
-    /// For each member that has entered the ring, the length of the prefix of `order` that it has
-    /// received. The count is not updated once the member is in `diverged`.
+    /// For each member that has entered the ring, how many of the messages in `order` it has
+    /// received, counted from the first. The count is not updated once the member has departed from
+    /// that order, and so is in `diverged`.
     counts: BTreeMap<u32, usize>,
-    /// The messages of each member that has received something other than a prefix of `order`.
+    /// The own list of received messages of each member that has skipped a message of `order` or
+    /// received another one instead, as can happen when the ring breaks.
     diverged: BTreeMap<u32, Vec<MessageId>>,
-    /// The lowest and the highest message number of each sender in this ring.
+    /// For each sender, the lowest and the highest number of its messages that were delivered in
+    /// this ring. This reveals a message that is delivered in two rings.
     numbers: BTreeMap<u32, (u64, u64)>,
     /// The number of members that have left the ring or have stopped.
     left: usize,
 }
 
-/// A set of nodes that enter a ring together from the same ring, as the first of these nodes has
-/// reported it.
+/// A set of nodes that have moved together from one ring to the next (corosync's transitional
+/// membership). It stores the report of the first of these nodes, with which the others' reports
+/// must agree.
 #[derive(Clone, Debug)]
 struct Transition {
     reporter: u32,
@@ -230,7 +236,8 @@ impl Checker {
         self.leave(ring);
     }
 
-    /// Counts that a member has left a ring, and forgets the ring once all members have left.
+    /// Counts one more member as having left the ring `key`, if there is one. Once all members have
+    /// left, discards what the checker has stored about that ring.
     fn leave(&mut self, key: Option<SortableRingId>) {
         let Some((key, ring)) = key.and_then(|key| Some((key, self.rings.get_mut(&key)?))) else {
             return;
@@ -243,9 +250,10 @@ impl Checker {
 }
 
 impl RingHistory {
-    /// Records that `node` has entered this ring from the ring `from`, together with `nodes`.
-    /// Returns the first node that reported this transition, or `None` if the transition
-    /// contradicts another report or the members of the two rings.
+    /// Records the report of `node` that it has come into this ring from the ring `from`, together
+    /// with `nodes`. Returns the first node that made the same report, so that the caller can
+    /// compare their messages. Returns `None` if the report contradicts another one, or names a
+    /// node that is not in both rings.
     fn transition(
         &mut self,
         node: u32,

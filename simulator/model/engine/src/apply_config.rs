@@ -21,8 +21,9 @@ use quorate_proto::CsError;
 /// which options are read, and whether a conflict between options is fatal.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum ConfigSource {
-    /// The daemon is starting. `restored_barrier` is the value that `expected_votes_tracking`
-    /// stored in the node's previous run, or 0.
+    /// The daemon is starting, so all options are read and most conflicts are fatal.
+    /// `restored_barrier` is the highest expected votes that `expected_votes_tracking` saved in the
+    /// node's previous run, or 0.
     Startup {
         restored_barrier: u32,
     },

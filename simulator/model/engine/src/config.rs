@@ -151,8 +151,10 @@ impl QuorumConfig {
         Some(NodelistVotes { local, count, sum })
     }
 
-    /// Changes the option that causes `error`, so that another start can reveal the configuration's
-    /// next error. Returns `false` if changing an option cannot remove the error.
+    /// Removes the mistake `error` from this configuration, by turning off the conflicting option
+    /// or setting the quorum device's votes to 0. A start reports only one error, so a caller can
+    /// find all by correcting each and starting again. Returns `false` if no such change removes
+    /// the error.
     pub fn correct(&mut self, error: ConfigError) -> bool {
         match error {
             ConfigError::NoExpectedVotes | ConfigError::NodeIdZero => return false,

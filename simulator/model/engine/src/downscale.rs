@@ -27,9 +27,10 @@ pub(crate) struct Downscale {
 }
 
 impl Downscale {
-    /// Returns the expected votes from which quorum is calculated when only `nodes` members remain.
-    /// With `allow_downscale`, the result is at least the configured expected votes. Clean stops
-    /// thus lower the expected votes, but not quorum (observed on corosync 3.1.7).
+    /// Returns the total of votes of which quorum must be a majority, once only `nodes` members are
+    /// expected. That is `nodes`, but with `allow_downscale` at least the configured expected votes
+    /// (`barrier`). Clean stops thus lower the expected votes, but not quorum (observed on corosync
+    /// 3.1.7).
     pub(crate) fn at_least_barrier(&self, nodes: u32) -> u32 {
         if self.allowed {
             nodes.max(self.barrier)
@@ -56,8 +57,9 @@ impl Engine {
         }
     }
 
-    /// Sets the highest expected votes seen, and asks the caller to store the value for the next
-    /// start. With `Compat::lost_tracking`, logs that storing has failed instead.
+    /// Records `barrier` as the highest expected votes that `expected_votes_tracking` has seen, and
+    /// asks the caller to save it for the node's next start. With `Compat::lost_tracking`, which
+    /// imitates a bug of corosync, it logs that saving has failed instead.
     pub(crate) fn set_tracking_barrier(&mut self, barrier: u32) {
         self.downscale.tracking_barrier = barrier;
         self.set_key("ev_tracking_barrier", KeyValue::U32(barrier));

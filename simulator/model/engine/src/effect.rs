@@ -35,7 +35,8 @@ pub enum Effect {
     SyncDone,
     /// The synchronization cannot complete on this node until the quorum device polls or times out.
     SyncWait,
-    /// The new ring's synchronization no longer waits for a poll of the quorum device. Pass
+    /// Tells the caller that a new ring's synchronization can continue, because the quorum device
+    /// that it waited for has polled, timed out or unregistered. Pass
     /// [`SyncProcess`](crate::Input::SyncProcess) again.
     SyncReleased,
     /// Start a timer, or restart the timer if it is running. When it expires, pass
@@ -43,8 +44,9 @@ pub enum Effect {
     SetTimer { timer: Timer, after_ms: u32 },
     /// Stop a running timer.
     CancelTimer(Timer),
-    /// Store the highest expected votes that `expected_votes_tracking` has seen, and pass the value
-    /// to the node's next [`start`](crate::Engine::start).
+    /// Save this value on the node's disk, and pass it to the node's next
+    /// [`start`](crate::Engine::start). It is the highest number of expected votes seen so far,
+    /// which the option `expected_votes_tracking` uses as a minimum (barrier).
     PersistBarrier(u32),
     /// Set the cmap key `runtime.votequorum.NAME`.
     SetRuntimeKey {
@@ -96,8 +98,8 @@ pub enum LogLevel {
 /// An event that votequorum reports to the clients that have called `votequorum_trackstart`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Notification {
-    /// Reports the members of the ring. At a membership change, this notification is sent in the
-    /// process phase, before the new quorum is decided.
+    /// Reports the members of the ring. At a membership change, this notification is sent while the
+    /// members exchange their votes, before the new quorum is decided.
     NodeList {
         ring: RingId,
         /// The members of the ring in ascending order.
@@ -106,8 +108,9 @@ pub enum Notification {
     /// Reports whether the partition is quorate, and the state of every known node.
     Quorum {
         quorate: bool,
-        /// First the other known nodes in ascending order, then the local node, and last node 0 if
-        /// a quorum device is registered on the local node (observed on corosync 3.1.7).
+        /// The id and state of every known node. The other nodes come first in ascending order,
+        /// then the local node, and last node 0 if a quorum device is registered on the local node
+        /// (observed on corosync 3.1.7).
         nodes: Vec<NodeEntry>,
     },
     /// Reports the local node's expected votes, after an administrator has set them or the members'

@@ -89,6 +89,7 @@ impl Engine {
         compat: Compat,
         restored_barrier: u32,
     ) -> Result<(Engine, Vec<Effect>), StartError> {
+        // Begin inquorate, with all options off and only the local node known.
         let mut engine = Engine {
             compat,
             config: QuorumConfig::default(),
@@ -111,12 +112,14 @@ impl Engine {
             effects: Vec::new(),
         };
         engine.set_key("this_node_id", KeyValue::U32(node.0));
+        // Apply the configuration. The id 0 is refused first, because it means the quorum device.
         let applied = if node == NodeId::QDEVICE {
             Err(ConfigError::NodeIdZero)
         } else {
             engine.apply_config(&config, ConfigSource::Startup { restored_barrier })
         };
         if let Err(error) = applied {
+            // A failed start keeps only its log lines, and discards all other effects.
             let lines = engine
                 .effects
                 .into_iter()
@@ -130,6 +133,8 @@ impl Engine {
             });
         }
         engine.config = config;
+        // Calculate the first quorum from the local node alone, and queue the message with its
+        // votes.
         engine.recalculate(QuorumChange::RaiseOnly);
         engine.multicast_local_info();
         let effects = std::mem::take(&mut engine.effects);
@@ -158,9 +163,10 @@ impl Engine {
         std::mem::take(&mut self.effects)
     }
 
-    /// Delivers messages in order as [`Input::Deliver`] does, stops after the first message that
-    /// has effects, and returns these effects. This saves work in a large ring, where most messages
-    /// have no effect.
+    /// Handles a batch of multicast messages, each with its sender, as [`Input::Deliver`] does. It
+    /// stops after the first message that gives the caller something to do, returns those effects,
+    /// and leaves the other messages in the iterator. This saves work in a large ring, where most
+    /// messages have no effect.
     pub fn deliver_until_effect<'a>(
         &mut self,
         messages: impl IntoIterator<Item = (NodeId, &'a Message)>,

@@ -16,9 +16,10 @@ pub enum Input {
         /// The members of the new ring in ascending order, including the local node.
         members: Vec<NodeId>,
     },
-    /// The second phase of a synchronization, in which the node multicasts its votes. The engine
-    /// returns [`SyncDone`](crate::Effect::SyncDone) or [`SyncWait`](crate::Effect::SyncWait).
-    /// After `SyncWait`, repeat this input when the engine returns
+    /// Makes the node multicast its votes to the members of a new ring, which is the second phase
+    /// of the ring's synchronization. The engine returns [`SyncDone`](crate::Effect::SyncDone), or
+    /// [`SyncWait`](crate::Effect::SyncWait) if it must wait for its quorum device. After
+    /// `SyncWait`, repeat this input when the engine returns
     /// [`SyncReleased`](crate::Effect::SyncReleased).
     SyncProcess,
     /// The last phase of a synchronization, in which the node decides whether it is quorate. Pass

@@ -29,9 +29,10 @@ pub(crate) struct LastManStanding {
 }
 
 impl Engine {
-    /// Starts or restarts the timer of `last_man_standing`, if the new ring with `members` nodes
-    /// has lost nodes and still reaches quorum, or may survive by the tie breaker. The nodes that
-    /// have left must already be marked as dead.
+    /// Starts or restarts the timer after which `last_man_standing` stops expecting the votes of
+    /// lost nodes. It does so if the new ring, which has `members` nodes, has lost nodes
+    /// (`nodes_left`) and still reaches quorum, or may stay quorate by the tie breaker. The nodes
+    /// that have left must already be marked as dead.
     pub(crate) fn start_last_man_standing_window(&mut self, members: usize, nodes_left: bool) {
         if !self.last_man_standing.on {
             return;
@@ -64,7 +65,8 @@ impl Engine {
         }
     }
 
-    /// Turns `last_man_standing` off until the node restarts, and cancels a running window.
+    /// Turns `last_man_standing` off until the node restarts. Also cancels its timer, so that the
+    /// expected votes are not lowered for nodes that were just lost.
     pub(crate) fn disable_last_man_standing(&mut self) {
         self.last_man_standing.on = false;
         if std::mem::take(&mut self.last_man_standing.timer_armed) {

@@ -197,6 +197,7 @@ impl Engine {
     /// succeeds only with that name, and the client that has asked to register gets its reply.
     fn on_qdevice_register(&mut self, from: NodeId, name: &[u8]) {
         let is_local = from == self.nodes.local.id;
+        // Another node's registration only teaches this node the name, if it knows none yet.
         if !is_local {
             if self.qdevice.name.is_empty() {
                 self.qdevice.name = name.to_vec();
@@ -207,6 +208,7 @@ impl Engine {
         if self.is_qdevice_registered() {
             return;
         }
+        // This is the local node's own registration, whose client is waiting for its reply.
         let Some(client) = self.qdevice.registering.take() else {
             self.log(
                 LogLevel::Warning,
@@ -214,6 +216,7 @@ impl Engine {
             );
             return;
         };
+        // The registration succeeds unless another node's message has set a different name first.
         if self.qdevice.name.is_empty() {
             self.qdevice.name = name.to_vec();
         }

@@ -60,8 +60,9 @@ impl NodeTable {
         self.iter().filter(|node| node.is_member())
     }
 
-    /// Returns the lowest and the highest id among the members and the local node, whatever the
-    /// local node's state. Narrows `member_range` on the way, so that the next call is faster.
+    /// Returns the lowest and the highest node id in the partition. The local node always counts,
+    /// even if it is not a member. It takes `&mut self` to narrow the cached `member_range`, so
+    /// that the next call is faster.
     pub(crate) fn id_range(&mut self) -> (NodeId, NodeId) {
         let records = &self.records;
         let is_member = |index: usize| records[index].as_ref().is_some_and(Node::is_member);
@@ -183,8 +184,9 @@ impl NodeTable {
         self.ids.binary_search(&id)
     }
 
-    /// Applies `change` to the record at this index, and keeps `member_range` and the totals up to
-    /// date. Returns `None` if the record does not exist yet.
+    /// Applies `change` to the node record at `index`, and returns its result. Afterwards adjusts
+    /// the cached totals of the members' votes, and `member_range`. Returns `None` if that node has
+    /// no record yet.
     fn update_at<T>(&mut self, index: usize, change: impl FnOnce(&mut Node) -> T) -> Option<T> {
         let node = self.records[index].as_mut()?;
         let before = Contribution::of(node);
@@ -260,8 +262,9 @@ impl MemberTotals {
         }
     }
 
-    /// Adjusts the totals for a record that has changed from `before` to `after`. Returns `false`
-    /// if no member has `highest_expected` any more, so that the caller must recompute the totals.
+    /// Updates the totals of the members' votes for one node whose votes or membership have changed
+    /// from `before` to `after`. Returns `false` if the caller must recompute them from all nodes,
+    /// because the last member with the highest expected votes is gone or has lowered them.
     fn replace(&mut self, before: Contribution, after: Contribution) -> bool {
         if before.member {
             self.members -= 1;

@@ -24,9 +24,11 @@ pub(crate) struct Qdevice {
     /// The name under which a quorum device first registered on any node. It is empty if this node
     /// knows of no device.
     pub(crate) name: Vec<u8>,
-    /// The milliseconds for which a poll stays valid.
+    /// How many milliseconds may pass after the quorum device's last `votequorum_qdevice_poll`
+    /// before its vote is withdrawn (`quorum.device.timeout`).
     pub(crate) timeout: u32,
-    /// The milliseconds for which a membership change waits for a poll.
+    /// How many milliseconds a membership change waits for the quorum device to report its vote for
+    /// the new ring (`quorum.device.sync_timeout`).
     pub(crate) sync_timeout: u32,
     /// Whether the configuration permits a quorum device. A reload with conflicting options clears
     /// this flag, and most requests of the device then fail.
@@ -90,6 +92,7 @@ impl Engine {
     /// the registration was multicast: the client then gets its reply when that message is
     /// delivered.
     pub(crate) fn qdevice_register(&mut self, client: ClientId, name: Vec<u8>) -> Option<CsError> {
+        // A reload with conflicting options may have disabled the device.
         if !self.qdevice.enabled {
             self.log(
                 LogLevel::Info,
@@ -97,9 +100,11 @@ impl Engine {
             );
             return Some(CsError::CS_ERR_ACCESS);
         }
+        // The name must leave room for its terminating NUL.
         if name.len() >= NAME_LEN {
             return Some(CsError::CS_ERR_INVALID_PARAM);
         }
+        // Registering again under the same name succeeds, so that a crashed device can return.
         if self.is_qdevice_registered() {
             if self.qdevice.name == name {
                 return Some(CsError::CS_OK);
@@ -110,6 +115,7 @@ impl Engine {
             );
             return Some(CsError::CS_ERR_EXIST);
         }
+        // Only one client at a time can wait for its registration to be delivered.
         if self.qdevice.registering.is_some() {
             self.log(
                 LogLevel::Warning,
@@ -117,6 +123,8 @@ impl Engine {
             );
             return Some(CsError::CS_ERR_TRY_AGAIN);
         }
+        // The order of delivery decides between nodes that register different names, so the client
+        // gets its reply only when this message comes back.
         if !self.multicast(Message::QdeviceRegister { name }) {
             self.log(
                 LogLevel::Warning,
@@ -257,8 +265,9 @@ impl Engine {
         self.release_sync(was_waiting);
     }
 
-    /// Tells the caller that a new ring's synchronization can continue, if it was waiting for the
-    /// quorum device's poll before the current input (`was_waiting`) and need not wait any longer.
+    /// Emits `Effect::SyncReleased`, which lets a membership change continue, if that change has
+    /// just stopped waiting for the quorum device's vote. `was_waiting` says whether it was waiting
+    /// before the current input.
     fn release_sync(&mut self, was_waiting: bool) {
         if was_waiting && !self.is_waiting_for_qdevice() {
             self.effects.push(Effect::SyncReleased);

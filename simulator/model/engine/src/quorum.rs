@@ -24,8 +24,9 @@ use crate::node::NodeFlags;
 use crate::node_table::NodeTable;
 use crate::tie_breaker::NodeIdRange;
 
-/// Vote arithmetic saturates unless `wrapping_votes` is set. Absurdly high votes then make a
-/// cluster inquorate, whereas wrapping could make every partition quorate.
+/// Arithmetic on votes. Sums that exceed 32 bits saturate, so that absurdly high votes make a
+/// cluster inquorate. With `wrapping_votes` they wrap as in corosync, which can make every
+/// partition quorate.
 impl Compat {
     pub(crate) fn add_votes(self, a: u32, b: u32) -> u32 {
         self.votes_from(u64::from(a) + u64::from(b))
@@ -50,7 +51,8 @@ impl Compat {
         }
     }
 
-    /// Returns the quorum that the node stores: only the lowest 8 bits if `uint8_quorum` is set.
+    /// Returns `quorum` unchanged, or only its lowest 8 bits if `uint8_quorum` is set. That switch
+    /// imitates a bug of corosync, which truncates the number of votes that a partition needs.
     fn stored_quorum(self, quorum: u32) -> u32 {
         if self.uint8_quorum {
             quorum & 0xff
@@ -81,8 +83,8 @@ impl VoteCount {
         }
     }
 
-    /// Returns this count with the quorum device as one more voter if `counted` is set, and
-    /// otherwise unchanged.
+    /// Returns this count with the quorum device's votes added, and with one more voter. Returns it
+    /// unchanged unless `counted` is set.
     fn with_qdevice_if(self, counted: bool, nodes: &NodeTable, compat: Compat) -> Self {
         if !counted {
             return self;
@@ -95,7 +97,8 @@ impl VoteCount {
     }
 
     /// Counts the most votes that the partition could have: those of its members and of the quorum
-    /// device, even if the device does not cast them. The expected votes are raised to this count.
+    /// device, even if the device does not cast them. The caller raises the expected votes to at
+    /// least this count.
     pub(crate) fn possible(nodes: &NodeTable, compat: Compat) -> Self {
         let has_votes = nodes.qdevice.votes > 0;
         VoteCount::members(nodes, compat).with_qdevice_if(has_votes, nodes, compat)
@@ -113,10 +116,11 @@ impl VoteCount {
 /// that a partition needs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct QuorumRules {
-    /// The lowest quorum that the formula may return, unless `two_node` applies. It keeps quorum
-    /// from falling at a membership change.
+    /// A lower limit for the calculated quorum, which `two_node` overrides. At a membership change
+    /// it is the previous quorum, so that losing nodes does not lower quorum.
     pub(crate) minimum: u32,
-    /// The expected votes to use in place of the members' highest expected votes.
+    /// The total of votes of which quorum must be a majority. If `None`, the highest expected votes
+    /// of any member are used.
     pub(crate) expected_votes: Option<u32>,
     pub(crate) two_node: bool,
 }

@@ -19,6 +19,8 @@ impl Engine {
     /// defer its reply.
     pub(crate) fn request(&mut self, client: ClientId, request: Request) {
         let status_of = |result: Result<(), CsError>| result.err().unwrap_or(CsError::CS_OK);
+        // Most requests are answered with only a status, at the end. The two that return data reply
+        // at once.
         let status = match request {
             Request::GetInfo { node } => {
                 let info = self.node_info(node).ok_or(CsError::CS_ERR_NOT_EXIST);
@@ -29,6 +31,7 @@ impl Engine {
                 return self.reply(client, Reply::ExtraInfo(data));
             }
             Request::QdeviceRegister { name } => {
+                // Without a status, the reply follows when the registration's message is delivered.
                 let Some(status) = self.qdevice_register(client, name) else {
                     return;
                 };

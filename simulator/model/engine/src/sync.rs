@@ -106,8 +106,9 @@ impl Engine {
         self.effects.push(result);
     }
 
-    /// Multicasts what the other members must know about this node and the quorum device, and
-    /// notifies the local clients of the new members.
+    /// Multicasts this node's votes and flags to the members of a new ring, and also its quorum
+    /// device's votes, name and extra info. Then sends the new list of members to the local
+    /// clients.
     fn announce_local_state(&mut self) {
         self.multicast_local_info();
         let flags = self.nodes.local.flags;

@@ -74,9 +74,9 @@ impl TieBreaker {
     }
 }
 
-/// The lowest and highest member at the time when the partition last had a majority of the votes.
-/// After an even split, the half with the lowest or highest of these nodes stays quorate, as
-/// configured (observed on corosync 3.1.7).
+/// The lowest and the highest node id in the partition when it last had a majority of the votes.
+/// After an even split, `auto_tie_breaker` keeps the half quorate that contains the lowest or the
+/// highest node, as configured (observed on corosync 3.1.7).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct NodeIdRange {
     pub(crate) lowest: NodeId,
@@ -110,9 +110,9 @@ impl Engine {
     }
 }
 
-/// Returns whether a list of tie-breaker nodes decides for this partition. The first listed node
-/// that is present wins the tie, unless a node before it in the list was lost in the latest
-/// membership change. That lost node may be winning the tie in the other half.
+/// Returns whether the local partition wins an even split, if `auto_tie_breaker_node` is a `list`
+/// of node ids. It wins if it contains a listed node, and no node before that one in the list was
+/// lost in the latest membership change. Such a lost node may be winning the tie in the other half.
 fn list_decides(list: &[NodeId], membership: &Membership) -> bool {
     let first = list.iter().position(|id| membership.members.contains(id));
     first.is_some_and(|first| {

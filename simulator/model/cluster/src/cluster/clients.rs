@@ -31,8 +31,8 @@ pub(super) struct Pending {
     pub(super) new_nodes: Vec<NodeId>,
     pub(super) program_actions: Vec<(Target, ProgramAction)>,
     pub(super) machine_operations: Vec<Operation>,
-    /// The number of [`Event::Wakeup`]s that are scheduled. The cluster is not idle until they have
-    /// run.
+    /// How many of the wake-ups that the caller has scheduled with `wake_at` ([`Event::Wakeup`])
+    /// are still to come. The cluster does not count as idle until this is 0.
     pub(super) wakeups: usize,
     /// Whether an [`Event::Tick`] is scheduled, the empty event for the caller's periodic work.
     pub(super) has_tick: bool,
@@ -150,8 +150,9 @@ impl Cluster {
         std::mem::take(&mut self.pending.program_actions)
     }
 
-    /// Removes and returns the power cuts and the operations on disks and clocks, which the caller
-    /// must carry out.
+    /// Removes and returns the queued operations that affect a node's machine and not only its
+    /// corosync: power-offs, lost writes, disk errors and clock steps. The model has no disks or
+    /// wall clocks, so the caller must carry them out.
     pub(crate) fn take_machine_operations(&mut self) -> Vec<Operation> {
         std::mem::take(&mut self.pending.machine_operations)
     }
@@ -220,8 +221,9 @@ impl Cluster {
         progress.unwrap_or_default()
     }
 
-    /// Counts that a program on `node` begins a file sync, or that the scheduler begins to delay
-    /// one of its threads (a stall). A scenario's step can wait for either with `on_event`.
+    /// Counts an event in a program on `node`, so that a scenario's step can wait for it with
+    /// `on_event`. Either the program begins to sync a file to disk (`Fsync`), or Quorate's thread
+    /// scheduler begins to delay one of its threads on purpose (`Stall`).
     ///
     /// # Panics
     ///

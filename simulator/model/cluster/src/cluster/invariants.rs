@@ -62,8 +62,9 @@ pub enum ViolationKind {
         /// What the members disagree on: `ring`, `quorate` or `expected votes`.
         what: &'static str,
     },
-    /// The nodes receive rings and cpg's messages as extended virtual synchrony requires. No
-    /// configuration allows otherwise, so a violation is a defect of the simulation.
+    /// The nodes receive rings and cpg's messages in a consistent order, as corosync's guarantee of
+    /// extended virtual synchrony requires. The field says which of its rules was broken. No
+    /// configuration allows that, so a violation is a defect of the simulation.
     #[error("extended virtual synchrony: {0}")]
     Synchrony(crate::synchrony::Error),
 }
@@ -89,8 +90,8 @@ pub(super) struct Invariants {
     must_agree: bool,
     /// Whether the configuration sets `wait_for_all`.
     waits_for_all: bool,
-    /// The rings that are quorate at once in the ongoing violation, or none if there is no such
-    /// violation.
+    /// The rings that have been reported as quorate at the same time, so that the same violation is
+    /// not reported again. Empty while at most one ring is quorate.
     two_quorate: BTreeSet<RingKey>,
     /// The rings whose disagreement has been reported, so that it is not reported again.
     disagreeing: BTreeSet<RingKey>,
@@ -139,7 +140,9 @@ impl Invariants {
         self.must_agree = false;
     }
 
-    /// Stops requiring agreement on quorum and expected votes if a client's request changes votes.
+    /// Turns off the check that a ring's members agree on quorum and expected votes, if a client's
+    /// `request` sets votes or registers a quorum device. The members may legitimately differ
+    /// afterwards.
     pub(super) fn request(&mut self, request: &Request) {
         match request {
             Request::SetExpected { .. }
@@ -210,8 +213,9 @@ impl Invariants {
         }
     }
 
-    /// Logs and stores a new violation. Two quorate partitions are at first put down to an outdated
-    /// vote of a quorum device, until [`Self::check`] finds that both stay quorate.
+    /// Logs a violation of an invariant, and adds it to the list. If it is that two partitions are
+    /// quorate, it is at first marked as a passing effect of a quorum device's outdated vote.
+    /// [`Self::check`] removes the mark if both stay quorate.
     pub(super) fn violated(&mut self, kind: ViolationKind, events: &mut EventQueue) {
         let text = kind.to_string();
         events.record(None, LogEvent::Violation { text });
@@ -224,15 +228,17 @@ impl Invariants {
         });
     }
 
-    /// Returns the latest violation in which several partitions were quorate.
+    /// Returns the most recent report that several partitions were quorate at once (`TwoQuorate`),
+    /// so that the caller can update it while that situation lasts.
     fn last_exclusion(&mut self) -> Option<&mut Violation> {
         self.violations
             .iter_mut()
             .rfind(|it| matches!(it.kind, ViolationKind::TwoQuorate(_)))
     }
 
-    /// Reports a violation if more than one ring is `quorate`, unless these rings have been
-    /// reported already.
+    /// Checks that at most one ring is quorate, and otherwise reports a violation. `quorate` lists
+    /// the quorate rings. While the violation lasts, it is not reported again, and further quorate
+    /// rings are added to the existing report.
     fn check_exclusion(&mut self, quorate: &[&Ring], events: &mut EventQueue) {
         if quorate.len() < 2 {
             return self.two_quorate.clear();

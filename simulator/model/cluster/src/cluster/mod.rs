@@ -53,7 +53,9 @@ pub struct Cluster {
     events: EventQueue,
     network: Network,
     membership: Membership,
-    /// The rings of a real cluster that are being replayed. Once this is set, no other rings form.
+    /// The rings that a real cluster has formed and that this cluster still has to repeat, after a
+    /// call of `replay_rings`. Once this is `Some`, the simulation forms no rings of its own
+    /// accord.
     recording: Option<Recording>,
     delivery: Delivery,
     services: Services,
@@ -91,13 +93,13 @@ impl Cluster {
         cluster
     }
 
-    /// Turns *ring races* on or off: random outcomes of a ring's break, which a scenario gets with
-    /// `schedule = "seeded"`.
+    /// Turns random timing of message delivery and failure detection (*ring races*) on or off. A
+    /// scenario turns it on with `schedule = "seeded"`.
     ///
-    /// With ring races, the seed decides what corosync leaves to chance when a ring breaks: which
-    /// side receives the last messages, when each side notices, and whether intermediate rings
-    /// form. Without them, a message reaches all members or none, and all sides notice as soon as
-    /// the timeouts allow.
+    /// If it is on, the seed decides what corosync leaves to chance when a ring breaks: which of
+    /// the separated nodes receive the last messages, when they notice the break, and whether
+    /// short-lived intermediate rings form. If it is off, a message reaches all members or none,
+    /// and all nodes notice as soon as the timeouts allow.
     pub fn set_ring_races(&mut self, on: bool) {
         self.events.has_ring_races = on;
         self.network.knet.has_ring_races = on;
@@ -127,8 +129,9 @@ impl Cluster {
         }
     }
 
-    /// Returns the names of the CPG groups that have had more members than a real corosync
-    /// survives.
+    /// Returns the names of the CPG groups that have ever had more than 128 members. The simulation
+    /// copes with such a group, but a real corosync can corrupt its heap, so the caller should
+    /// warn.
     pub fn oversized_groups(&self) -> impl Iterator<Item = &[u8]> {
         self.services
             .outbox
@@ -243,6 +246,7 @@ impl Cluster {
 
     /// Advances to the next scheduled event and runs it. Returns `false` if there is none.
     pub fn run_event(&mut self) -> bool {
+        // Taking the event also sets the clock to its time.
         let Some(event) = self.events.pop() else {
             return false;
         };
@@ -252,6 +256,7 @@ impl Cluster {
                 self.invariants.changed();
             }
             Event::Form { group } => {
+                // Nothing forms if the ring has been cancelled or moved since this was scheduled.
                 let (timing, now) = (|node| self.services.timing(node), self.events.now());
                 if let Some(members) = self.membership.take_due(group, &self.network, &timing, now)
                 {
@@ -260,6 +265,7 @@ impl Cluster {
                 }
             }
             Event::Link => {
+                // A link matters to the rings only if it changes which nodes reach each other.
                 if self.regroup() {
                     self.update_rings();
                 }
@@ -272,6 +278,7 @@ impl Cluster {
             Event::Timer(node, timer, number) => self.on(node, |c| c.timer_expired(timer, number)),
             Event::ServiceTimer(node, number) => self.on(node, |c| c.service_timer_expired(number)),
             Event::Stop(node, number) => {
+                // The node may have been killed since its clean stop began.
                 if self.on(node, |corosync| corosync.is_stopping(number)) {
                     self.exit(node, Exit::Clean);
                 }
@@ -283,9 +290,11 @@ impl Cluster {
                 let is_delivered = self.is_delivered();
                 self.with_devices(|devices, cx| devices.register_programs(is_delivered, cx));
             }
+            // These two events only make the clock stop here, so that the caller gets control.
             Event::Wakeup => self.pending.wakeups -= 1,
             Event::Tick => self.pending.has_tick = false,
         }
+        // The event may have delivered a kill, a shutdown or a reload, which takes effect only now.
         self.run_delivered_commands();
         self.check_invariants();
         true
@@ -387,8 +396,9 @@ impl Cluster {
         self.with_devices(|_, cx| call(&mut cx.services.on(node, cx.events)))
     }
 
-    /// Calls `call` with the quorum devices, and then passes on what the services have sent:
-    /// votequorum's answers to the devices, and messages to totem.
+    /// Runs the closure `call` on the simulated quorum devices, and returns its result. Afterwards
+    /// forwards all output that the nodes' services have produced: votequorum's answers go to the
+    /// devices, and multicasts go into the nodes' send queues.
     fn with_devices<R>(
         &mut self,
         call: impl FnOnce(&mut Devices, &mut DeviceContext<'_>) -> R,
@@ -400,9 +410,9 @@ impl Cluster {
         result
     }
 
-    /// Calls `call` with `Delivery`, which carries messages around the rings, and with the parts
-    /// that it borrows. Then the quorum devices handle what votequorum has sent them, and all new
-    /// messages go into their nodes' send queues.
+    /// Runs the closure `call` on `Delivery`, which carries messages around the rings. Afterwards
+    /// forwards all output that the nodes' services have produced: votequorum's answers go to the
+    /// quorum devices, and multicasts go into the nodes' send queues.
     fn with_delivery(&mut self, call: impl FnOnce(&mut Delivery, &mut DeliveryContext<'_>)) {
         let mut cx = DeliveryContext {
             network: &self.network,
@@ -427,9 +437,10 @@ impl Cluster {
         self.with_delivery(|delivery, cx| delivery.install(&new, recorded, cx));
     }
 
-    /// Handles an [`Event::Recorded`] while a real cluster's rings are replayed. Forms the ring
-    /// with this `number` from its reachable members, or postpones it while a member's present ring
-    /// is still synchronizing or has a stopping node.
+    /// Forms one of the rings that the simulation copies from a real cluster, when the
+    /// [`Event::Recorded`] with this `number` is due. Members that are down or paused are left out.
+    /// The ring is postponed while a member's present ring is still synchronizing or has a stopping
+    /// node.
     fn form_recorded(&mut self, number: u64) {
         let (network, membership) = (&self.network, &self.membership);
         let reachable = |id| {
@@ -463,9 +474,9 @@ impl Cluster {
         self.update_rings();
     }
 
-    /// Stops the nodes that delivered messages have told to exit, and adapts the network to a
-    /// delivered reload of corosync.conf. Both can break the ring, so they must wait until all
-    /// members have received those messages.
+    /// Carries out the administrators' commands that have just been delivered over a ring: stops
+    /// the nodes that were told to exit, and applies a reloaded node list to the network. Both can
+    /// break the ring, so they must wait until all members have received the command.
     fn run_delivered_commands(&mut self) {
         for (node, exit) in std::mem::take(&mut self.services.outbox.exits) {
             // The node may already be down or leaving.
@@ -500,9 +511,9 @@ impl Cluster {
         self.update_rings();
     }
 
-    /// Recomputes the *groups*, the sets of nodes that reach each other, and schedules the coming
-    /// changes of knet's links. Returns whether any node has changed its group, which also cancels
-    /// the rings that were going to form.
+    /// Recomputes which nodes can exchange messages with each other, and schedules the moments at
+    /// which knet will mark links down or up. Returns whether any node now belongs to another set
+    /// of connected nodes. In that case it also cancels the rings that were going to form.
     fn regroup(&mut self) -> bool {
         let now = self.events.now();
         let has_changed = self.network.regroup(now, |node| self.services.config(node));

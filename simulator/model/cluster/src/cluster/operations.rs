@@ -24,7 +24,9 @@ pub enum OperationError {
     /// The node's state does not permit the operation.
     #[error("node {0} is {1}")]
     State(NodeId, DaemonState),
-    /// The operation's arguments are invalid, which the caller has not checked beforehand.
+    /// An argument of the operation is unusable, such as a cmap value of the wrong type or a
+    /// corosync.conf that has not been loaded. The caller should have checked that. The text says
+    /// what is wrong.
     #[error("{0}")]
     Invalid(String),
     /// The operation names a link that the node does not have.
@@ -122,8 +124,9 @@ impl Cluster {
         Ok(())
     }
 
-    /// Decides on which side of the operation `cut` a starting node is. Fails if the node would
-    /// reach two nodes that cuts or failed links separate, which the model does not cover.
+    /// Works out which nodes a starting node can reach while operations `cut` drop some packets.
+    /// Fails if it would reach two nodes that cuts or failed links separate from each other,
+    /// because the model does not cover that.
     fn connect_to_network(&mut self, node: Node) -> Result<(), OperationError> {
         if !self.network.has_cuts() && !self.network.has_stopped_bridge {
             return Ok(());
@@ -140,11 +143,14 @@ impl Cluster {
             .map_err(bridged_cut)
     }
 
-    /// Chooses the members of a restarted node's first ring. With udpu, the others may answer the
-    /// node's join message before it has formed a ring of its own. knet's links come up too late.
+    /// Returns the members of a restarted node's first ring, which is normally the node alone. With
+    /// the transport udpu and random timing (`set_ring_races`), it is sometimes all nodes that it
+    /// reaches, because they may answer its join message in time. knet's links come up too late for
+    /// that.
     fn gather_after_restart(&mut self, node: Node) -> Vec<Node> {
-        /// How often a restarted udpu node joins the others at once. Measured on corosync 3.1.7: 3
-        /// of 10 restarts.
+        /// The percentage of restarts in which a node with the transport udpu joins the others'
+        /// ring directly, without first forming a ring alone. Measured on corosync 3.1.7: 3 of 10
+        /// restarts.
         const DIRECT_JOIN_PERCENT: usize = 30;
 
         if !self.events.has_ring_races || self.config().transport() == Transport::Knet {
@@ -362,9 +368,9 @@ impl Cluster {
         self.network_changed();
     }
 
-    /// Takes a link down or brings it up, like [`Self::set_link`]. Fails if a running node would
-    /// then reach two nodes without a common link, because corosync may form one ring after another
-    /// in that situation.
+    /// Takes a link down or brings it up like [`Self::set_link`], but refuses a result that the
+    /// simulation does not model. That is a running node with working links to two nodes that share
+    /// no working link, because corosync may then form one ring after another.
     pub(crate) fn change_link(
         &mut self,
         Link { node, link }: Link,
@@ -427,12 +433,14 @@ impl Cluster {
     }
 }
 
-/// Returns the error for a running node that would reach both ends of a cut.
+/// Returns the error for an incomplete network cut, in which `node` would still reach two nodes
+/// that are cut off from each other. The simulation does not model that.
 fn bridged_cut(node: Node) -> OperationError {
     OperationError::NotSimulated(format!("a cut whose sides both reach node {}", node.id()))
 }
 
-/// Returns the error for a running node that would reach two nodes without a common link.
+/// Returns the error for link failures after which `node` would still reach two nodes that share no
+/// working link. The simulation does not model that.
 fn bridged_links(node: Node) -> OperationError {
     OperationError::NotSimulated(format!(
         "two nodes without a common link that both reach node {}",

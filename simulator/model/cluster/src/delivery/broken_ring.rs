@@ -42,8 +42,8 @@ use super::{Delivery, DeliveryContext, slow_round};
 use crate::membership::{Ring, RingKey};
 use crate::node::Node;
 
-/// The token of a ring that has just broken. The token still moves from member to member, until the
-/// next member is on another side of the break.
+/// Where the token is when a ring loses contact with a member, and how long the token survives. It
+/// still moves from member to member and lets them send, until the next member is unreachable.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LastToken {
     /// The member that had the token when the ring broke.
@@ -53,7 +53,8 @@ pub(super) struct LastToken {
 }
 
 impl LastToken {
-    /// Draws where the token of a ring is when the ring breaks, and how long it survives.
+    /// Chooses at random which member has the token when a ring loses contact with a member, and
+    /// how long the token survives.
     ///
     /// In half of the cases the ring was idle, and its representative (the lowest member) holds the
     /// token until a member asks for it. Otherwise the token is at a random member.
@@ -68,7 +69,8 @@ impl LastToken {
         LastToken { holder, until }
     }
 
-    /// Returns whether the token can still carry messages at `now`.
+    /// Returns whether the token of a broken ring has not been lost yet at `now`, so that the
+    /// members that it still reaches can send.
     pub(super) fn exists(self, now: Duration) -> bool {
         now < self.until
     }
@@ -87,9 +89,9 @@ fn path(ring: &Ring, side: &[Node], holder: Node) -> Vec<Node> {
 }
 
 impl Delivery {
-    /// Delivers the last messages of a broken ring when its [`Event::Rotate`](super::Event::Rotate)
-    /// is due. Each *side*, a set of members that still reach each other, may get different
-    /// messages.
+    /// Delivers the last messages of a ring that has lost contact with some members, when its
+    /// [`Event::Rotate`](super::Event::Rotate) is due. Each set of members that still reach each
+    /// other (a side) may get different messages, as on a real cluster.
     ///
     /// If the last round's messages are due (`is_arriving`), each side receives all, some or none
     /// of those that it lacks. Then the side that has the last token sends once more.
@@ -145,8 +147,9 @@ impl Delivery {
         self.send_within(ring, &path(ring, &side, next), &side, cx);
     }
 
-    /// Passes a broken ring's token along the members in `path`. Each of them sends its queued
-    /// messages, which reach only `side`, the members that are still connected to them.
+    /// Lets each member in `path` send its queued messages in turn, as the token of a broken ring
+    /// visits them. The messages are delivered only to `side`, the members that these senders still
+    /// reach.
     fn send_within(
         &mut self,
         ring: &Ring,
@@ -181,8 +184,9 @@ impl Delivery {
         }
     }
 
-    /// Delivers the queued messages of `sender` to the members of a recorded ring that is about to
-    /// form. On the real cluster, `sender` still sent these messages on the previous ring.
+    /// Delivers the messages in the send queue of `sender` to the nodes `to`, just before those
+    /// form a ring that is copied from a real cluster. On that cluster, `sender` still got these
+    /// messages out on the previous ring.
     pub(crate) fn send_before(&mut self, sender: Node, to: &[Node], cx: &mut DeliveryContext<'_>) {
         let entries = self.sent_before.entry(sender).or_insert_with(|| {
             let messages = self.queues[sender].take().into_iter();
@@ -194,8 +198,9 @@ impl Delivery {
         self.deliver(&entries, to, cx);
     }
 
-    /// Forgets the messages that [`Self::send_before`] has kept from one recorded ring for the
-    /// next, because the replay of another recording begins.
+    /// Discards the messages that [`Self::send_before`] has saved for delivery to further nodes.
+    /// They belong to one list of a real cluster's rings, so this is called when the simulation is
+    /// given a new list to repeat.
     pub(crate) fn forget_sent_before(&mut self) {
         self.sent_before.clear();
     }

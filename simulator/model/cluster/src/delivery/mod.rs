@@ -36,13 +36,13 @@ use order::{OrderEntry, TotalOrder};
 use send_queue::SendQueue;
 use transit::Transit;
 
-/// The least time that the token takes to go once around a ring. Each such round takes a random
-/// time of up to twice as long.
+/// The shortest virtual time that totem's token, the permission to send, takes to visit all members
+/// of a ring once. Each trip takes a random time between this and twice as much.
 const TOKEN_ROTATION: Duration = Duration::from_micros(100);
 
-/// One in this many trips of the token around a ring is slow, as after a retransmission, if the
-/// seed varies the timing (ring races). The messages of such a round take up to [`slow_round`] to
-/// reach all members.
+/// The odds, one in this many, that the messages of one trip of the token are delayed as if by a
+/// retransmission. They then take up to [`slow_round`] to reach all members. This applies only if
+/// random delays are on (`Cluster::set_ring_races`).
 const SLOW_ROUND_ODDS: u64 = 8;
 
 /// Returns the longest time that a ring's messages take to arrive if a retransmission delays them:
@@ -65,13 +65,14 @@ pub(crate) struct DeliveryContext<'a> {
 struct Traffic {
     order: TotalOrder,
     transit: Transit,
-    /// Whether an [`Event::Rotate`] is scheduled for this ring.
+    /// Whether this ring's next token trip, or the arrival of its messages, is already in the event
+    /// queue as an [`Event::Rotate`]. It keeps a second such event from being scheduled.
     is_rotating: bool,
-    /// Whether the scheduled event is the arrival of the last round's messages, and not a new
-    /// round.
+    /// Whether the ring's scheduled `Event::Rotate` delivers messages that were already sent,
+    /// instead of passing the token around for new messages.
     is_arriving: bool,
-    /// Whether the ring's token had stopped circulating at the last call of
-    /// [`Delivery::rings_changed`].
+    /// Whether the ring's token had stopped circulating when [`Delivery::rings_changed`] last ran.
+    /// The next call compares with it to find the rings that have just broken or recovered.
     is_stalled: bool,
     /// The token that may still carry messages after the ring has broken.
     last_token: Option<LastToken>,
@@ -87,8 +88,9 @@ pub(crate) struct Delivery {
     /// The generator for the order of messages. It is separate from the event queue's generator, so
     /// that choosing an order does not shift the random times of other events.
     rng: Rng,
-    /// The messages that each node in [`RecordedRing::senders_before`] has sent. They are kept
-    /// because the members of several recorded rings may receive them.
+    /// While a real cluster's rings are repeated: the last messages that each node in
+    /// [`RecordedRing::senders_before`] has sent on its old ring. They are kept after their
+    /// delivery, because the members of another new ring may have to receive them too.
     sent_before: BTreeMap<Node, Vec<OrderEntry>>,
 }
 
@@ -137,8 +139,8 @@ impl Delivery {
         *full_until = until.max(*full_until);
     }
 
-    /// Returns whether injected flow control ([`Self::fill_queue`]) still makes any node's send
-    /// queue count as full.
+    /// Returns whether any node still pretends that its send queue is full, because a test has
+    /// requested that through [`Self::fill_queue`].
     pub(crate) fn has_filled_queue(&self, now: Duration) -> bool {
         self.queues.values().any(|queue| now < queue.full_until)
     }
@@ -150,8 +152,9 @@ impl Delivery {
         traffic.order.is_synchronized() && !traffic.transit.ends_phase()
     }
 
-    /// Returns whether a replayed ring is unbroken and still synchronizing, although the real ring
-    /// completed its synchronization. The next recorded ring must then wait.
+    /// Returns whether `ring` must be given time to finish exchanging its members' state
+    /// (synchronizing) before the next ring forms. That is so if it is unbroken and unfinished, and
+    /// is the copy of a real cluster's ring that did finish.
     pub(crate) fn will_synchronize(&self, ring: &Ring) -> bool {
         !ring.is_stalled() && self.rings[&ring.key].order.will_synchronize()
     }
@@ -161,8 +164,9 @@ impl Delivery {
         self.is_synchronized(ring) && !self.rings[&ring.key].is_rotating
     }
 
-    /// Sets up delivery for a ring that has just formed, and starts the synchronization on each
-    /// member. `recorded` is the real ring whose order of senders is to be repeated, if any.
+    /// Sets up message delivery for a ring that has just formed, and makes each member begin the
+    /// exchange of its services' state (synchronization). If the ring copies a real cluster's ring,
+    /// `recorded` gives the order in which the members are to send.
     pub(crate) fn install(
         &mut self,
         new: &NewRing,
@@ -203,8 +207,9 @@ impl Delivery {
         self.collect(cx);
     }
 
-    /// Adapts delivery to the present rings. Forgets the rings that have ended, decides where the
-    /// token of a newly broken ring is, and resumes sending on a ring that has become whole again.
+    /// Updates message delivery after rings have ended, broken or recovered. Forgets the rings that
+    /// have ended, decides where the token of a newly broken ring is, and resumes sending on a ring
+    /// whose members all reach each other again.
     pub(crate) fn rings_changed(&mut self, cx: &mut DeliveryContext<'_>) {
         let mut changed = Vec::new();
         self.rings.retain(|key, traffic| {
@@ -225,8 +230,8 @@ impl Delivery {
             .for_each(|ring| self.wake(ring, cx.events));
     }
 
-    /// Moves the messages that services have sent into their nodes' send queues, and schedules the
-    /// token rounds that will carry them.
+    /// Moves the messages that the nodes' services want to multicast into those nodes' send queues.
+    /// Schedules a trip of the token around each affected ring, during which they will be sent.
     pub(crate) fn collect(&mut self, cx: &mut DeliveryContext<'_>) {
         for (node, message) in cx.services.outbox.to_totem.drain(..) {
             self.queues[node].push(message);
@@ -236,7 +241,8 @@ impl Delivery {
         }
     }
 
-    /// Schedules a token round for a ring, unless one is scheduled already, the ring has no token,
+    /// Schedules the next trip of the token around a ring, during which the members send their
+    /// queued messages. Does nothing if a trip is scheduled already, the ring has lost its token,
     /// or there is nothing to send or to receive.
     fn wake(&mut self, ring: &Ring, events: &mut EventQueue) {
         let traffic = self.rings.get_mut(&ring.key);
@@ -256,8 +262,9 @@ impl Delivery {
         }
     }
 
-    /// Handles an [`Event::Rotate`]: delivers the ring's messages that are in transit, or else runs
-    /// the next token round.
+    /// Moves message delivery on the ring `key` one step forward, when its [`Event::Rotate`] is
+    /// due. If some members still lack messages that were sent, they receive them. Otherwise the
+    /// token goes once around the ring, and the members send their queued messages.
     pub(crate) fn rotate(&mut self, key: RingKey, cx: &mut DeliveryContext<'_>) {
         let (Some(ring), Some(traffic)) = (cx.membership.ring(key), self.rings.get_mut(&key))
         else {
@@ -277,8 +284,8 @@ impl Delivery {
     }
 
     /// Passes the token once around an unbroken ring, so that each member sends its queued
-    /// messages. They reach all members at once, or, if the seed varies the timing (ring races),
-    /// the sender at once and the others after a random delay.
+    /// messages. Normally all members receive them at once. If random delays are on
+    /// (`Cluster::set_ring_races`), only the sender does, and the others receive them later.
     fn round(&mut self, ring: &Ring, cx: &mut DeliveryContext<'_>) {
         let Some(traffic) = self.rings.get_mut(&ring.key) else {
             return;

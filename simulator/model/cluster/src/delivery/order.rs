@@ -33,13 +33,15 @@ use crate::services::{Phase, TotemMessage};
 /// One element of the sequence that all members of a ring process in the same order.
 #[derive(Clone, Debug)]
 pub(super) enum OrderEntry {
-    /// Every member receives this message from this sender.
+    /// A multicast message with its sender, to be delivered to every member of the ring.
     Message(Node, TotemMessage),
-    /// This one member starts a phase of the ring's synchronization, and sends the state of the
-    /// phase's service.
+    /// Tells one member to multicast the state of one service, such as its cpg processes or its
+    /// votes. The members of a new ring exchange that state service by service, and `Phase` names
+    /// the service.
     Start(Phase, Node),
-    /// A phase of the synchronization ends, and every member applies the state that it has
-    /// received. The node is the member that was last to finish sending.
+    /// Tells every member of a new ring that all members have sent their state for one service
+    /// (`Phase`), so that it applies that state. The node is the member that was last to finish
+    /// sending.
     End(Phase, Node),
 }
 
@@ -52,11 +54,13 @@ pub(super) struct TotalOrder {
     /// The number of members that have not yet sent their barrier, the message that ends their part
     /// of the current phase.
     awaited: usize,
-    /// The members that have yet to start the current phase, by round. The first list starts when
-    /// the token reaches its members in the next round, the second list a round later, and so on.
+    /// The members that have yet to begin sending their state for the service that is being
+    /// synchronized, grouped by when they will. The first list begins during the token's next trip
+    /// around the ring, the second list a trip later, and so on.
     late: VecDeque<Vec<Node>>,
-    /// The real ring whose order in votequorum's phase is being repeated, and the number of its
-    /// senders that have sent so far.
+    /// The real cluster's ring that this ring copies, if any, and how many of its `senders` have
+    /// had their turn so far. The members then multicast their votes in the same order as the real
+    /// nodes.
     recorded: Option<(RecordedRing, usize)>,
 }
 
@@ -75,22 +79,23 @@ impl TotalOrder {
         self.phase.is_none()
     }
 
-    /// Returns whether this ring replays a real ring that completed its synchronization, and has
-    /// not got that far yet.
+    /// Returns whether this ring is still exchanging its members' state (synchronizing), and is the
+    /// copy of a real cluster's ring that finished doing so. It must then be allowed to finish too.
     pub(super) fn will_synchronize(&self) -> bool {
         let mut recorded = self.recorded.iter();
         self.phase.is_some() && recorded.any(|(ring, _)| ring.synchronized)
     }
 
-    /// Returns whether the token must go around again even if no message is queued, because a
-    /// member has yet to start the current synchronization phase, or a replayed order of senders is
-    /// not finished.
+    /// Returns whether the token must go around the ring again even if no message is queued. That
+    /// is so while a member of a new ring has yet to begin sending a service's state, or while the
+    /// order of senders on a real cluster's ring has not been repeated to its end.
     pub(super) fn awaits_token(&self) -> bool {
         !self.late.is_empty() || self.recorded_sender().is_some()
     }
 
-    /// Decides which member sends first when a ring has something to send again. The token of a
-    /// synchronized ring has kept circling while the ring was idle, so it gets a random position.
+    /// Chooses at random which member sends first when an idle ring has messages again, because the
+    /// token has kept circling meanwhile. Does nothing while a new ring synchronizes, when the
+    /// token's position is known.
     pub(super) fn wake(&mut self, now: Duration, rng: &mut Rng) {
         if self.is_synchronized() {
             self.token.place(now, rng);
@@ -123,9 +128,10 @@ impl TotalOrder {
         entries
     }
 
-    /// Gives the `messages` that the member `from` sends with the token their places in the ring's
-    /// order, and returns these entries. A barrier, which ends a member's part of a synchronization
-    /// phase, is only counted, and the last one ends that phase.
+    /// Turns the `messages` that the member `from` sends while it has the token into entries of the
+    /// sequence that all members process, and returns those entries. A `Barrier` message, by which
+    /// a member of a new ring says that it has sent all of one service's state, is only counted.
+    /// The last member's barrier ends that service's synchronization.
     pub(super) fn send(
         &mut self,
         from: Node,
@@ -182,16 +188,17 @@ impl TotalOrder {
         entries.extend(self.starts(at_once));
     }
 
-    /// Returns the entries that make `nodes` start the current synchronization phase, or none if
-    /// the ring has synchronized.
+    /// Returns an `OrderEntry::Start` for each of `nodes`, which tells that node to multicast its
+    /// state for the service that is being synchronized. Returns nothing once the ring has
+    /// synchronized all services.
     fn starts(&self, nodes: impl IntoIterator<Item = Node>) -> impl Iterator<Item = OrderEntry> {
         let nodes = nodes.into_iter();
         nodes.filter_map(|node| Some(OrderEntry::Start(self.phase?, node)))
     }
 
-    /// Returns the real ring that is being replayed, and how many of its recorded senders have
-    /// sent. Returns `None` except while votequorum synchronizes, because only that order is
-    /// recorded.
+    /// Returns the real cluster's ring that this ring copies, and how many of its `senders` have
+    /// had their turn. Returns `None` if it copies none, and whenever the members are not
+    /// exchanging votes (votequorum's synchronization), because only that order is recorded.
     fn recorded_phase(&self) -> Option<&(RecordedRing, usize)> {
         match self.phase {
             Some(Phase::VoteQuorum) => self.recorded.as_ref(),
@@ -199,8 +206,9 @@ impl TotalOrder {
         }
     }
 
-    /// Returns the member that must send its votes next, to repeat the order in which a real ring's
-    /// votequorum synchronized. Returns `None` if no recording prescribes a sender.
+    /// Returns the member that must multicast its votes next, so that the members send in the same
+    /// order as on the real cluster's ring that this ring copies. Returns `None` if no such order
+    /// applies now.
     fn recorded_sender(&self) -> Option<Node> {
         let (ring, sent) = self.recorded_phase()?;
         let member = |id| self.token.members().iter().find(|member| member.id() == id);
@@ -208,8 +216,9 @@ impl TotalOrder {
         senders.nth(*sent).copied()
     }
 
-    /// Returns the members that must start votequorum's synchronization now to repeat a real ring.
-    /// On that ring they started after hearing exactly as many senders as have sent so far.
+    /// Returns the members that must now begin to exchange their votes, in order to copy a real
+    /// cluster's ring. These are the members that began there after hearing from exactly as many
+    /// nodes as have sent here so far.
     fn recorded_starters(&self) -> Vec<Node> {
         let Some((ring, sent)) = self.recorded_phase() else {
             return Vec::new();

@@ -21,7 +21,7 @@ const CRITICAL_BYTES: usize = 3 << 20;
 /// a ring breaks are sent after the next ring has synchronized.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SendQueue {
-    /// The messages that the next tokens will carry.
+    /// The messages that the node may send as soon as it gets the token, the oldest first.
     ready: VecDeque<TotemMessage>,
     /// The messages that are held back until the node's ring has synchronized.
     deferred: VecDeque<TotemMessage>,
@@ -94,9 +94,10 @@ impl SendQueue {
         taken
     }
 
-    /// Prepares the queue for the node's move to a new ring. Drops the barriers and cpg's process
-    /// lists, which belong to the old ring's synchronization. All other messages wait until the new
-    /// ring has synchronized, unless the old ring was still synchronizing.
+    /// Sorts the queued messages when the node moves to a new ring. Discards those that only served
+    /// the old ring's exchange of state (synchronization): its end markers and cpg's process lists.
+    /// All others are held back until the new ring has synchronized, unless the old ring was still
+    /// synchronizing.
     pub(super) fn on_ring_broken(&mut self) {
         for message in std::mem::take(&mut self.ready) {
             match message {
@@ -111,7 +112,9 @@ impl SendQueue {
         self.is_synchronizing = true;
     }
 
-    /// Ends the node's synchronization, and puts the deferred messages at the front of the queue.
+    /// Releases the messages that were held back while the node's new ring exchanged its members'
+    /// state (synchronization). They go to the front of the queue, and later messages no longer
+    /// wait.
     pub(super) fn on_synchronized(&mut self) {
         self.is_synchronizing = false;
         self.deferred.append(&mut self.ready);

@@ -27,8 +27,9 @@ use quorate_random::Rng;
 
 use crate::node::Node;
 
-/// One in this many nodes learns of the end of a synchronization phase only after the token has
-/// passed, and so starts the next phase a round late.
+/// The odds, one in this many, that a member of a new ring misses its turn to send a service's
+/// state, and sends one trip of the token later. That happens if it learns only after the token has
+/// passed that the previous service has finished synchronizing.
 const LATE_ODDS: u64 = 16;
 
 /// The position of a ring's token, the permission to send that passes from member to member. It
@@ -38,13 +39,14 @@ pub(super) struct Token {
     members: Arc<[Node]>,
     /// The index in `members` of the node that sends first in the next round.
     first: usize,
-    /// The time at which `first` was last known. The token of an idle ring keeps circling
-    /// afterwards.
+    /// The virtual time at which the token was at the position `first`. At any later time the
+    /// position of an idle ring's token is unknown, because it keeps circling.
     at: Duration,
 }
 
 impl Token {
-    /// Creates the token of a new ring, which first visits the second member.
+    /// Creates the token of a ring that has formed at the time `at`. The second of `members` gets
+    /// to send first, because the lowest member creates the token and passes it on.
     pub(super) fn new(members: Arc<[Node]>, at: Duration) -> Self {
         let first = 1 % members.len();
         Token { members, first, at }
@@ -60,9 +62,10 @@ impl Token {
         [after, before].concat()
     }
 
-    /// Draws in which trip of the token (round) each member starts a synchronization phase, since a
-    /// member may learn late that the previous phase has ended. Returns the members that start in
-    /// the first round, those that start in the second, and so on.
+    /// Chooses at random during which trip of the token each member of a new ring begins to send
+    /// its state for the next service. A member is late if it learns too late that the previous
+    /// service has finished synchronizing. Returns the members for the first trip, those for the
+    /// second, and so on.
     pub(super) fn rounds_by_delay(&self, rng: &mut Rng) -> VecDeque<Vec<Node>> {
         let mut rounds = VecDeque::from([Vec::new()]);
         for (place, member) in self.round().into_iter().enumerate() {
@@ -77,30 +80,34 @@ impl Token {
         rounds
     }
 
-    /// Leaves the token with `last`, the last sender of a synchronization phase, so that this
-    /// member starts the next round.
+    /// Makes `last` the first sender of the token's next trip around the ring. This applies when
+    /// `last` has sent the final message of one service's synchronization, because it still holds
+    /// the token when the next service begins.
     pub(super) fn hold(&mut self, last: Node, now: Duration) {
         self.first = self.members.binary_search(&last).unwrap_or(0);
         self.at = now;
     }
 
-    /// Passes the token on from `last`, so that the following member starts the next round. This is
-    /// the rule outside a synchronization.
+    /// Makes the member after `last`, the latest sender, the first sender of the token's next trip
+    /// around the ring. This is the normal rule once a new ring has synchronized.
     pub(super) fn pass(&mut self, last: Node, now: Duration) {
         self.hold(last, now);
         self.first = (self.first + 1) % self.members.len();
     }
 
-    /// Moves the token to where a synchronization phase that the model leaves out would have left
-    /// it, so that the next phase has corosync's order of senders. The omitted phases are that of
-    /// cmap or cfg before cpg's, and that of the quorum service before votequorum's.
+    /// Moves the token as if the members of a new ring had exchanged the state of one more service.
+    /// Real corosync synchronizes services that the model leaves out: cmap or cfg before cpg, and
+    /// the quorum service before votequorum. Each shifts the order of senders for the next service,
+    /// which the model must match.
     pub(super) fn skip_phase(&mut self, rng: &mut Rng) {
         if let Some(&last) = self.rounds_by_delay(rng).iter().flatten().next_back() {
             self.hold(last, self.at);
         }
     }
 
-    /// Puts the token of an idle ring at a random member, unless its position at `now` is known.
+    /// Moves the token of an idle ring to a random member, because it has kept circling since the
+    /// last message. The token stays where it is if no time has passed since its position was last
+    /// set.
     pub(super) fn place(&mut self, now: Duration, rng: &mut Rng) {
         // Either way, the position counts as known at `now` from here on.
         if std::mem::replace(&mut self.at, now) != now {

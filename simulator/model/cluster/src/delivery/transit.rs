@@ -15,7 +15,7 @@ use crate::node::Node;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Transit {
     entries: Vec<OrderEntry>,
-    /// For each member, the length of the prefix of `entries` that it has received.
+    /// For each member of the ring, how many of `entries` it has received, counted from the first.
     received: BTreeMap<Node, usize>,
 }
 
@@ -28,8 +28,9 @@ impl Transit {
         self.entries.extend(entries);
     }
 
-    /// Returns each node that has sent a message which is under way, with the number of entries up
-    /// to and including its last one. A sender receives that many entries at once.
+    /// Returns, for each sender of a message that has not reached all members yet, how many of
+    /// `entries` it must receive to get its own last message. A totem node receives its own
+    /// messages, and all before them, without waiting for the others.
     pub(super) fn senders(&self) -> BTreeMap<Node, usize> {
         let sender = |(entry, count): (&OrderEntry, usize)| match entry {
             OrderEntry::Message(from, _) | OrderEntry::End(_, from) => Some((*from, count)),
@@ -45,8 +46,9 @@ impl Transit {
             .any(|entry| matches!(entry, OrderEntry::End(..)))
     }
 
-    /// Returns how many of the messages and synchronization steps under way have reached the one of
-    /// `members` that has received the most.
+    /// Returns how many of `entries`, the messages that have not reached the whole ring yet, the
+    /// most advanced of `members` has received. The others catch up to this count if they stay
+    /// together with that member.
     pub(super) fn most_received(&self, members: &[Node]) -> usize {
         let counts = members
             .iter()
@@ -54,8 +56,9 @@ impl Transit {
         counts.copied().max().unwrap_or(0)
     }
 
-    /// Marks the first `count` of the messages and synchronization steps under way as received by
-    /// `member`. Returns those that it lacked, for the caller to deliver.
+    /// Records that `member` has now received the first `count` of `entries`, the messages that
+    /// have not reached the whole ring yet. Returns those that are new to it, for the caller to
+    /// deliver.
     pub(super) fn receive(&mut self, member: Node, count: usize) -> Vec<OrderEntry> {
         let received = self.received.entry(member).or_default();
         let missing = self.entries[*received..count.max(*received)].to_vec();
@@ -63,8 +66,8 @@ impl Transit {
         missing
     }
 
-    /// Discards the messages and synchronization steps that were under way, if each of the ring's
-    /// `members` has received all of them.
+    /// Empties the list of messages in transit, if each of the ring's `members` has received all of
+    /// them.
     pub(super) fn forget_if_complete(&mut self, members: &[Node]) {
         if members
             .iter()

@@ -24,16 +24,16 @@ use std::time::Duration;
 use super::ring::{Outlook, Ring, RingKey};
 use crate::event_queue::EventQueue;
 
-/// Those members of an existing ring that still reach each other, as the input for planning their
-/// next ring. It consists of the ring, and of what these members would do if they met no other
-/// ring.
+/// An existing ring, paired with what those of its members that still reach each other would do if
+/// they met no other ring: stay in it, or form a new ring at some time. The next ring of a set of
+/// connected nodes is planned from one such pair for each ring that they are in.
 pub(super) type RingPart<'a> = (&'a Ring, Outlook);
 
 /// A ring that is going to form, unless the network changes first.
 #[derive(Clone, Debug)]
 pub(super) struct PlannedRing {
     pub(super) at: Duration,
-    /// The keys of the existing rings that the new ring's members come from, in ascending order.
+    /// The existing rings whose reachable members will make up the new ring, in ascending order.
     pub(super) from: Vec<RingKey>,
 }
 
@@ -41,17 +41,19 @@ pub(super) struct PlannedRing {
 /// random once, and kept while the merge lasts.
 #[derive(Clone, Debug)]
 pub(super) struct RingMerge {
-    /// The time at which the rings first hear from each other.
+    /// The virtual time at which the separate rings discover each other, and so begin to merge.
     at: Duration,
-    /// The keys, in ascending order, of the rings that first form an intermediate ring, because
-    /// their links to the other rings come up late. Empty if all rings merge at once.
+    /// The rings that merge with each other before the rest, in ascending order. They form a
+    /// short-lived ring of their own, as when their links to the other rings come up late. Empty if
+    /// all rings merge at once.
     first: Vec<RingKey>,
 }
 
 impl RingMerge {
-    /// Draws when the rings in `parts` hear from each other, and whether some of them merge before
-    /// the others. `interval` is `totem.merge`, the interval at which a ring announces itself to
-    /// other rings.
+    /// Chooses at random when the separate rings in `parts`, whose nodes now reach each other,
+    /// discover each other, and whether some of them merge before the others. `interval` is
+    /// `totem.merge`, the interval at which a ring sends the packets by which other rings discover
+    /// it.
     pub(super) fn new(parts: &[RingPart<'_>], interval: Duration, events: &mut EventQueue) -> Self {
         let at = events.now() + events.rng.below(interval);
         // With ring races, three courses are equally likely: a random subset merges first, the part
@@ -73,9 +75,10 @@ impl RingMerge {
     }
 }
 
-/// Decides when a set of connected nodes forms its next ring, and from which present rings. `parts`
-/// has an entry for each of their present rings, and `merge` is given if there are several. Returns
-/// `None` if the nodes need no new ring.
+/// Decides when a set of connected nodes forms its next ring, and which of their present rings go
+/// into it. `parts` has an entry for each present ring. If there are several, `merge` says when
+/// they discover each other, and which of them merge first. Returns `None` if the nodes need no new
+/// ring.
 pub(super) fn plan(parts: &[RingPart<'_>], merge: Option<&RingMerge>) -> Option<PlannedRing> {
     let Some(merge) = merge else {
         return plan_for(parts, None);
@@ -92,8 +95,8 @@ pub(super) fn plan(parts: &[RingPart<'_>], merge: Option<&RingMerge>) -> Option<
     }
 }
 
-/// Computes from totem's timeouts when the nodes of all `parts`, each from one present ring, form a
-/// single new ring. `heard_at` is when they first hear from another ring, if ever. Returns `None`
+/// Computes from totem's timeouts when the reachable members of all the rings in `parts` form one
+/// new ring together. `heard_at` is when they first discover another ring, if ever. Returns `None`
 /// if they have no reason to form a ring.
 fn plan_for(parts: &[RingPart<'_>], heard_at: Option<Duration>) -> Option<PlannedRing> {
     // If any part has lost a member, the ring forms after the last consensus timeout (`with_loss`).

@@ -27,8 +27,9 @@ use crate::node::{Node, PerNode};
 use detection::{PlannedRing, RingMerge, RingPart};
 use ring::{Outlook, Presence};
 
-/// A ring that has just formed, with each member's previous ring and sequence number. These show
-/// which members have come from the same ring, and whether the number has risen.
+/// A ring that has just formed, together with each member's previous ring and stored ring sequence
+/// number. From these the caller learns which members have come from the same ring, and checks that
+/// each member's sequence number has risen.
 #[derive(Debug)]
 pub(crate) struct NewRing {
     pub(crate) ring: Ring,
@@ -54,9 +55,11 @@ pub(crate) struct Member {
 pub(crate) struct Membership {
     members: PerNode<Member>,
     rings: BTreeMap<RingKey, Ring>,
-    /// The merges that are under way, by the number of the network's group in which they happen.
+    /// For each set of connected nodes that is still divided into several rings: when and in which
+    /// order those rings will merge. The key is the set's number from `Network::group`.
     merges: BTreeMap<usize, RingMerge>,
-    /// The next ring of each group that needs a new ring, by the group's number.
+    /// For each set of connected nodes that needs a new ring: when that ring will form, and from
+    /// which present rings. The key is the set's number from `Network::group`.
     plans: BTreeMap<usize, PlannedRing>,
 }
 
@@ -121,7 +124,8 @@ impl Membership {
         }
     }
 
-    /// Makes a node's ring form again, as if the node's token timeout had expired.
+    /// Makes the members of a node's ring form a new ring although none has failed, as if the token
+    /// timeout had expired. This implements the cmap key `runtime.force_gather`.
     pub(crate) fn force_gather(&mut self, node: Node) {
         if let Some(ring) = self.ring_of_mut(node) {
             ring.lose_token();
@@ -132,9 +136,9 @@ impl Membership {
         self.members[node]
     }
 
-    /// Discards all rings and merges that were going to happen. They are stored by the number of
-    /// their group of connected nodes, so this is necessary whenever the network has renumbered its
-    /// groups.
+    /// Cancels all planned rings and merges, so that they can be planned afresh. This is necessary
+    /// whenever the network has renumbered its sets of connected nodes, because the plans are
+    /// stored by those numbers.
     pub(crate) fn cancel_next_rings(&mut self) {
         self.merges.clear();
         self.plans.clear();
@@ -194,9 +198,10 @@ impl Membership {
         }
     }
 
-    /// Returns the members of the ring that a `group` of connected nodes is due to form `now`, and
-    /// removes its plan. Adds the timeouts that led to the ring to the members' statistics. Returns
-    /// `None` if the plan was cancelled or moved to another time.
+    /// Returns the members of the ring that is planned to form `now` in the set of connected nodes
+    /// with the number `group`, and removes the plan. Counts the lost token and the consensus
+    /// timeout that led to the ring, if any, in each member's statistics. Returns `None` if the
+    /// plan was cancelled or moved to another time.
     pub(crate) fn take_due(
         &mut self,
         group: usize,
@@ -225,8 +230,9 @@ impl Membership {
         Some(members)
     }
 
-    /// Returns the members for a ring that a starting node forms at once: all nodes that it
-    /// reaches. The node stays alone if any of those nodes must first wait for a lost member.
+    /// Returns the members of a starting node's first ring, for the case that it joins the others
+    /// directly without first forming a ring alone. These are all nodes that it reaches. If any of
+    /// them is still waiting for a lost member to time out, the result is only the node itself.
     pub(crate) fn gather_at_once(
         &mut self,
         node: Node,

@@ -23,32 +23,40 @@ pub struct RecordedRing {
     pub id: RingId,
     /// The ring's members, in ascending order.
     pub members: Vec<NodeId>,
-    /// The members in the order in which they sent their messages while votequorum synchronized. If
-    /// the list is empty, the order is random.
+    /// The order in which the members of the real ring multicast their votes to each other after
+    /// the ring had formed (votequorum's synchronization). If the list is empty, the simulation
+    /// chooses a random order.
     pub senders: Vec<NodeId>,
-    /// For each member, the number of `senders` whose messages it had received when it began
-    /// votequorum's synchronization. A member that is not listed had received none.
+    /// For each member, how many of the nodes in `senders` it had heard from before it began
+    /// votequorum's synchronization, the exchange of votes in a new ring. The simulation makes the
+    /// member begin equally late. A member that is not listed had heard from none.
     pub received: BTreeMap<NodeId, usize>,
     /// Whether this ring completed its synchronization before the next ring formed.
     pub synchronized: bool,
-    /// The nodes that still sent messages on the previous ring after a reload had removed a node.
+    /// The nodes whose queued messages the simulation delivers to `members` just before this ring
+    /// forms. On the real cluster, they still sent those messages on the previous ring, after a
+    /// reload of corosync.conf had removed a node.
     pub senders_before: Vec<NodeId>,
 }
 
-/// The longest time for which a replayed ring of a real cluster is postponed, because a member's
-/// previous ring is still synchronizing or has a stopping node.
+/// The longest time for which the simulation postpones forming a ring that it copies from a real
+/// cluster. It postpones the ring while a member's previous ring is still synchronizing or has a
+/// stopping node. After this time the ring forms anyway.
 const MAX_WAIT: Duration = Duration::from_secs(600);
-/// The interval at which a replayed ring tries again to form, while a member is still busy in its
-/// previous ring.
+/// How long the simulation waits before it tries again to form a ring that it copies from a real
+/// cluster. It has to wait while a member's previous ring is still synchronizing or has a stopping
+/// node.
 const RETRY: Duration = Duration::from_micros(100);
 
-/// The rings of a real cluster that the simulation has yet to form in a replay, by the number of
-/// their [`Event::Recorded`]. Each is stored with the time beyond which it is not postponed.
+/// The rings that were observed on a real cluster, and that the simulation still has to form in
+/// order to repeat that cluster's run. The key is the number in the ring's [`Event::Recorded`]. The
+/// value is the ring, and the time beyond which it is not postponed.
 #[derive(Clone, Debug)]
 pub(crate) struct Recording(BTreeMap<u64, (RecordedRing, Duration)>);
 
 impl Recording {
-    /// Schedules an event for each of the recorded rings, whose times count from now.
+    /// Schedules the forming of each of the `rings` that were observed on a real cluster, and
+    /// returns them as the rings still to form. Each ring's `after` counts from now.
     pub(crate) fn schedule(rings: Vec<RecordedRing>, events: &mut EventQueue) -> Self {
         let schedule = |ring: RecordedRing| {
             let number = events.new_number();
@@ -64,8 +72,9 @@ impl Recording {
         self.0.is_empty()
     }
 
-    /// Removes and returns the recorded ring whose event has this `number`. If one of its members
-    /// `is_busy`, schedules another attempt and returns `None`, for at most [`MAX_WAIT`].
+    /// Removes and returns the real cluster's ring with this `number`, for the caller to form now.
+    /// If `is_busy` says that a member is not ready to leave its previous ring, schedules another
+    /// attempt and returns `None` instead. A ring is postponed for at most [`MAX_WAIT`].
     pub(crate) fn take(
         &mut self,
         number: u64,

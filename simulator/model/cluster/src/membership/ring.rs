@@ -41,9 +41,11 @@ pub(crate) struct Ring {
     pub(crate) id: RingId,
     /// The nodes that formed the ring, in ascending order. Nodes that have left remain listed.
     pub(crate) members: Arc<[Node]>,
-    /// The state of each member, in the order of `members`.
+    /// For each of `members`, in the same order: whether it is still in the ring, which members it
+    /// reaches, and when it last lost one.
     contacts: Vec<Contact>,
-    /// Set while some member is unreachable, has stopped or is in another ring.
+    /// When the ring broke and when its token timeout expires, or `None` while the ring is intact.
+    /// A ring is broken while some member is unreachable, has stopped or is in another ring.
     broken: Option<Breakage>,
     /// Whether the token timeout has expired. A new ring then forms even if all members become
     /// reachable again.
@@ -56,7 +58,8 @@ pub(crate) struct Ring {
 /// timeout.
 #[derive(Clone, Copy, Debug)]
 struct Breakage {
-    /// The time at which the ring broke.
+    /// The virtual time at which the ring first lost contact with a member, so that its token
+    /// stopped circulating.
     since: Duration,
     /// The time at which the first member's token timeout expires.
     token_timeout: Duration,
@@ -66,15 +69,16 @@ struct Breakage {
 /// the member's timeouts expire.
 #[derive(Clone, Copy, Debug)]
 struct Contact {
-    /// A number that is equal for the members that reach each other, or `None` if this member is
-    /// down or paused.
+    /// The number of the set of connected nodes that this member belongs to, so that members with
+    /// equal numbers reach each other. `None` if this member is down or paused.
     side: Option<usize>,
     presence: Presence,
-    /// When this member last lost another member, or was resumed. Its consensus timeout starts no
+    /// When this member last lost contact with another member, or resumed from a pause. Its
+    /// consensus timeout, after which it forms a ring without the missing members, starts no
     /// sooner.
     lost_at: Duration,
-    /// How long before the ring broke this member last saw the token. Its token timeout expires
-    /// that much sooner.
+    /// The time between this member's last receipt of the token and the ring's break. The token
+    /// timeout runs from that receipt, and so expires that much sooner.
     lead: Duration,
     /// The extra time, beyond the configured timeouts, that this member takes to notice a loss.
     lag: Duration,
@@ -105,18 +109,21 @@ pub(crate) type Timings<'a> = &'a dyn Fn(Node) -> Timing;
 pub(super) enum Outlook {
     /// The ring is intact, and its members stay in it.
     Works,
-    /// All members are reachable, but some have restarted and so have left the ring. The remaining
-    /// members wait for the merge with those nodes.
+    /// The ring's remaining members form no ring by themselves, but wait to merge with members that
+    /// have restarted. Those are reachable again, but have left this ring by their restart.
     AwaitsMerge,
-    /// All members are reachable, but some have meanwhile formed a ring without the rest.
+    /// These members were dropped: the others have formed a ring without them, for example while
+    /// they were paused. All are reachable again, so a new ring forms when the two rings discover
+    /// each other.
     IsDropped,
     /// The members form a new ring at this time, without waiting for any lost member.
     Reforms(Duration),
-    /// The members drop a lost member. They form a new ring `consensus` after they have begun to
-    /// gather, or after `lost_at` if that is later.
+    /// A member has vanished without notice, and the others will form a new ring without it. They
+    /// do so one `consensus` timeout after they have begun to negotiate a new membership, or after
+    /// `lost_at`, their latest loss of a member, if that is later.
     Drops {
-        /// The time at which the token timeout expires, when the members begin to gather at the
-        /// latest.
+        /// The time at which the members' token timeout expires. They begin to negotiate a new
+        /// membership then, or sooner if they discover another ring.
         token_timeout: Duration,
         lost_at: Duration,
         consensus: Duration,
@@ -179,8 +186,9 @@ impl Ring {
         self.broken.map(|broken| broken.token_timeout)
     }
 
-    /// Returns whether the token timeout has expired by `now`, or a gather was forced. A broken
-    /// ring that merges with another ring sooner does not count a lost token.
+    /// Returns whether the ring's members consider the token lost at `now`, because the token
+    /// timeout has expired or a client has set `runtime.force_gather`. That is not so for a broken
+    /// ring that merges with another ring before its timeout.
     pub(super) fn has_lost_token(&self, now: Duration) -> bool {
         self.token_lost || self.token_timeout().is_some_and(|timeout| timeout <= now)
     }
@@ -193,7 +201,9 @@ impl Ring {
         self.remaining().next().is_none()
     }
 
-    /// Records that a member has left this ring, in the way that `presence` describes.
+    /// Records that a member has left this ring. `presence` says whether it was killed, has stopped
+    /// cleanly or has entered a later ring. For a clean stop, also notes which members could
+    /// receive its leave message, and so need not wait for a timeout.
     pub(super) fn remove(&mut self, member: Node, presence: Presence) {
         let Ok(place) = self.members.binary_search(&member) else {
             return;
@@ -321,9 +331,9 @@ impl Ring {
     }
 }
 
-/// Draws how long before a failure a node last saw the token. The token timeout runs from the last
-/// token, which an idle ring may have held for some time. Returns zero unless the seed varies the
-/// timing of failures (ring races).
+/// Returns a random time by which a node's token timeout expires early after a failure. The timeout
+/// runs from the last token that the node saw, and an idle ring may have held the token back for a
+/// while before the failure. Returns zero unless random timing is on (`Cluster::set_ring_races`).
 fn lead(timing: Timing, events: &mut EventQueue) -> Duration {
     if !events.has_ring_races {
         return Duration::ZERO;
@@ -331,9 +341,10 @@ fn lead(timing: Timing, events: &mut EventQueue) -> Duration {
     events.rng.below(timing.hold.min(timing.token))
 }
 
-/// Draws the extra time that the nodes of an already broken ring take to notice a further loss. The
-/// delay is up to one consensus timeout, if a join message from the lost nodes has restarted that
-/// timer. Returns zero unless the seed varies the timing of failures (ring races).
+/// Returns a random extra delay before the nodes of an already broken ring notice the loss of
+/// further members. It is up to one consensus timeout, because a join message from the lost nodes
+/// may have restarted that timer. Returns zero unless random timing is on
+/// (`Cluster::set_ring_races`).
 fn lag(timing: Timing, events: &mut EventQueue) -> Duration {
     if !events.has_ring_races {
         return Duration::ZERO;

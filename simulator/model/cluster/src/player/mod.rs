@@ -36,13 +36,15 @@ pub fn new_cluster(scenario: &Scenario) -> Cluster {
     cluster
 }
 
-/// One action of a scenario's setup, which `set_up` hands to its caller to run on the simulated
-/// cluster: starting the nodes, applying an operation, or advancing time until nothing changes.
+/// A closure that brings a simulated cluster one step closer to a scenario's initial state. It
+/// starts the nodes, applies one operation, or advances time until the cluster is idle. `set_up`
+/// hands these closures to its caller to run.
 pub type Change<'a> = &'a dyn Fn(&mut Cluster) -> Result<(), OperationError>;
 
-/// Starts the nodes of a [new cluster](new_cluster) and runs the operations of the scenario's
-/// setup, each until the cluster is idle. Each of these actions is passed to `apply`, which must
-/// run it on the cluster, and can let the simulated daemons react before the next action.
+/// Brings a [new cluster](new_cluster) into a scenario's initial state: starts the nodes, and runs
+/// each operation of the scenario's setup until the cluster is idle. Each action is passed as a
+/// closure to `apply`, which must run it on the cluster, and can let the simulated daemons react
+/// before the next one.
 pub fn set_up<E>(
     scenario: &Scenario,
     mut apply: impl FnMut(Change<'_>) -> Result<(), E>,

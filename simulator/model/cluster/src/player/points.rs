@@ -28,61 +28,76 @@ use quorate_scenario::{ClusterEvent, Point, PointKind};
 /// called a round, from the next.
 const ROUND_GAP: Duration = Duration::from_millis(20);
 
-/// The last burst of traffic (round) in which a search may insert a failure, counted from 0 after a
-/// scenario's step, a new ring or a new connection. Later rounds are ordinary traffic, where a
-/// failure is less interesting.
+/// Limits how long after a disturbance `quorate search` may inject a failure: up to the burst of
+/// calls and events with this number. Bursts count from 0 after a scenario's step, a new ring or a
+/// program's new connection. Later bursts are ordinary traffic, where a failure is less
+/// interesting.
 const LAST_ROUND: u32 = 3;
-/// How many calls or events of one kind on one node are offered to a search as moments for a
-/// failure, after each step of the scenario, new ring or new connection.
+/// The most calls of one function, or events of one kind, on one node that are recorded as moments
+/// at which `quorate search` may inject a failure. The count restarts at each step of the scenario,
+/// new ring or new connection of a program.
 const LAST_RANK: u64 = 24;
 
-/// The most calls and events that one run records as moments at which a search can insert a
-/// failure.
+/// The most calls and events that one run records for `quorate search`, which injects failures at
+/// those moments in later runs. Further ones are ignored.
 const MAX_POINTS: usize = 4000;
 
-/// The place in a scenario at which a search would insert a new step: how many steps have run, and
-/// when the last of them ran.
+/// The place in a scenario's list of steps at which `quorate search` would insert a step that
+/// injects a failure at the present moment. It consists of how many steps have run, and when the
+/// last of them ran.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Position {
-    /// The number of steps that have run.
+    /// The number of the scenario's steps that have run, which is the index that an inserted step
+    /// would get.
     pub(super) steps: usize,
-    /// The virtual time of the previous step, from which the key `after` counts.
+    /// The virtual time of the scenario's previous step. An inserted step would measure its delay
+    /// (`after`) from this time.
     pub(super) previous: Duration,
 }
 
-/// Records the calls and events of a run at which a search could insert a failure.
+/// Collects the moments of a run at which `quorate search` may inject a failure in a later run.
+/// These are the programs' first calls and the nodes' first events after each scenario step, new
+/// ring or new connection, when programs are in the middle of reacting.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Points {
     pub(super) all: Vec<Point>,
-    /// Each node's counts of events when the cluster was last observed.
+    /// How many deliveries, rings and other events each node had had at the last call of `observe`.
+    /// The difference from the present counts shows the new events.
     totals: BTreeMap<NodeId, Progress>,
     /// How often each kind of call or event has happened on each node since the last step.
     since_step: BTreeMap<(NodeId, PointKind), u64>,
-    /// How often each kind of call or event has happened on each node since the last change: a
-    /// step, a new ring, or a program that connects.
+    /// How often each function was called, and each kind of event has happened, on each node since
+    /// the last scenario step, new ring or new connection of a program. Only the first few are
+    /// recorded as moments for a failure.
     since_change: BTreeMap<(NodeId, PointKind), u64>,
-    /// The number of pauses in the traffic since the last step, new ring or new connection, which
-    /// numbers the rounds of messages.
+    /// The number of the present burst of calls and events, counted from 0 since the last scenario
+    /// step, new ring or new connection. A pause of more than 20 ms begins the next burst.
     round: u32,
-    /// The time of the latest call or event since the cluster last changed.
+    /// The time of the latest call or event, by which a pause in the traffic is recognized. `None`
+    /// if there has been none since the last scenario step, new ring or new connection.
     last: Option<Duration>,
-    /// The nodes on which a program has connected during the present round of messages.
+    /// The nodes on which a program has connected to corosync during the present burst of calls.
+    /// Their calls that await a reply count as setting up the connection, which is less worth
+    /// interrupting.
     connecting: BTreeSet<NodeId>,
-    /// Whether a program has made a call since the last change, apart from calls that set up a
-    /// connection.
+    /// Whether any program has called corosync since the last scenario step, new ring or new
+    /// connection, apart from calls that set up a connection. The first such call is marked,
+    /// because `quorate search` prefers to inject a failure there.
     has_reacted: bool,
 }
 
 impl Points {
-    /// Restarts the counts of calls and events because a step of the scenario has run, since an
-    /// inserted step would count its trigger from there.
+    /// Restarts all counts of calls and events, because a step of the scenario has run. A step that
+    /// `quorate search` inserts names its moment as the nth call or event since the previous step,
+    /// so the counts must begin there too.
     pub(super) fn step(&mut self) {
         self.since_step.clear();
         self.change();
     }
 
-    /// Notes that programs have something new to react to: a scenario's step, a new ring or a new
-    /// connection. The calls and events that follow count as early again, and so are recorded.
+    /// Restarts the counts that limit the recording to the first few calls and events after a
+    /// disturbance. Called when programs have something new to react to: a scenario's step, a new
+    /// ring or a new connection.
     fn change(&mut self) {
         self.since_change.clear();
         self.round = 0;
@@ -90,9 +105,10 @@ impl Points {
         self.has_reacted = false;
     }
 
-    /// Counts a program's call, and records it as a moment for a failure if it comes early in a
-    /// reaction. `position` is where a step for that failure would go, or `None` if no step could
-    /// run now.
+    /// Counts a program's call of a corosync function. If it is among the first calls after a
+    /// scenario's step, a new ring or a new connection, records it as a moment at which
+    /// `quorate search` may inject a failure. `position` is where in the scenario the step for that
+    /// failure would go, or `None` if no step could run now.
     pub(super) fn call(&mut self, now: Duration, call: &Call, position: Option<Position>) {
         self.pass_time(now);
         if call.function.connects() {
@@ -105,9 +121,10 @@ impl Points {
         self.count(now, (call.node, kind), is_setup, position);
     }
 
-    /// Counts the deliveries, rings and other events that the nodes have had since the last call,
-    /// and records the early ones as moments for a failure. The events are ignored if `position` is
-    /// `None`, which means that no step of the scenario could run now.
+    /// Counts the message deliveries, new rings and other events that the nodes have had since the
+    /// last call. The first few after a scenario's step, a new ring or a new connection are
+    /// recorded as moments at which `quorate search` may inject a failure. The events are ignored
+    /// if `position` is `None`, which means that no step of the scenario could run now.
     pub(super) fn observe(&mut self, cluster: &Cluster, position: Option<Position>) {
         for node in cluster.nodes() {
             let progress = cluster.progress(node);
@@ -133,8 +150,8 @@ impl Points {
         }
     }
 
-    /// Notes the time of a call or event. After a pause of more than 20 ms, a new burst of traffic
-    /// (round) begins.
+    /// Notes that a call or event happens at `now`. If more than 20 ms have passed since the
+    /// previous one, it begins a new burst of traffic, so `round` is incremented.
     fn pass_time(&mut self, now: Duration) {
         let last = self.last.replace(now);
         if last.is_some_and(|last| now > last + ROUND_GAP) {
@@ -143,10 +160,10 @@ impl Points {
         }
     }
 
-    /// Counts one call or event on a node, and records it as a moment for a failure if it comes
-    /// soon after a scenario's step, a new ring or a new connection. `is_setup` marks a call by
-    /// which a program sets up its connection. `position` is `None` if no step could be inserted
-    /// now.
+    /// Counts one call or event on a node. If it comes soon after a scenario's step, a new ring or
+    /// a new connection, adds it to `all`, the moments at which `quorate search` may inject a
+    /// failure. `is_setup` marks a call by which a program sets up its connection. `position` is
+    /// `None` if no step could be inserted into the scenario now.
     fn count(
         &mut self,
         now: Duration,

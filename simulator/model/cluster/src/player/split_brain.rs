@@ -7,23 +7,26 @@ use std::ops::Range;
 
 use quorate_scenario::{Allowed, DaemonState, NodeId, Nodes, Scenario};
 
-/// Whether the programs have fenced a node while both nodes of a `two_node` cluster were quorate
-/// alone. If several variants are noted for one split, the one that is declared last counts.
+/// What the programs under test have done about a split brain, in which both nodes of a `two_node`
+/// cluster are quorate alone: nothing yet, nothing at all, or fenced a node. If several variants
+/// are noted for one split, the one that is declared last counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Reaction {
-    /// The programs have not had their time to fence, or a step of the scenario has kept them from
-    /// it.
+    /// No node has been fenced yet, but the programs are not to blame. They have not had enough
+    /// time, or a step of the scenario has kept them from fencing.
     Pending,
-    /// The programs have finished reacting to the split, and have not fenced.
+    /// The programs had time to react while both nodes were quorate alone, and have fenced neither.
     Ignored,
-    /// A node was powered off, and not by a step of the scenario.
+    /// A node was fenced: something other than a step of the scenario, such as the programs' fence
+    /// agent, has powered it off.
     Fenced,
 }
 
 /// One period in which each of two nodes was quorate alone.
 #[derive(Clone, Debug)]
 struct Split {
-    /// The indices of the violations that the cluster has reported during the split.
+    /// The range of the cluster's list of invariant violations that was reported while both nodes
+    /// were quorate alone. Fencing can excuse these violations.
     violations: Range<usize>,
     reaction: Reaction,
 }
@@ -33,16 +36,18 @@ struct Split {
 #[derive(Clone, Debug, Default)]
 pub struct Splits {
     ended: Vec<Split>,
-    /// The split that lasts at present, if any.
+    /// The ongoing period in which both nodes are quorate alone, or `None` if they are not at
+    /// present.
     open: Option<Split>,
     /// The number of violations that the cluster had reported at the last call of [`Self::follow`].
     violations_seen: usize,
 }
 
 impl Splits {
-    /// Notices when both nodes become quorate alone and when that ends, and notes which of the
-    /// cluster's violations belong to that split. Call it after each event or operation of the
-    /// cluster.
+    /// Updates the record of split brains from the cluster's present state. A split begins when
+    /// both nodes are quorate alone, and ends when they no longer are. The invariant violations
+    /// that the cluster reports meanwhile are attributed to it. Call this after each event or
+    /// operation of the cluster.
     pub fn follow(&mut self, cluster: &dyn Nodes) {
         let is_quorate_alone = |node: &NodeId| {
             let status = cluster.votequorum(*node);
@@ -66,7 +71,8 @@ impl Splits {
         self.violations_seen = reported;
     }
 
-    /// Returns whether the cluster is split, and the programs may still be about to fence.
+    /// Returns whether both nodes are quorate alone at present, and it is still undecided whether
+    /// the programs will fence one of them.
     #[must_use]
     pub fn is_pending(&self) -> bool {
         self.open
@@ -74,16 +80,19 @@ impl Splits {
             .is_some_and(|it| it.reaction == Reaction::Pending)
     }
 
-    /// Records the programs' reaction to the present split, if the cluster is split.
+    /// Records whether the programs have fenced a node in the ongoing split brain. Does nothing
+    /// unless both nodes are quorate alone at present. A final `reaction` is never taken back,
+    /// except that `Fenced` replaces `Ignored`.
     pub fn note(&mut self, reaction: Reaction) {
         if let Some(split) = &mut self.open {
             split.reaction = split.reaction.max(reaction);
         }
     }
 
-    /// Returns whether the cluster's violation with this index does not fail the run. That is so if
-    /// it belongs to a split of two nodes that the programs ended by fencing, or that ended before
-    /// they could fence and the scenario allows that.
+    /// Returns whether to tolerate the invariant violation with this index in the cluster's list,
+    /// so that it does not fail the run. That is so if it occurred while both nodes were quorate
+    /// alone and the programs then fenced one. It is also so if they had no time to fence, and the
+    /// scenario allows such brief splits.
     pub(crate) fn excuses(&self, violation: usize, scenario: &Scenario) -> bool {
         let split = self.all().find(|it| it.violations.contains(&violation));
         match split.map(|it| it.reaction) {

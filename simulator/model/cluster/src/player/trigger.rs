@@ -19,13 +19,18 @@ use quorate_scenario::{
 #[derive(Clone, Debug, Default)]
 pub(super) struct TriggerCounter {
     count: u64,
-    /// How often the awaited kind of event had happened when counting began.
+    /// For a step that waits for a kind of event (`on_event`): how often that event had happened in
+    /// the whole run when the wait began. It is subtracted from later totals. `None` until the
+    /// cluster is first observed.
     start: Option<u64>,
     /// When the awaited call or event came.
     came_at: Option<Duration>,
-    /// The number of rings that each node had entered at the previous step.
+    /// How many rings each node had entered at the scenario's previous step, or `None` if that has
+    /// not been noted. With `since = "membership"`, a node's calls count only once its number has
+    /// risen.
     rings: Option<BTreeMap<NodeId, u64>>,
-    /// Whether any program has called `cpg_join` since the previous step.
+    /// Whether any program has called `cpg_join` since the scenario's previous step. With
+    /// `since = "join"`, calls count towards the next step's `on_call` only from then on.
     has_joined: bool,
 }
 
@@ -48,8 +53,9 @@ impl TriggerCounter {
         matches && self.count >= trigger.nth
     }
 
-    /// Records how many rings each node has entered, unless that has been done since the previous
-    /// step. An `on_call` with `since = "membership"` recognizes a new ring by these numbers.
+    /// Notes how many rings each node has entered so far, unless that has been done since the
+    /// scenario's previous step. A step with `on_call` and `since = "membership"` counts a node's
+    /// calls only once that number has risen.
     pub(super) fn remember_rings(&mut self, cluster: &Cluster) {
         let all = || {
             cluster
@@ -60,8 +66,9 @@ impl TriggerCounter {
         self.rings.get_or_insert_with(all);
     }
 
-    /// Returns whether a node has entered a new ring since the previous step, and is not alone in
-    /// its present ring.
+    /// Returns whether a node has entered a new ring since the scenario's previous step, and has
+    /// other members in its present ring. With `since = "membership"`, only the calls on such a
+    /// node count.
     fn has_new_peers(&mut self, node: NodeId, cluster: &Cluster) -> bool {
         self.remember_rings(cluster);
         // A node without a remembered count has `None`, which is less than any count.
@@ -85,15 +92,17 @@ impl TriggerCounter {
         }
     }
 
-    /// Returns when a step with `on_call` runs if its call never comes: `or_after` past `previous`,
-    /// the time of the previous step. Returns `None` if only a call can make the step due.
+    /// Returns the time at which a scenario's step stops waiting for a program's call (`on_call`)
+    /// and runs anyway. That is its key `or_after` added to `previous`, the time of the previous
+    /// step. Returns `None` if the step has no such key, or its call has come.
     pub(super) fn call_due(&self, trigger: &Trigger, previous: Duration) -> Option<Duration> {
         let wait = trigger.or_after.filter(|_| self.count < trigger.nth)?;
         Some(previous + wait)
     }
 
-    /// Returns when a step with `on_event` is due: its delay after the event, or, while the event
-    /// has not come, its timeout after `previous`, the time of the previous step.
+    /// Returns the virtual time at which to run a scenario's step that waits for an event
+    /// (`on_event`). Once the event has come, that is the event's time plus the step's delay. Until
+    /// then it is the step's timeout added to `previous`, the time of the previous step.
     pub(super) fn event_due(&self, trigger: &EventTrigger, previous: Duration) -> Duration {
         match self.came_at {
             Some(at) => at + trigger.delay,
@@ -101,8 +110,9 @@ impl TriggerCounter {
         }
     }
 
-    /// Returns the name of a step's trigger, as in `on_call cpg_join`, if the awaited call or event
-    /// has come.
+    /// Returns a label such as `on_call cpg_join` for the call or event that a scenario's step
+    /// waits for, to be counted in the run's statistics. Returns `None` if it has not come often
+    /// enough, or if the step waits for neither.
     pub(super) fn fired(&self, when: &When) -> Option<String> {
         match when {
             When::Call(call) if self.count >= call.nth => {
@@ -115,8 +125,9 @@ impl TriggerCounter {
         }
     }
 
-    /// Returns the name and the message of a failed check if a step runs although its required call
-    /// or event has not come.
+    /// Describes the failure of a scenario's step whose awaited call or event has not come often
+    /// enough: returns what was expected and what happened, as two texts for the run's report.
+    /// Returns `None` if it has come, or if the step may run without it (`or_after`).
     pub(super) fn missed(&self, when: &When) -> Option<(String, String)> {
         let count = self.count;
         match when {

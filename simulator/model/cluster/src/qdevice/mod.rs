@@ -30,7 +30,8 @@ use session::Session;
 /// The name under which `corosync-qdevice` registers.
 pub const DEVICE_NAME: &[u8] = b"Qdevice";
 
-/// The time from a membership change to the quorum device's next poll, if its server answers.
+/// The time that a simulated quorum device takes after a membership change to tell votequorum its
+/// new vote. It stands for the round trip to `corosync-qnetd`.
 const DECISION_TIME: Duration = Duration::from_millis(10);
 
 /// How often to check whether the simulated quorum devices have unregistered, so that a program can
@@ -43,10 +44,11 @@ struct Device {
     /// The device's connection to votequorum.
     client: ClientId,
     started_at: Duration,
-    /// Whether the device casts its vote. `None` while the device waits for an answer from
-    /// `corosync-qnetd`, and does not poll.
+    /// Whether the device gives its vote to its node's partition. `None` while it waits for a
+    /// decision from `corosync-qnetd`, during which it tells votequorum nothing.
     vote: Option<bool>,
-    /// Whether `corosync-qnetd` decides on the vote, and not the scenario.
+    /// Whether the device takes its vote from the server `corosync-qnetd`. Otherwise the steps of
+    /// the scenario set the vote directly.
     follows_qnetd: bool,
     /// Whether votequorum has accepted the device's registration.
     registered: bool,
@@ -67,7 +69,8 @@ struct Device {
     /// Whether an attempt to connect to `corosync-qnetd` is scheduled, and will succeed unless
     /// something changes.
     is_connecting: bool,
-    /// Whether the device has a new vote or a new ring that it has not yet sent in a poll.
+    /// Whether the device has yet to tell votequorum its vote, after the vote or the ring has
+    /// changed. The cluster does not count as idle meanwhile.
     vote_pending: bool,
 }
 
@@ -105,17 +108,20 @@ pub(crate) struct Devices {
     /// The simulated server, or `None` if the cluster has none. It stays set while it is killed.
     qnetd: Option<Qnetd>,
     is_qnetd_running: bool,
-    /// Whether the scenario asks for a server, but the configuration had no quorum device then. A
-    /// reload may still add the device.
+    /// Whether a simulated `corosync-qnetd` was requested but could not start, because
+    /// corosync.conf had no quorum device. It can still be started once a reload has added the
+    /// device.
     pub(crate) awaits_configuration: bool,
     /// The connection of each node's device to the server, for as long as either end keeps it.
     sessions: BTreeMap<Node, Session>,
-    /// The nodes that have lost their power while the server still has their session.
+    /// The nodes that were powered off while connected to `corosync-qnetd`, and that the server has
+    /// not given up yet. They could not close the connection, so it must time out.
     without_power: BTreeSet<Node>,
     rng: Rng,
     /// The nodes that a partition separates from `corosync-qnetd`.
     cut_off: BTreeSet<Node>,
-    /// The nodes whose heuristics fail.
+    /// The nodes whose quorum devices report that their heuristics, the test commands on the node,
+    /// fail. `corosync-qnetd` prefers a partition in which more nodes pass.
     failing: BTreeSet<Node>,
     /// The nodes on which `corosync-qdevice` does not start together with corosync.
     disabled: BTreeSet<Node>,
@@ -149,6 +155,7 @@ impl Devices {
         action: DeviceAction,
         cx: &mut DeviceContext<'_>,
     ) -> bool {
+        // The second value says whether a device runs on the node.
         match (action, self.devices.contains_key(&node)) {
             (DeviceAction::Start { vote }, false) => self.start(node, Some(vote), cx),
             (DeviceAction::Enabled(true), _) => return self.enable(node, cx),
@@ -158,7 +165,9 @@ impl Devices {
                     self.unregister(node, cx);
                 }
             }
+            // All remaining actions need a running device.
             (_, false) => return false,
+            // From now on the scenario sets the vote, so the device disconnects from the server.
             (DeviceAction::Start { vote } | DeviceAction::Vote(vote), true) => {
                 cx.record(node, if vote { "votes" } else { "does not vote" });
                 self.leave_qnetd(node, cx);
@@ -171,6 +180,7 @@ impl Devices {
                 self.request(node, Request::QdeviceMasterWins { name, allow }, cx);
             }
             (DeviceAction::Hang(hangs), true) => self.hang(node, hangs, cx),
+            // Unlike `Unregister`, this leaves the device registered, as after a crash.
             (DeviceAction::Stop, true) => {
                 cx.record(node, "stops");
                 self.remove(node, cx);
@@ -242,8 +252,9 @@ impl Devices {
         self.devices.remove(&node);
     }
 
-    /// Delays a program's request to register a quorum device of its own, if the simulated devices
-    /// must first unregister to make room. Returns whether the request was delayed.
+    /// Intercepts a program's request to register a quorum device of its own, and queues it if the
+    /// simulated devices must first unregister to make room. Returns true if the request was
+    /// queued, so that the caller must not pass it to votequorum.
     ///
     /// The first such request ends the simulated server and all devices that follow it.
     /// [`Self::register_programs`] passes the requests on once those devices have unregistered on
@@ -305,8 +316,9 @@ impl Devices {
         }
     }
 
-    /// Handles an [`Event::Poll`], unless its `number` is outdated: sends the device's vote to
-    /// votequorum, and schedules the next poll.
+    /// Makes a node's quorum device tell votequorum that it is alive and whether it votes
+    /// (`votequorum_qdevice_poll`), and schedules the next such poll. `number` comes from the
+    /// [`Event::Poll`] that is due. Nothing happens if a newer poll has replaced that one.
     pub(crate) fn poll(&mut self, node: Node, number: u64, cx: &mut DeviceContext<'_>) {
         let device = self.devices.get_mut(&node);
         let Some(device) = device.filter(|device| device.next_poll == number) else {
@@ -409,8 +421,9 @@ impl Devices {
         self.request(node, Request::TrackStart { context, flags }, cx);
     }
 
-    /// Handles a reply of votequorum to a node's device. Only the reply to the registration
-    /// matters.
+    /// Handles votequorum's reply to the registration of a node's quorum device. If it was
+    /// accepted, the device subscribes to notifications, and otherwise it exits. Replies to later
+    /// requests are ignored.
     fn on_reply(&mut self, node: Node, reply: &Reply, cx: &mut DeviceContext<'_>) {
         // Later replies are ignored. A poll with an outdated ring id fails, but the device polls
         // again for the new ring.
@@ -442,19 +455,26 @@ impl Devices {
         };
         match notification {
             Notification::NodeList { ring, members } => {
+                // A connected device asks the server about the new ring, and polls after the
+                // answer.
                 (device.ring, device.members) = (ring, members);
                 if is_connected {
                     return self.report_members(node, cx);
                 }
+                // votequorum waits for a poll for the new ring, so poll without the server. A
+                // device that depends on the server does not vote then.
                 if device.follows_qnetd {
                     device.vote = Some(false);
                 }
                 device.vote_pending = true;
                 self.schedule_poll(node, DECISION_TIME, cx);
+                // The device may connect now, because that requires knowing the ring's members.
                 self.update(node, cx);
             }
             Notification::Quorum { quorate, .. } => {
                 device.quorate = quorate;
+                // The server may decide again. Without it, a device that depends on it stops
+                // voting.
                 if is_connected {
                     self.report(node, cx, |qnetd| qnetd.quorum(node.id()));
                 } else if device.follows_qnetd {

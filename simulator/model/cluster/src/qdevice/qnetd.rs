@@ -41,9 +41,10 @@ enum TieBreaker {
 /// standing).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Decision {
-    /// The node has connected, and no decision has been stored for it.
+    /// The node has connected, and the server has not yet stored any decision on its vote.
     New,
-    /// The node gets no answer until the reports of its partition agree.
+    /// The server withholds its answer until all nodes of this node's partition have reported the
+    /// same ring.
     Waits,
     Votes(bool),
 }
@@ -56,13 +57,14 @@ struct Report {
     configured: Vec<NodeId>,
     ring: RingId,
     members: Vec<NodeId>,
-    /// Whether the node's heuristics pass, or the node has none. A partition's score is
-    /// proportional to its number of such nodes.
+    /// Whether the node's heuristics, the test commands that its quorum device runs, pass. It is
+    /// true for a node without heuristics. The server prefers a partition with more such nodes.
     passes: bool,
     decision: Decision,
 }
 
-/// The votes that the server sends: each node, and whether its device is to cast its vote.
+/// The decisions that `corosync-qnetd` sends to quorum devices: pairs of a node, and whether that
+/// node's device is to give its vote to the node's partition.
 pub(super) type Votes = Vec<(NodeId, bool)>;
 
 /// A simulated `corosync-qnetd`, the server outside the cluster that decides which partition's
@@ -76,7 +78,8 @@ pub(super) struct Qnetd {
     keeps_active_partition: bool,
     /// The report of each connected node, in the order in which the nodes connected.
     reports: Vec<Report>,
-    /// The members of the partition that ffsplit has selected last.
+    /// The members of the partition that last got the vote under the algorithm ffsplit (fifty-fifty
+    /// split). Between two equal halves, the server can prefer the half that had the vote.
     quorate_part: Vec<NodeId>,
 }
 
@@ -168,7 +171,8 @@ impl Qnetd {
     }
 
     /// Handles a quorum device's report that its node has recalculated quorum, and returns the
-    /// votes to send. Only the algorithm lms (last man standing) decides again.
+    /// votes that the server sends in response. The algorithm lms (last man standing) decides on
+    /// that node's vote again, while ffsplit ignores the report.
     pub(super) fn quorum(&mut self, node: NodeId) -> Votes {
         let position = self.reports.iter().position(|report| report.node == node);
         match (self.algorithm, position) {
@@ -302,9 +306,10 @@ impl Qnetd {
         }
     }
 
-    /// Returns what the algorithm lms (last man standing) decides for the node in `reports[index]`,
-    /// which is in `ring`. Returns `None` if the node has newly connected, and is refused because
-    /// another partition has the vote.
+    /// Computes by the algorithm lms (last man standing) whether the node in `reports[index]`,
+    /// which is in `ring`, gets the vote or must wait for an answer. It stores nothing. Returns
+    /// `None` if the node has newly connected, and is refused because another partition has the
+    /// vote.
     fn lms_decision(&self, index: usize, ring: RingId) -> Option<Decision> {
         let own = &self.reports[index];
         // Wait while a node of the same partition still reports another ring.
@@ -363,8 +368,8 @@ pub(super) fn suits_ffsplit(keys: &Keys) -> bool {
         && nodes.all(|node| node.quorum_votes.unwrap_or(1) == 1)
 }
 
-/// Returns the ring that is paired with the highest number, or `None` if several rings share that
-/// number.
+/// Picks the clear winner among rings that are each paired with a score, such as their number of
+/// nodes. Returns the ring with the highest score, or `None` if there is a tie or no ring.
 fn only_highest(rings: impl Iterator<Item = (RingId, usize)> + Clone) -> Option<RingId> {
     let (ring, highest) = rings.clone().max_by_key(|(_, number)| *number)?;
     (rings.filter(|(_, number)| *number == highest).count() == 1).then_some(ring)

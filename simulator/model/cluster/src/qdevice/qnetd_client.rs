@@ -23,8 +23,9 @@ use crate::event_queue::Event;
 use crate::node::Node;
 use crate::services::Services;
 
-/// The time after its node's start within which a real quorum device usually connects to its
-/// server. The heartbeats count from that connection.
+/// The longest time that a real quorum device usually takes after its start to connect to
+/// `corosync-qnetd`. The heartbeats count from that connection, so the model shifts those of a
+/// device that starts during a run by a random part of this time.
 const CONNECT_TIME: Duration = Duration::from_secs(1);
 
 impl Devices {
@@ -90,8 +91,9 @@ impl Devices {
         }
     }
 
-    /// Returns whether some node may still count a quorum device's vote that `corosync-qnetd` has
-    /// taken back, because an interrupted connection or a hanging device has yet to time out.
+    /// Returns whether some node may still count its quorum device's vote although `corosync-qnetd`
+    /// has given the vote to other nodes. That is possible until an interrupted connection to the
+    /// server, or a hanging device, has timed out.
     pub(crate) fn may_be_outdated(&self, services: &Services) -> bool {
         let hangs = || self.devices.values().any(|device| device.is_hung);
         self.sessions
@@ -107,9 +109,10 @@ impl Devices {
         self.has_qnetd() && counted_vote(node, services) == Some(true) && vote != Some(true)
     }
 
-    /// Returns the nodes whose votequorum counts another vote than their quorum device casts, until
-    /// the device's next poll corrects that. That can happen without a new vote, because a node's
-    /// own message from an old ring can undo a poll.
+    /// Returns the nodes on which votequorum and the quorum device disagree on whether the device
+    /// votes, which lasts until the device next reports its vote (polls). That can happen even if
+    /// the vote has not changed, because a node's own delayed message from an old ring can restore
+    /// the old value.
     pub(crate) fn awaiting_poll(&self, services: &Services) -> impl Iterator<Item = Node> {
         self.devices.iter().filter_map(move |(&node, device)| {
             (device.is_client() && !device.is_hung && device.vote? != counted_vote(node, services)?)
@@ -200,9 +203,9 @@ impl Devices {
         }
     }
 
-    /// Connects a node's quorum device to `corosync-qnetd` if the device's next attempt is due, and
-    /// schedules the attempt if it is due later. Does neither unless `is_possible`: the server runs
-    /// and is reachable, and the device does not hang or wait for a paused node.
+    /// Connects a node's quorum device to `corosync-qnetd` now, or schedules the connection for the
+    /// device's next retry. Does neither unless `is_possible`, which says that the server runs and
+    /// is reachable, and that the device neither hangs nor waits for a paused corosync.
     fn connect(&mut self, node: Node, is_possible: bool, cx: &mut DeviceContext<'_>) {
         let device = self.devices.get_mut(&node);
         let Some(device) = device.filter(|it| it.is_client() && !it.members.is_empty()) else {
@@ -284,8 +287,9 @@ impl Devices {
         });
     }
 
-    /// Reports a node's new node list to the server after a reload. With ffsplit, the device exits
-    /// instead unless the device and every node still have exactly one vote.
+    /// Makes a node's quorum device send the new node list to `corosync-qnetd` after a reload of
+    /// corosync.conf. With the algorithm ffsplit (fifty-fifty split), the device exits instead
+    /// unless it and every node still have exactly one vote.
     pub(super) fn on_reload(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         if !self.devices.get(&node).is_some_and(Device::is_client) {
             return;
@@ -298,9 +302,9 @@ impl Devices {
         self.report(node, cx, |qnetd| qnetd.node_list(node.id(), listed));
     }
 
-    /// Passes a report of a node's quorum device to `corosync-qnetd` by calling `message`, and
-    /// sends the resulting votes to the devices. If the connection is interrupted, notes instead
-    /// that the device must report again later.
+    /// Simulates a message from a node's quorum device to `corosync-qnetd`. The closure `message`
+    /// applies it to the server, and the votes that it returns are sent to the devices. If the
+    /// connection is interrupted, notes instead that the device must send its state again later.
     pub(super) fn report(
         &mut self,
         node: Node,

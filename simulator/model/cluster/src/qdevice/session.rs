@@ -21,20 +21,23 @@ use quorate_conf::Heartbeat;
 /// The conditions that keep messages from passing between a quorum device and its server.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Obstacles {
-    /// Whether packets are dropped, or the node has no power.
+    /// Whether no packets pass between the quorum device and its server, because the network is
+    /// partitioned or the device's node has no power.
     pub(super) is_cut: bool,
-    /// The time from which the device does nothing, because it hangs or waits for its paused
-    /// corosync.
+    /// The time from which the quorum device neither sends nor reads messages, because it hangs or
+    /// waits for its paused corosync. `None` if the device runs normally.
     pub(super) blocked_from: Option<Duration>,
 }
 
-/// Says who has lost whom when one end closes the connection between a quorum device and its
-/// server, `corosync-qnetd`.
+/// Which end has just closed the connection between a quorum device and its server,
+/// `corosync-qnetd`. Each variant is named after the peer that this end considers gone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Loss {
-    /// The server has lost the device.
+    /// The server has closed its end, because the quorum device has fallen silent or has closed its
+    /// own end.
     OfDevice,
-    /// The device has lost the server.
+    /// The quorum device has closed its end, because the server has fallen silent or has closed its
+    /// own end.
     OfServer,
 }
 
@@ -43,7 +46,8 @@ pub(super) enum Loss {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Session {
     heartbeat: Heartbeat,
-    /// The time from which the device sends an echo request once per heartbeat.
+    /// The time at which the connection counts as established. The quorum device sends its
+    /// keep-alives (echo requests) at whole heartbeat intervals from this time.
     opened_at: Duration,
     /// When the server last received a message other than an echo request.
     pub(super) reported_at: Duration,
@@ -51,12 +55,15 @@ pub(super) struct Session {
     pub(super) has_server: bool,
     /// Whether the device still keeps its end of the connection.
     pub(super) has_device: bool,
-    /// When the server will give the device up. Set only while the device is silent.
+    /// When the server will close the connection because it hears nothing from the quorum device.
+    /// `None` while the device's messages arrive.
     server_deadline: Option<Duration>,
-    /// When the device will give the server up. Set only while the device notices a silence.
+    /// When the quorum device will close the connection because it hears nothing from the server.
+    /// `None` while packets pass, and while the device is blocked and so notices nothing.
     device_deadline: Option<Duration>,
-    /// Whether a report or a vote could not pass, so that the device must report again when the
-    /// silence ends.
+    /// Whether a message between the quorum device and its server was lost while the connection was
+    /// interrupted. If so, the device sends its whole state again when the connection recovers, and
+    /// gets a new vote in reply.
     pub(super) is_behind: bool,
 }
 

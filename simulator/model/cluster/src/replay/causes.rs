@@ -23,7 +23,8 @@ const MAX_GROUPS: usize = 3;
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct NodeLoss {
     pub(super) killed: Vec<u32>,
-    /// The nodes that were cut off. Each list is a partition of its own.
+    /// The nodes that kept running, but that the network separated from the node of the recording.
+    /// The nodes of each inner list form one partition.
     pub(super) cut: Vec<Vec<u32>>,
 }
 
@@ -66,8 +67,8 @@ pub(super) fn node_losses(nodes: &BTreeSet<u32>, rest: &[RecordedEvent]) -> Vec<
     (0..1 << groups.len()).map(loss).collect()
 }
 
-/// Returns the operations, requested on the node `here`, that change each node's votes from those
-/// in `before` to the observed votes.
+/// Returns one `SetVotes` operation for each node whose votes in a recorded `observation` differ
+/// from those in the simulated state `before`. Each is requested on the node `here`.
 pub(super) fn set_votes(here: NodeId, before: &View, observation: &Observation) -> Vec<Operation> {
     let changed = observation.nodes().iter().filter(|node| {
         let old = before.nodes.iter().find(|old| old.id == node.id);
@@ -107,8 +108,9 @@ pub(super) fn votes(here: NodeId, before: &View, observation: &Observation) -> V
     options
 }
 
-/// Returns the operations that change the members' quorum devices from their state in `before` to
-/// the observed state.
+/// Returns the operations that start, stop or unregister the members' simulated quorum devices or
+/// change their votes, so that the devices go from the state `before` to the state in a recorded
+/// `observation`.
 pub(super) fn devices(before: &View, observation: &Observation) -> Vec<Operation> {
     let Some((_, now)) = &observation.view else {
         return Vec::new();

@@ -8,9 +8,10 @@ use super::Deviation;
 use super::events::{Observation, RecordedEvent};
 use crate::log_text::{ParsedNotification as Parsed, parse_notification};
 
-/// Returns the differences between a recorded observation and the simulation, in the order of the
-/// recording's lines. The last argument is the simulation's side: the virtual time, the node's
-/// notifications, and its state unless it is down.
+/// Compares what a real node has reported of one cluster change (`observation`) with what its
+/// simulated counterpart reports. Returns the differences in the order of the recording's lines.
+/// The last argument describes the simulated node: the virtual time, its notifications, and its
+/// votequorum's state unless it is down.
 pub(super) fn deviations(
     event: &RecordedEvent,
     observation: &Observation,
@@ -18,6 +19,7 @@ pub(super) fn deviations(
 ) -> Vec<Deviation> {
     let mut deviations = Vec::new();
     let mut deviates = |line, text| deviations.push(Deviation { line, at, text });
+    // Compare the notifications by position. One that only one list has counts as different.
     let recorded = |n: usize| observation.notifications.get(n);
     let simulated = |n: usize| notifications.get(n);
     let same = |n| match (recorded(n), simulated(n)) {
@@ -27,6 +29,7 @@ pub(super) fn deviations(
     let longest = observation.notifications.len().max(notifications.len());
     // A missing notification shifts all later ones; only the first difference is reported.
     if let Some(n) = (0..longest).find(|&n| !same(n)) {
+        // A surplus simulated notification has no line, so it is reported at the last recorded one.
         let last = observation
             .notifications
             .last()
@@ -39,6 +42,7 @@ pub(super) fn deviations(
             format!("notification: recorded {was}, simulated {is}"),
         );
     }
+    // Compare votequorum's state after the change, if the recording has it.
     if let Some((line, recorded)) = &observation.view {
         match view {
             None => deviates(*line, "in the simulation the node is down".to_owned()),
@@ -83,7 +87,9 @@ fn differences(recorded: &View, simulated: &View) -> Vec<String> {
     differences
 }
 
-/// Returns the name and the text of each value that is compared for the node as a whole.
+/// Lists the values of a votequorum state (`view`) that a replay compares with the recording, such
+/// as members, votes and quorum, each as a name and a text. The votes and states of the individual
+/// nodes are compared separately.
 fn fields(view: &View) -> [(&'static str, String); 8] {
     let known = Vec::from_iter(view.nodes.iter().map(|node| node.id));
     [

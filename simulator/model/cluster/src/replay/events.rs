@@ -34,11 +34,13 @@ pub(super) struct RecordedEvent {
     pub(super) event: EventKind,
 }
 
-/// What a recording shows of one [`RecordedEvent`]: effects whose cause the replay must guess, or
-/// an operation that it can repeat.
+/// The content of one [`RecordedEvent`], an event in a log that `quorate record` has written on a
+/// real node. It is either an observed change, whose cause the replay must guess, or an operation
+/// that the replay can simply repeat.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) enum EventKind {
-    /// The recorder has connected to a running corosync, and has made this first observation.
+    /// `quorate record` has connected to the node's corosync, at the start of the recording or
+    /// after a restart of corosync, and has found this state.
     Up(Observation),
     /// The node's membership, quorum or votes have changed, for a cause that must be guessed.
     Observation(Observation),
@@ -47,17 +49,21 @@ pub(super) enum EventKind {
     Operation(Operation),
 }
 
-/// What the clients of the recorded node have observed of one change of the cluster.
+/// One change of the cluster as `quorate record` has seen it on a real node: votequorum's
+/// notifications, the ring's members, and the votes afterwards. A replay looks for operations that
+/// make a simulated node report the same.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct Observation {
     /// The texts of votequorum's notifications, each with its line in the recording.
     pub(super) notifications: Vec<(usize, String)>,
-    /// The members in the node's last node list or view.
+    /// The ids of the ring's members after the change, from votequorum's latest membership
+    /// notification or from the latest query of its state.
     pub(super) members: Vec<u32>,
-    /// The new ring's sequence number, or `None` if the observation contains no node list.
+    /// The sequence number of the ring that has formed in this change, or `None` if votequorum
+    /// reported no new membership, as when only votes have changed.
     pub(super) ring_seq: Option<u64>,
-    /// The members that libquorum has reported as both left and joined, because they have
-    /// restarted.
+    /// The nodes that have restarted so quickly that they are members both before and after the
+    /// change. They are recognized because libquorum lists them as both left and joined.
     pub(super) restarted: Vec<u32>,
     /// The state that votequorum has reported after the change, with its line in the recording.
     /// `None` if the recorder did not query the state before the next change.
@@ -106,25 +112,30 @@ pub(super) fn recorded_events(
     Ok(parser.recorded_events)
 }
 
-/// The state of reading a recording line by line: the finished events, and the parts of the
-/// observation that is being collected.
+/// Turns the lines of a log from `quorate record` into the events that a replay must reproduce. It
+/// holds the finished events, and what has been read so far of the present change of the cluster,
+/// which can span several lines.
 #[derive(Debug, Default)]
 struct Parser<'a> {
     file: &'a str,
     node: NodeId,
     recorded_events: Vec<RecordedEvent>,
-    /// The line and the time at which the current observation began, or `None` between
-    /// observations.
+    /// The number and the time of the first line about the cluster change that is being read, or
+    /// `None` between two changes.
     began: Option<(usize, Duration)>,
     notifications: Vec<(usize, String)>,
     members: Vec<u32>,
     ring_seq: Option<u64>,
     restarted: Vec<u32>,
-    /// Whether a node list has come, but not yet the quorum notification that completes its ring.
+    /// Whether the lines so far end in the middle of a membership change: votequorum has reported
+    /// the new ring's members, but not yet whether they are quorate.
     is_ring_open: bool,
-    /// The ring sequence number in the last node list of the recorder's present connection.
+    /// The sequence number of the last ring whose members votequorum has reported since
+    /// `quorate record` last connected. A queried state with a higher number comes from an
+    /// unfinished membership change, and is ignored.
     announced: Option<u64>,
-    /// Whether the recorder has connected since the last observation.
+    /// Whether `quorate record` has just connected to corosync, so that the next state in the log
+    /// becomes an `EventKind::Up` instead of an ordinary change.
     new_connection: bool,
     /// The node's cmap keys, as of the current line.
     keys: BTreeMap<String, String>,
@@ -143,6 +154,8 @@ impl Parser<'_> {
                 }
                 (self.new_connection, self.announced) = (true, None);
             }
+            // A lost connection means that corosync has ended, which is replayed as a kill. Before
+            // the first event there is no simulated node to kill.
             LogEvent::Disconnected { .. } => {
                 self.flush(None);
                 self.is_ring_open = false;
@@ -163,6 +176,7 @@ impl Parser<'_> {
             LogEvent::Notification { notification, .. } => {
                 self.notification(number, at, notification)?
             }
+            // Only libquorum shows that a member has restarted, by listing it as joined and left.
             LogEvent::ServiceEvent {
                 service,
                 notification,
@@ -170,6 +184,8 @@ impl Parser<'_> {
                 self.restarted
                     .extend(left_and_joined(notification).unwrap_or_default());
             }
+            // A queried state of votequorum completes the change that is being read, or is a change
+            // of its own. A state from the middle of a membership change is ignored.
             LogEvent::View(view) if !self.is_synchronizing(view) => {
                 self.began.get_or_insert((number, at));
                 self.members.clone_from(&view.members);
@@ -180,10 +196,10 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Returns whether a recorded state of votequorum (`view`) was queried in the middle of a
-    /// membership change, and so has the new ring's members with the old ring's votes. votequorum
-    /// knows the members when the synchronization begins, but sends its node list only after the
-    /// other services have synchronized.
+    /// Returns whether `view`, a state of votequorum in the recording, was queried in the middle of
+    /// a membership change. Such a state must be ignored, because it has the new ring's members
+    /// with the old ring's votes. votequorum knows the members as soon as the ring forms, but
+    /// notifies its clients only after the other services have synchronized.
     fn is_synchronizing(&self, view: &View) -> bool {
         self.is_ring_open || (self.announced.is_some() && ring_number(&view.ring) > self.announced)
     }
@@ -193,7 +209,9 @@ impl Parser<'_> {
         self.recorded_events.push(RecordedEvent { line, at, event });
     }
 
-    /// Adds an event that reloads the configuration which the present cmap keys describe.
+    /// Appends a reload of corosync.conf to the events that the replay must reproduce. The new
+    /// configuration is built from the recorded node's cmap keys as of this `line`. Fails if they
+    /// are no valid configuration.
     fn reload(&mut self, line: usize, at: Duration) -> Result<(), LogError> {
         let config = Box::new(parse_config(self.file, line, &self.keys)?);
         let (file, loaded) = (self.file.to_owned(), Some((self.node, config)));
@@ -201,9 +219,9 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Adds a notification of votequorum, the `text` on line `number` of the recording, to the
-    /// observation that is being collected. If it belongs to the cluster's next change, that
-    /// observation is completed first, and a new one begins.
+    /// Parses a notification of votequorum, the `text` on line `number` of the recording, and adds
+    /// it to the cluster change that is being read. If the notification belongs to the next change,
+    /// the present one is first appended to the events. Fails if the text is unknown.
     fn notification(&mut self, number: usize, at: Duration, text: &str) -> Result<(), LogError> {
         match parse_notification(text) {
             None => {
@@ -233,9 +251,9 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Ends the observation that is being collected from the recording's lines, if there is one,
-    /// and adds it to the events. `view` is the state that votequorum reported at its end, with its
-    /// line.
+    /// Finishes the cluster change whose lines are being read, if there is one, and appends it to
+    /// the events that the replay must reproduce. `view` is the state that votequorum reported
+    /// after the change, with its line number.
     fn flush(&mut self, view: Option<(usize, View)>) {
         let Some((line, at)) = self.began.take() else {
             return;
@@ -255,8 +273,9 @@ impl Parser<'_> {
         self.recorded_events.push(RecordedEvent { line, at, event });
     }
 
-    /// Handles a change of a cmap key: `value` is `None` if the key was removed. Outside a reload,
-    /// the change becomes an operation of its own.
+    /// Handles a line of the recording in which a cmap key changes. `value` is `None` if the key
+    /// was removed. Normally this appends an event that sets the key. The changes during a reload
+    /// of corosync.conf are collected instead, and become one event at the reload's end.
     fn key(
         &mut self,
         line: usize,

@@ -58,8 +58,8 @@ pub struct Deviation {
 }
 
 impl Deviation {
-    /// Converts the deviation into a failed check for a run's report. `file` is the name of the
-    /// recording.
+    /// Converts this difference between the simulation and a recording into a failed check for a
+    /// run's report. The check points to the line of the recording, whose name is `file`.
     #[must_use]
     pub fn check(&self, file: &str) -> Check {
         Check {
@@ -87,8 +87,8 @@ pub struct Replay {
     pub deviations: Vec<Deviation>,
 }
 
-/// The most explanations of a recording, each a simulated cluster, that a replay keeps after each
-/// recorded event.
+/// The most alternative simulations that a replay keeps after each recorded event. Each has guessed
+/// other causes for the events so far, and those that differ most from the recording are discarded.
 const MAX_CANDIDATES: usize = 24;
 
 /// Makes a scenario from the `lines` of a recording. `file` names the recording in errors and in
@@ -151,11 +151,12 @@ pub fn replay(file: &str, lines: &[LogLine], compat: Compat) -> Result<Replay, L
     })
 }
 
-/// Keeps the best explanation of a recording (candidate) for each distinct state of the simulated
-/// cluster, and at most [`MAX_CANDIDATES`] in all. `sorted` has the best candidates first.
+/// Thins out the alternative simulations (candidates) by which a replay tries to reproduce a
+/// recording. Of those whose clusters are in the same state, only the best is kept, and at most
+/// [`MAX_CANDIDATES`] in all. `sorted` has the best candidates first.
 ///
-/// Different histories that lead to one state explain the rest of the recording equally well, so
-/// keeping them all would only crowd out other explanations.
+/// Different operations that lead to one state reproduce the rest of the recording equally well, so
+/// keeping them all would only crowd out other candidates.
 fn best_of_each_state(sorted: Vec<Candidate>) -> Vec<Candidate> {
     let mut states = Vec::new();
     // The filter also remembers each state that it lets through.

@@ -41,7 +41,8 @@ pub(crate) struct RunningConfig {
     pub(crate) keys: Arc<Keys>,
     /// The nodes to which this node has configured links.
     pub(crate) known: Arc<BTreeSet<NodeId>>,
-    /// The node's own entry in the last node list that contained the node, with its addresses.
+    /// This node's section `node` of corosync.conf, with its addresses. If a reload removes the
+    /// node from the node list, the previous section is kept.
     own: NodeConfig,
 }
 

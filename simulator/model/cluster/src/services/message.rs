@@ -15,13 +15,15 @@ pub(crate) enum TotemMessage {
     /// A multicast, join or leave of a cpg client, with its number among the sending node's cpg
     /// messages.
     Cpg(CpgMessage, u64),
-    /// The leave of a closed cpg connection, with `Compat::dead_members`. This message has no
-    /// number, because it does not wait for the end of a synchronization, and so overtakes its
-    /// node's other messages.
+    /// Removes a process whose connection has closed from its cpg group, ahead of its node's other
+    /// queued messages. It is used only with `Compat::dead_members`, to reproduce corosync's bug
+    /// that keeps dead processes in groups. It has no serial number, because it does not wait for a
+    /// new ring to synchronize, and so may arrive out of order.
     CpgOvertakingLeave(CpgMessage),
     /// One entry of the list of cpg processes that a node sends while a new ring synchronizes.
     CpgSync(CpgMessage),
-    /// The sender's `totem.config_version`.
+    /// Tells the other members the sender's `totem.config_version`, so that a starting node can
+    /// find that its corosync.conf is outdated.
     ConfigVersion(u64),
     /// The sender has sent all its state for the current phase of a synchronization.
     Barrier,
@@ -62,8 +64,8 @@ pub(crate) struct Refusal {
 /// corosync has a phase for every service, but only these phases are simulated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Phase {
-    /// The members exchange their lists of services. The model also compares `totem.config_version`
-    /// in this phase.
+    /// The first phase, in which the members of a real ring tell each other which services they
+    /// run. The model uses it to exchange and compare `totem.config_version`.
     ServiceLists,
     Cpg,
     VoteQuorum,

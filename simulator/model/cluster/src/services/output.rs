@@ -47,8 +47,9 @@ pub enum OutputKind {
         /// The members that come from the same ring as this node: corosync's transitional ring.
         stayed: Vec<u32>,
     },
-    /// The quorum service has synchronized for a new ring, which it does before votequorum.
-    /// libquorum's nodelist callback reports this moment.
+    /// Reports the members of a new ring, for libquorum's nodelist callback. It comes when
+    /// corosync's quorum service has synchronized, which is before votequorum decides whether the
+    /// ring is quorate.
     NodeList {
         ring: RingId,
         /// The ring's members.
@@ -74,7 +75,8 @@ pub enum OutputKind {
     },
     /// The node has handled a request to reload its configuration.
     Reloaded {
-        /// The number that [`reload`](crate::Cluster::reload) returned.
+        /// Identifies the request that this answers: the number that
+        /// [`reload`](crate::Cluster::reload) returned for it.
         number: u64,
         /// The node's cmap keys after the reload, or `None` if the node can't read the file.
         keys: Option<Arc<Keys>>,

@@ -18,8 +18,9 @@ pub(super) struct CorosyncProcess {
     pub(super) cpg: Option<CpgService>,
     /// Whether the process has been in another ring before its current ring.
     pub(super) has_had_ring: bool,
-    /// The output for libquorum's nodelist callback, which is held back until the new ring's
-    /// synchronization has got that far.
+    /// The pending report of a new ring's members for libquorum's nodelist callback. It is prepared
+    /// when the ring forms, and sent once cpg has synchronized, which is when real corosync sends
+    /// it.
     pub(super) node_list: Option<OutputKind>,
     /// Whether votequorum's phase of a new ring's synchronization has begun, and this node has not
     /// yet sent its barrier, the message that ends its part of that phase.
@@ -35,16 +36,21 @@ pub(super) struct CorosyncProcess {
     pub(super) polling_client: Option<ClientId>,
     /// The client that is the simulated quorum device.
     pub(super) device_client: Option<ClientId>,
-    /// For each of votequorum's timers that is running, the number of its scheduled event.
-    /// [`timer_slot`] returns a timer's index.
+    /// The running timers of votequorum, indexed by [`timer_slot`]. Each entry is the number in the
+    /// event at which that timer expires, or `None` if it is not running. An event with another
+    /// number is outdated.
     pub(super) timers: [Option<u64>; 2],
     /// The numbers of the running timers of services other than votequorum.
     pub(super) service_timers: BTreeSet<u64>,
-    /// Set while the process is paused.
+    /// The inputs and expired timers that pile up while the process is paused (SIGSTOP), or `None`
+    /// if it is not paused.
     pub(super) paused: Option<Deferred>,
-    /// The end and the length of each pause that was long enough for corosync to report it.
+    /// The end time and the length of each pause of this process that exceeded 80% of the token
+    /// timeout. corosync reports these pauses as `stats.schedmiss`.
     pub(super) scheduling_misses: Vec<(Duration, Duration)>,
-    /// Set during a clean stop, to the number of the event at which the process exits.
+    /// While corosync is shutting down cleanly, the number in the `Event::Stop` at which it will
+    /// exit, and otherwise `None`. The number tells that event from one that was meant for an
+    /// earlier process.
     pub(super) stopping: Option<u64>,
 }
 
@@ -79,7 +85,8 @@ impl CorosyncProcess {
             || (self.paused.is_none() && !self.service_timers.is_empty())
     }
 
-    /// Returns whether one of votequorum's timers is running and the process is not paused.
+    /// Returns whether votequorum's `timer` is going to expire by itself: it is running, and the
+    /// process is not paused.
     pub(super) fn awaits(&self, timer: Timer) -> bool {
         self.paused.is_none() && self.timers[timer_slot(timer)].is_some()
     }

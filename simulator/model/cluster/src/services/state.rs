@@ -35,20 +35,21 @@ pub(crate) struct Services {
     pub(crate) outbox: Outbox,
 }
 
-/// The state of one simulated node above the ring protocol: its running corosync, its
-/// configuration, what it has stored on disk, and its counts of events. Apart from `process` and
-/// `config`, it survives a restart.
+/// All that the simulation keeps of one node apart from networking and membership: its corosync
+/// process, its configuration, what it has stored on disk, and its counts of events. Apart from
+/// `process` and `config`, it survives a restart of corosync.
 #[derive(Clone, Debug)]
 pub(super) struct NodeServices {
     pub(super) config: RunningConfig,
     pub(super) process: CorosyncProcess,
-    /// Whether the node reports its changes of state as outputs.
+    /// Whether `Cluster::subscribe` has been called for the node, so that its new rings, quorum
+    /// changes and similar events appear in `Cluster::take_outputs`.
     pub(super) is_subscribed: bool,
     /// The lower limit for expected votes that `expected_votes_tracking` has stored on the node's
     /// disk. votequorum calls this limit the barrier.
     pub(super) stored_barrier: u32,
-    /// The number of the node's last [`TotemMessage::Cpg`]. The numbering continues after a
-    /// restart.
+    /// How many cpg messages ([`TotemMessage::Cpg`]) the node has multicast. Each message carries
+    /// this count as its serial number, and the numbering continues after a restart.
     pub(super) cpg_sent: u64,
     pub(super) progress: Progress,
 }
@@ -68,8 +69,8 @@ pub struct Progress {
     pub sync_phases: u64,
     /// The number of file syncs that the node's programs have begun.
     pub fsyncs: u64,
-    /// The number of long stalls, which are delays by the scheduler, that threads of the node's
-    /// programs have begun.
+    /// How often Quorate's thread scheduler has begun to delay a thread of the node's programs on
+    /// purpose, for long enough that other threads can react to a scenario's step meanwhile.
     pub stalls: u64,
 }
 
@@ -98,10 +99,11 @@ pub(crate) struct Outbox {
     pub(crate) to_devices: Vec<(Node, OutputKind)>,
     /// The nodes that must exit because of a delivered message.
     pub(crate) exits: Vec<(Node, Exit)>,
-    /// The nodes whose quorum devices have yet to see a reloaded configuration.
+    /// The nodes that have just reloaded corosync.conf, and whose simulated quorum devices have yet
+    /// to be told.
     pub(crate) reconfigured: Vec<Node>,
-    /// The node that has requested the last accepted reload, until the network has followed that
-    /// reload.
+    /// The node that has requested a reload of corosync.conf which was just accepted, or `None`.
+    /// The cluster takes this value as its signal to apply the new node list to the network.
     pub(crate) reloaded_by: Option<Node>,
     /// Whether some node has decided on quorum, so that the invariants must be checked.
     pub(crate) has_quorum_changed: bool,
@@ -132,8 +134,8 @@ impl Services {
         }
     }
 
-    /// Adds a node that is down. The new node reports its changes of state as outputs if the
-    /// cluster's first node does.
+    /// Adds the state for a new node, whose corosync is down. If `Cluster::subscribe` has been
+    /// called for the cluster's first node, the new node is subscribed too.
     pub(crate) fn add(&mut self, id: NodeId) {
         let state = NodeServices {
             config: RunningConfig::new(id, &self.file),
@@ -184,8 +186,9 @@ impl Services {
         &self.nodes[node].process.scheduling_misses
     }
 
-    /// Counts that a program on `node` begins a file sync, or that the scheduler begins to delay
-    /// one of its threads (a stall). Panics for any other kind of event.
+    /// Increments a node's count of file syncs that its programs have begun (`Fsync`), or of
+    /// deliberate delays of their threads by Quorate's scheduler (`Stall`). Panics for any other
+    /// kind of event.
     pub(crate) fn count_program_event(&mut self, node: Node, event: ClusterEvent) {
         let progress = &mut self.nodes[node].progress;
         match event {
@@ -204,8 +207,9 @@ impl Services {
         self.clients.get(&client).copied()
     }
 
-    /// Returns whether any node is stopping, or waits for the timeout of a lost quorum device or of
-    /// its clients' vote on a shutdown.
+    /// Returns whether some node is going to change by itself when a timer expires. That is so if
+    /// it is stopping, if its quorum device has disconnected and has yet to time out, or if it
+    /// waits for its cfg clients to agree to a shutdown.
     pub(crate) fn awaits_timeout(&self) -> bool {
         self.nodes
             .values()

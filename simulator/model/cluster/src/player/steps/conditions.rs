@@ -85,8 +85,9 @@ impl<'a> ScenarioPlayer<'a> {
         self.end_condition(cluster.now(), Some(failure), None);
     }
 
-    /// Continues a scenario that waits until programs have connected. `connected` lists the nodes
-    /// on which they have.
+    /// Lets the scenario continue if its current step waits for programs to connect to corosync on
+    /// certain nodes (the key `connected`), and they all have. The argument `connected` returns the
+    /// nodes on which a program has connected.
     pub fn check_connections(&mut self, now: Duration, connected: impl Fn() -> BTreeSet<NodeId>) {
         while let Awaiting::Condition(condition, ..) = self.state {
             match &condition.kind {
@@ -100,9 +101,12 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Ends the wait for a step's `connected` or `check`, adds the outcome to the run's results,
-    /// and goes on to the step's next condition. `failure` is `None` if the condition holds, and
-    /// `command` is the result of its shell command, if one has ended.
+    /// Stops waiting for one condition of a scenario's step, and adds a passed or failed check to
+    /// the run's results. The condition is that programs connect (`connected`) or that a shell
+    /// command succeeds (`check`). The step's next condition follows, if it has one.
+    ///
+    /// `failure` is `None` if the condition holds, and `command` is the result of its shell
+    /// command, if one has ended.
     fn end_condition(
         &mut self,
         now: Duration,
@@ -120,9 +124,10 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Handles the time at which a step's `connected` or `check` needs attention. Fails the
-    /// condition if it has timed out, and otherwise makes its shell command due again or postpones
-    /// that.
+    /// Retries or fails the condition that a scenario's step is waiting for, when its timer
+    /// expires. A wait for connections (`connected`) fails, and so does a shell command (`check`)
+    /// that is still running. A command that has failed becomes due again, or waits for another
+    /// interval if nothing has happened since and time is left.
     pub(super) fn retry(&mut self, now: Duration) {
         let Awaiting::Condition(condition, attempt, _) = &mut self.state else {
             return;

@@ -17,11 +17,14 @@ use crate::player::compare::{differences, nodes_in};
 const DEVICE_OVERLAP: &str = "two partitions were quorate at once for a while, as a quorum device \
     can cause; only a property can tell whether that did harm";
 
-/// The warning for a split of a two-node cluster that the scenario allows, but that was not fenced.
+/// The warning in a run's report if both nodes of a `two_node` cluster were quorate alone and
+/// neither was fenced, but the scenario tolerates that because the split ended too soon for
+/// fencing.
 const BRIEF_SPLIT: &str = "both nodes were quorate in a split that ended before the programs could \
     fence; only a property can tell whether that did harm";
 
-/// The advice that is appended when a two-node cluster has unexpected violations.
+/// The advice on fencing that is appended to the failure message if a `two_node` cluster has
+/// violated its invariants, normally because both nodes were quorate alone and neither was fenced.
 const UNFENCED_SPLIT: &str = "; with two_node, both nodes stay quorate until one is fenced: let \
     your program run `quorate fence -n NODE` (in Pacemaker, fence_quorate), or use a third node or \
     a quorum device; if the split is intended, add `violations = \"any\"` to `[expect]`";
@@ -30,9 +33,11 @@ const UNFENCED_SPLIT: &str = "; with two_node, both nodes stay quorate until one
 /// the events read so far can still satisfy it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ExpectedEvents<'a> {
-    /// The events that the last step expects programs to have received, until they are compared.
+    /// The corosync events that programs must have received according to the scenario's last step.
+    /// The slice is emptied once they have been compared with what the programs really received.
     pub(super) unchecked: &'a [EventExpectation],
-    /// The part of the received events that may satisfy the step's expectations.
+    /// Marks which of the events that programs have received are recent enough to count for the
+    /// scenario's last step, so that the step does not pass on old events.
     pub(super) window: EventWindow,
 }
 
@@ -75,16 +80,17 @@ impl ScenarioPlayer<'_> {
         }
     }
 
-    /// Checks the last step's `expect` if it has been waiting for the cluster to finish reacting to
-    /// the step's operation, and the cluster is idle now.
+    /// Compares the nodes' state with the `expect` of the scenario's last step, if that comparison
+    /// was put off until the cluster is idle, and it is idle now. Otherwise does nothing.
     pub fn verify_if_idle(&mut self, cluster: &dyn Nodes) {
         if matches!(self.state, Awaiting::Idle(_)) && cluster.is_idle() {
             self.verify(cluster);
         }
     }
 
-    /// Compares the nodes' state with the last step's `expect`, unless that has been done. The
-    /// player then waits for that step's conditions, `connected` and `check`, or for the next step.
+    /// Compares the nodes' state with the `expect` of the scenario's last step, and adds the
+    /// outcome to the run's results, unless that has been done. The player then waits for that
+    /// step's keys `connected` and `check`, or for the next step.
     pub(super) fn verify(&mut self, cluster: &dyn Nodes) {
         let Awaiting::Idle(step) = self.state else {
             return;
@@ -134,6 +140,8 @@ impl ScenarioPlayer<'_> {
         received: &ClientTrace,
         exit_code: Option<i32>,
     ) -> Vec<Check> {
+        // Compare the received events with what the last step expects, and then with `[expect]`,
+        // for which all events of the run count.
         self.check_events(cluster.now(), received);
         self.compare(
             &self.scenario.received,
@@ -142,10 +150,12 @@ impl ScenarioPlayer<'_> {
             EventWindow::default(),
         );
         let now = cluster.now();
+        // Steps that the run did not reach give a warning, and not a failure.
         if let Some(reason) = self.unfinished() {
             self.checks
                 .push(Check::skipped("every step runs", now, reason));
         }
+        // Compare the main program's exit status, or warn if the program has not ended.
         match (self.scenario.exit_code, exit_code) {
             (Some(expected), Some(code)) => {
                 let failure = (expected != code).then(|| format!("it ended with {code}"));
@@ -174,6 +184,7 @@ impl ScenarioPlayer<'_> {
             let name = "the nodes keep extended virtual synchrony".to_owned();
             self.checks.push(Check::new(name, at, Some(error)));
         }
+        // Compare the number of invariant violations, unless the scenario accepts any number.
         if let Some(expected) = self.scenario.violations {
             self.check_violations(cluster, expected);
         }

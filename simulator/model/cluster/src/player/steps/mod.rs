@@ -36,7 +36,8 @@ use expectations::ExpectedEvents;
 /// virtual time, or what else to wait for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Due {
-    /// The step is due at this virtual time.
+    /// The scenario continues at this virtual time, with its next step or with a retry or timeout
+    /// of what its current step waits for.
     At(Duration),
     /// The step is due when the cluster and all programs are idle.
     Idle,
@@ -54,17 +55,20 @@ pub enum Due {
 enum Awaiting<'a> {
     /// The player waits until the next step is due.
     Step,
-    /// The player waits for the cluster to become idle, and then checks this step's expectations.
-    /// Such a step has no conditions.
+    /// This step of the scenario has applied its operation, and the player waits for the cluster to
+    /// finish reacting before it checks the step's `expect`. Such a step has no keys `connected` or
+    /// `check`.
     Idle(&'a Step),
-    /// The player waits for one condition of the last step. The slice contains the step's remaining
-    /// conditions.
+    /// The player waits for a condition of the step that has just run: for programs to connect
+    /// (`connected`), or for a shell command to succeed (`check`). The fields are that condition,
+    /// the state of its command, and the step's remaining conditions.
     Condition(&'a Condition, Attempt, &'a [Condition]),
 }
 
 impl<'a> Awaiting<'a> {
-    /// Returns the state that waits for the first of a step's `conditions`, its keys `connected`
-    /// and `check`, or for the next step if there are no conditions.
+    /// Returns what the player waits for next, given the `conditions` (keys `connected` and
+    /// `check`) that a scenario's step still has to meet. That is the first of them, or the
+    /// scenario's next step if there are none.
     fn of(conditions: &'a [Condition]) -> Self {
         let split = conditions.split_first();
         split.map_or(Self::Step, |(first, others)| {
@@ -73,13 +77,15 @@ impl<'a> Awaiting<'a> {
     }
 }
 
-/// The state of the latest attempt to run the shell command of a step's `check`. The time is the
-/// virtual time at which a running attempt began, or from which a failed one waits to be retried.
+/// Whether the shell command in the key `check` of a scenario's step is due, is running, or has
+/// failed and awaits a retry. Each `Duration` is a virtual time: when the running command began, or
+/// when the wait for the retry began.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Attempt {
     Due,
     Running(Duration),
-    /// The command has failed and nothing has happened since, so another attempt would fail too.
+    /// The step's shell command has failed, and neither the cluster nor a program has done anything
+    /// since. Another attempt would fail too, so it is put off.
     Failed(Duration),
     /// The command has failed, but the cluster or a program may have been active since, so another
     /// attempt may succeed.
@@ -104,7 +110,9 @@ pub struct ScenarioPlayer<'a> {
     /// already down, instead of failing the step.
     is_lenient: bool,
     checks: Vec<Check>,
-    /// The splits of a cluster that [relies on fencing](Scenario::relies_on_fencing).
+    /// The periods in which both nodes of a `two_node` cluster were quorate alone, and whether the
+    /// programs fenced a node then. They decide the verdict of a scenario that [relies on
+    /// fencing](Scenario::relies_on_fencing).
     pub splits: Splits,
 }
 
@@ -112,15 +120,18 @@ pub struct ScenarioPlayer<'a> {
 /// and by which a step is judged to be late.
 #[derive(Clone, Debug, Default)]
 struct Times {
-    /// The time at which the cluster had formed. No step is due earlier.
+    /// The virtual time at which the nodes had started and the scenario's setup was done. No step
+    /// of the scenario is due earlier.
     begin: Duration,
-    /// The time from which a step's key `at` counts.
+    /// The time to which the key `at` of a scenario's step is added. It is zero, unless
+    /// `count_from` has moved it past the startup of real daemons.
     origin: Duration,
     /// The time from which a step's key `after` counts: that of the previous step, or of the end of
     /// its last condition.
     previous: Duration,
-    /// A time at which an overdue step is not reported as late, because the scheduler has caused
-    /// the delay.
+    /// The time at which the caller last let a step of the scenario run after delaying it on
+    /// purpose, so that programs' threads could finish. A step that runs at exactly this time
+    /// passes the check "the step is on time" even if it is overdue.
     excused: Option<Duration>,
 }
 
@@ -128,16 +139,18 @@ struct Times {
 /// the steps ran, and where a failure could be inserted. The notes never influence the run itself.
 #[derive(Clone, Debug, Default)]
 struct SearchNotes {
-    /// How many steps were triggered by each kind of call or event.
+    /// How many of the scenario's steps have run because the call or event that they waited for
+    /// came, by names such as `on_call cpg_join`.
     triggers: Counts,
     /// For each step that has run, the virtual time since the previous step.
     waits: Vec<Duration>,
     /// For each step that has run, the virtual time at which it ran.
     step_times: Vec<Duration>,
-    /// The calls and events at which a search could insert a failure. They are recorded only on
-    /// request.
+    /// The programs' calls and the cluster's events at which `quorate search` could inject a
+    /// failure in a later run. `None` unless `record_points` has turned the recording on.
     points: Option<Points>,
-    /// Whether the run has passed the last moment at which a search could add a step.
+    /// Whether the run has begun to repair the cluster or to end its programs. Later calls and
+    /// events are not recorded, because `quorate search` cannot add a step to the scenario there.
     are_steps_over: bool,
 }
 
@@ -184,8 +197,10 @@ impl<'a> ScenarioPlayer<'a> {
         self.checks.push(check);
     }
 
-    /// Records that something besides the steps changes the cluster, such as the programs' fence
-    /// agent. In a scenario with programs, steps then skip the nodes to which they no longer apply.
+    /// Makes the scenario's remaining steps skip the nodes to which their operation cannot apply,
+    /// instead of failing. Call it when something else changes the cluster too, such as a fence
+    /// agent that powers off a node which a later step kills. It has no effect in a scenario
+    /// without programs.
     pub fn expect_interference(&mut self) {
         self.is_lenient = !self.scenario.programs.is_empty();
     }
@@ -239,7 +254,9 @@ impl<'a> ScenarioPlayer<'a> {
     /// step.
     #[must_use]
     pub fn waits_for(&self) -> Option<String> {
+        // Find the line of the scenario that is waiting, and the words that complete "is due".
         let (line, what) = match self.state {
+            // In the first two states, the step that ran last is still unfinished.
             Awaiting::Idle(step) => (step.line, "when the cluster is idle".to_owned()),
             Awaiting::Condition(condition, ..) => match condition.kind {
                 ConditionKind::Connected(_) => (condition.line, format!("when {condition}")),
@@ -249,6 +266,7 @@ impl<'a> ScenarioPlayer<'a> {
             },
             Awaiting::Step => {
                 let step = self.next_step()?;
+                // For a step that waits for calls or events, also say how many have come so far.
                 let what = match (&step.when, self.due()) {
                     (When::Call(Trigger { function, nth, .. }), _) => {
                         let (name, calls) = (function.name, self.counter.count());
@@ -284,8 +302,9 @@ impl<'a> ScenarioPlayer<'a> {
         Some(format!("{left}; {}", self.waits_for()?))
     }
 
-    /// Returns the `at` of the first step after the next one that has this key, or `None` if there
-    /// is none. The next step must not wait beyond that time, or that later step would be late.
+    /// Returns the latest time at which the scenario's next step must run, so as not to delay a
+    /// later step that has a fixed time. This is the key `at` of the first such later step, or
+    /// `None` if there is none.
     #[must_use]
     pub fn latest(&self) -> Option<Duration> {
         let mut later = self.scenario.steps.iter().skip(self.next + 1);
@@ -308,8 +327,9 @@ impl<'a> ScenarioPlayer<'a> {
         left.len() - left.windows(2).filter(second).count()
     }
 
-    /// Counts a program's call for a step with `on_call`. Returns true if that step has to
-    /// [run](Self::run_step) now.
+    /// Tells the player that a program has called a corosync function. Returns true if the
+    /// scenario's next step has been waiting for this call with its key `on_call`, so that the
+    /// caller must [run](Self::run_step) that step now.
     pub fn on_call(&mut self, cluster: &mut Cluster, call: &Call) -> bool {
         let position = self.open_position();
         if let Some(points) = &mut self.notes.points {
@@ -341,8 +361,10 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Counts the cluster's new deliveries, rings and other events for a next step with `on_event`,
-    /// and notes them for a search. Must be called after each event of the cluster.
+    /// Counts the message deliveries, new rings and other events that the nodes have had since the
+    /// last call, because the scenario's next step may wait for one (`on_event`). Also notes them
+    /// as moments at which `quorate search` could inject a failure. Must be called after each event
+    /// of the cluster.
     pub fn observe(&mut self, cluster: &Cluster) {
         let position = self.open_position();
         if let Some(points) = &mut self.notes.points {
@@ -356,9 +378,9 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Returns how many steps have run and when the last one ran, if a search could insert a new
-    /// step at this moment. Returns `None` while the last step is unfinished, or once the run is
-    /// ending.
+    /// Returns where in the scenario `quorate search` would have to insert a step to make it run at
+    /// this moment: after how many steps, and when the last of them ran. Returns `None` if no step
+    /// could run now, because the last one is unfinished or the run is ending.
     fn open_position(&self) -> Option<Position> {
         let steps = self.next;
         let previous = self.times.previous;
@@ -366,22 +388,24 @@ impl<'a> ScenarioPlayer<'a> {
         is_open.then_some(Position { steps, previous })
     }
 
-    /// Begins to record the calls and events at which a search could insert a failure.
+    /// Turns on the recording of programs' calls and the cluster's events for `quorate search`,
+    /// which injects failures at those moments in later runs. `observations` returns the result.
     pub fn record_points(&mut self) {
         self.notes.points = Some(Points::default());
     }
 
-    /// Stops recording the calls and events at which a search could insert a failure, because the
-    /// run has begun to repair the cluster or to end its programs. An inserted step would postpone
-    /// that, and so wait in vain for such a call or event.
+    /// Stops recording the calls and events at which `quorate search` could inject a failure in a
+    /// later run. Call it when the run begins to repair the cluster or to end its programs. A step
+    /// that was added to the scenario would postpone that, and so wait in vain for such a call or
+    /// event.
     pub fn end_steps(&mut self) {
         self.notes.are_steps_over = true;
     }
 
-    /// Returns what a search needs to derive new scenarios from this run: the times of its steps,
-    /// and the calls and events at which a failure could be inserted. `behaviours` are added as
-    /// they are: hashes of short sequences of calls and events, which show whether the run did
-    /// anything new.
+    /// Returns the data from which `quorate search` derives new scenarios from this run: when each
+    /// step ran, and the calls and events at which a failure could be injected. `behaviours` are
+    /// included unchanged. They are hashes of short sequences of calls and events, which show
+    /// whether the run did anything new.
     pub fn observations(&self, behaviours: impl Iterator<Item = Behaviour>) -> Observations {
         Observations {
             waits: self.notes.waits.clone(),
@@ -391,8 +415,9 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Returns how many steps have run because their awaited call or event came, by names such as
-    /// `on_call cpg_join`. The counts go into the run's coverage.
+    /// Returns how many of the scenario's steps have run because the call or event that they waited
+    /// for came, by names such as `on_call cpg_join`. The counts go into the run's coverage, the
+    /// statistics of what it has exercised.
     #[must_use]
     pub fn triggers(&self) -> &Counts {
         &self.notes.triggers
@@ -403,9 +428,9 @@ impl<'a> ScenarioPlayer<'a> {
         self.advance(cluster);
     }
 
-    /// Moves on to the scenario's next step without applying its operation. Records a failure if
-    /// the call or event that the step requires has not come, and notes the step's time for a
-    /// search.
+    /// Marks the scenario's next step as having run now, so that the one after it becomes the next.
+    /// It does not apply the step's operation. Records a failed check if the call or event that the
+    /// step requires has not come, and notes the step's time for `quorate search`.
     fn advance(&mut self, cluster: &dyn Nodes) {
         let Some(step) = self.next_step() else {
             return;
@@ -443,9 +468,10 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Runs the next step without then advancing the cluster until it is idle, which would skip the
-    /// timeouts of programs. The caller advances time, and calls
-    /// [`verify_if_idle`](Self::verify_if_idle) after each event.
+    /// Runs the scenario's next step, but does not wait for the cluster to finish reacting to it.
+    /// Jumping ahead in virtual time, as `run_step` does, would skip the timeouts of programs.
+    /// Instead the caller advances time, and calls [`verify_if_idle`](Self::verify_if_idle) after
+    /// each event.
     pub fn start_step(&mut self, cluster: &mut Cluster) {
         let when = self.next_step().map(|step| &step.when);
         if let (Awaiting::Step, Some(When::Event(_))) = (self.state, when) {
@@ -460,14 +486,16 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Keeps a step that runs at `now` from failing because its `at` or `after` has passed. The
-    /// caller uses this when the scheduler has caused the delay, by letting programs' runnable
-    /// threads finish.
+    /// Keeps a step of the scenario that runs at `now` from failing as late, although the time in
+    /// its `at` or `after` has passed. The caller uses this when it has delayed the step itself, to
+    /// let the programs' runnable threads finish.
     pub fn excuse(&mut self, now: Duration) {
         self.times.excused = Some(now);
     }
 
-    /// Runs the next step on real daemons, whose calls and events the player cannot observe.
+    /// Runs the scenario's next step on a cluster of real corosync daemons. Unlike `start_step`, it
+    /// does not count events for the key `on_event`, because the player cannot observe the calls
+    /// and events of real daemons.
     pub fn start_unobserved_step(&mut self, nodes: &mut dyn Nodes) {
         if let Some(step) = self.reach_step(nodes) {
             self.carry_out(nodes, step);
@@ -475,8 +503,9 @@ impl<'a> ScenarioPlayer<'a> {
     }
 
     /// Advances the cluster to the time of the scenario's next step, and returns that step for the
-    /// caller to apply. If the last step still has its `expect`, `connected` or `check` open, works
-    /// on that instead and returns `None`.
+    /// caller to apply. Returns `None` if there is none, or if the previous step is unfinished. In
+    /// that case it checks the previous step's `expect`, or retries or fails its wait for
+    /// `connected` or `check`.
     fn reach_step(&mut self, cluster: &mut dyn Nodes) -> Option<&'a Step> {
         if let Awaiting::Idle(_) = self.state {
             self.verify(cluster);
@@ -516,9 +545,9 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Applies a step's operation, and checks the step's expectations. If the step waits for an
-    /// idle cluster and has an operation, its expectations stay open until the cluster is idle
-    /// again.
+    /// Applies the operation of a scenario's step, such as a kill or a partition, and compares the
+    /// nodes' state with the step's `expect`. If the step was due at an idle cluster and has an
+    /// operation, the comparison is put off until the cluster has finished reacting.
     fn carry_out(&mut self, cluster: &mut dyn Nodes, step: &'a Step) {
         self.state = Awaiting::Idle(step);
         if let Some(operation) = &step.operation {

@@ -21,10 +21,10 @@ use crate::replay::causes;
 use crate::replay::events::{Observation, RecordedEvent};
 
 impl Candidate {
-    /// Returns the possible explanations (candidates) of a recording's first `observation`, each
-    /// with a setup that produces this state. Every node that the recorded node knows but does not
-    /// list as a member must have run, and must then have been lost. `rest` is the remaining
-    /// recording.
+    /// Returns simulated clusters (candidates) that try in different ways to reach the state in
+    /// which a recording begins, its first `observation`. A node that the recorded node knows but
+    /// does not list as a member must have run before, and must then have been killed or cut off.
+    /// `rest` is the remaining recording, which shows whether it returns.
     pub(super) fn begin(
         &self,
         event: &RecordedEvent,
@@ -48,9 +48,10 @@ impl Candidate {
         candidates
     }
 
-    /// Returns the explanations of a recording's first observation in which the nodes `all` start,
-    /// and then some are killed or cut off as `loss` describes. If `early` is set, the observed
-    /// votes are set before that loss, so that the lost nodes can have changed votes too.
+    /// Returns simulated clusters (candidates) that try to reach a recording's first state by
+    /// starting the nodes `all`, and then killing or cutting off some as `loss` describes. There is
+    /// one for each way to set the recorded votes. If `early` is set, the nodes' votes are set
+    /// before that loss, so that the lost nodes can have changed votes too.
     fn begin_with(
         &self,
         loss: &causes::NodeLoss,
@@ -104,8 +105,9 @@ impl Candidate {
         candidates.collect()
     }
 
-    /// Runs each operation until rings have formed and messages are delivered, and appends it to
-    /// the scenario's setup, which produces the state in which the recording begins.
+    /// Applies `operations` to the simulated cluster, and after each waits until rings have formed
+    /// and messages are delivered. Also appends them to the generated scenario's setup, which
+    /// produces the state in which the recording begins.
     fn prepare(&mut self, operations: &[Operation]) {
         for operation in operations {
             // An error needs no report here, because a node that does not start causes a deviation.
@@ -115,9 +117,10 @@ impl Candidate {
         }
     }
 
-    /// Returns the possible explanations of the first `observation` after the recorded node's
-    /// corosync has started again. Other nodes may have been lost or have returned while it was
-    /// down. `offset` maps recorded to virtual times, and `rest` is the remaining recording.
+    /// Reproduces a restart of corosync on the node of the recording, after which that node saw
+    /// `observation`. Other nodes may have been lost or have returned while it was down, so one
+    /// copy of this simulation is returned for each way in which that can have happened. `offset`
+    /// converts recorded to virtual times, and `rest` is the remaining recording.
     pub(super) fn observe_start(
         &self,
         offset: TimeOffset,
@@ -148,9 +151,10 @@ impl Candidate {
         candidates.collect()
     }
 
-    /// Returns the possible explanations of an `observation` in which the recorded node's ring,
-    /// quorum or votes have changed, each as a copy of this candidate with further operations.
-    /// `offset` maps recorded to virtual times, and `rest` is the remaining recording.
+    /// Tries to reproduce a recorded change of a node's ring, quorum or votes (`observation`).
+    /// Returns one copy of this simulation for each set of operations that could have caused the
+    /// change, with those operations applied. `offset` converts recorded to virtual times, and
+    /// `rest` is the remaining recording.
     pub(super) fn observe_change(
         &self,
         offset: TimeOffset,
@@ -225,9 +229,10 @@ impl Candidate {
         candidates.collect()
     }
 
-    /// Returns the operations that give the recorded node a ring of `members`: they kill and cut
-    /// off nodes as `loss` describes, reconnect the members that were cut off, and start the
-    /// members that are down. Also updates the candidate's list of the nodes that are cut off.
+    /// Returns the operations after which the node of the recording is in a ring of exactly
+    /// `members`. They kill and cut off nodes as `loss` describes, reconnect the members that were
+    /// cut off, and start the members that are down. Also updates `separated`, the list of the
+    /// nodes that are cut off.
     fn change(&mut self, loss: &causes::NodeLoss, members: &BTreeSet<u32>) -> Vec<Operation> {
         let separated = self.separated.clone();
         self.separated.retain(|node, _| !members.contains(node));
@@ -244,8 +249,9 @@ impl Candidate {
         operations
     }
 
-    /// Returns the operations that kill and separate nodes as `loss` describes, and remembers which
-    /// nodes are then separated.
+    /// Returns the operations that make nodes vanish from the ring as `loss` describes: a kill for
+    /// some, and a network partition for others. Adds the latter to `separated`, the list of the
+    /// nodes that are cut off.
     pub(super) fn lose_nodes(&mut self, loss: &causes::NodeLoss) -> Vec<Operation> {
         let mut operations = Vec::new();
         if !loss.killed.is_empty() {
@@ -262,8 +268,9 @@ impl Candidate {
         operations
     }
 
-    /// Returns the operation that separates exactly the nodes in `separated` from the recorded
-    /// node: a partition, or a heal if there are no such nodes.
+    /// Returns the operation that makes the simulated network match `separated`, the nodes that are
+    /// to be cut off from the node of the recording. That is a partition, or a heal if there are no
+    /// such nodes.
     fn partition(&self) -> Operation {
         let mut groups: BTreeMap<usize, Vec<NodeId>> = BTreeMap::new();
         for (&node, &part) in &self.separated {

@@ -26,14 +26,16 @@ use crate::cluster::{Cluster, Output, OutputKind};
 use crate::node::ids;
 use crate::services::notifications::notification_text;
 
-/// The least time in a replay between the end of the cluster's reaction to one recorded event and
-/// the operations for the next. Programs that act in between change random decisions, but not the
-/// order of events.
+/// The least virtual time that a replay leaves between the cluster's reaction to one recorded event
+/// and the operations that cause the next event. The gap keeps the events in order when the
+/// generated scenario runs with programs, whose activity changes the simulation's random decisions.
 const STEP_GAP: Duration = Duration::from_millis(300);
 /// How long after the cluster has finished reacting to a recorded event the generated scenario
 /// checks the recorded node's votes and members.
 const VIEW_DELAY: Duration = Duration::from_millis(250);
-/// How much later than in the recording a change may happen that a timer of votequorum causes.
+/// How long past the recorded time a replay waits for a change that no operation explains. Such a
+/// change must come from a timer of votequorum, which may expire later in the simulation than on
+/// the real node.
 const TIMER_TOLERANCE: Duration = Duration::from_millis(500);
 
 /// Maps times of the recording to virtual times, by one moment that is known on both clocks.
@@ -56,11 +58,13 @@ impl TimeOffset {
 #[derive(Debug, Default)]
 pub(super) struct Archive(Vec<ArchiveEntry>);
 
-/// The scenario steps by which one candidate has explained one recorded event, and the differences
-/// from the recording that remained.
+/// What one attempt to reproduce a recording (a candidate) has added for one recorded event: the
+/// scenario steps that cause the event, and the differences from the recording that remained.
+/// Entries are chained, so that attempts with a common beginning share them.
 #[derive(Debug)]
 struct ArchiveEntry {
-    /// The index of the entry that the candidate's parent has added for the event before.
+    /// The index of the entry for the previous recorded event, or `None` for the first event.
+    /// Following these indices yields all scenario steps of one attempt to reproduce the recording.
     parent: Option<usize>,
     steps: Vec<Step>,
     deviations: Vec<Deviation>,
@@ -72,12 +76,14 @@ struct ArchiveEntry {
 #[derive(PartialEq, Eq, Debug)]
 pub(super) struct NodeSummary {
     daemon: Option<DaemonState>,
-    /// The lowest node of this node's partition, or `None` if this node is not separated from the
-    /// recorded node.
+    /// Identifies the network partition that this node is in, by the lowest node id in it. `None`
+    /// if the node is in the same partition as the node on which the recording was made.
     side: Option<u32>,
     /// What the node's votequorum reports, without the ring's id.
     view: Option<View>,
-    /// The ring's sequence number modulo 4: a replay can raise the number, but only in steps of 4.
+    /// The sequence number of the node's ring modulo 4, or `None` if the node is down. Only this
+    /// remainder matters, because a replay can raise the number to match the recording, but only in
+    /// steps of 4.
     seq: Option<u64>,
 }
 
@@ -88,34 +94,45 @@ pub(super) struct Candidate {
     pub(super) cluster: Cluster,
     /// The node on which the recording was made.
     node: NodeId,
-    /// The mapping of recorded times to virtual times, or `None` before the first observation.
+    /// Converts the recording's timestamps to the simulated cluster's time. `None` until the
+    /// cluster has been set up to match the first state in the recording.
     offset: Option<TimeOffset>,
-    /// The earliest virtual time at which the next operation may run.
+    /// The earliest virtual time for the operations that reproduce the next recorded event. It lies
+    /// `STEP_GAP` after the cluster has finished reacting to the previous event.
     earliest: Duration,
-    /// The nodes that are separated from the recorded node, each with the number of its partition.
+    /// The nodes that the simulation has cut off from the node on which the recording was made.
+    /// Each id maps to the number of the network partition that the node is in.
     separated: BTreeMap<u32, usize>,
-    /// The number of partitions that have been created so far, which numbers the next partition.
+    /// A counter that gives each newly cut-off set of nodes a partition number of its own in
+    /// `separated`.
     partition_count: usize,
-    /// A simulated client on the recorded node that tracks votequorum, as the recorder did.
+    /// The simulated stand-in for `quorate record`: a votequorum client on the recorded node, whose
+    /// notifications are compared with the recording. `None` while that node is down.
     observer: Option<ClientId>,
     /// The operations that produce the state in which the recording begins.
     pub(super) setup: Vec<Operation>,
-    /// The scenario's steps since the last call of [`archive`](Self::archive).
+    /// The newest steps of the scenario that is being generated to reproduce the recording.
+    /// [`archive`](Self::archive) moves them out after each recorded event.
     steps: Vec<Step>,
-    /// The differences from the recording since the last call of [`archive`](Self::archive).
+    /// The newest differences between this simulation and the recording. [`archive`](Self::archive)
+    /// moves them out after each recorded event.
     deviations: Vec<Deviation>,
-    /// The index of this candidate's last entry in the [`Archive`].
+    /// Where the earlier scenario steps and differences of this candidate are stored: the index of
+    /// its newest entry in the shared [`Archive`], which links to the older ones. `None` before the
+    /// first.
     last_entry: Option<usize>,
-    /// The number of this candidate's deviations that are in the [`Archive`].
+    /// How many differences between this simulation and the recording have been moved to the
+    /// [`Archive`]. They still count when the candidates are ranked.
     archived_deviations: usize,
-    /// The number of rings whose sequence numbers could not be made to match the recording.
+    /// How many simulated rings could not be given the sequence number that the real ring had.
+    /// Among candidates that reproduce the recording equally well otherwise, the lowest count wins.
     mismatched_rings: usize,
 }
 
 impl Candidate {
-    /// Creates the empty explanation of a recording, with all nodes down, from which all other
-    /// candidates descend. `node` is the node on which the recording was made, and `added` lists
-    /// the nodes of later configurations.
+    /// Creates the starting point for all attempts (candidates) to reproduce a recording: a
+    /// simulated cluster with all nodes down and no operations. `node` is the node on which the
+    /// recording was made, and `added` lists the nodes that reloads of corosync.conf will add.
     pub(super) fn new(
         config: ClusterConfig,
         compat: Compat,
@@ -142,8 +159,9 @@ impl Candidate {
         }
     }
 
-    /// Returns how badly the candidate explains the recording: its number of deviations, and then
-    /// its number of rings with a wrong sequence number. A lower cost is better.
+    /// Returns a score by which the attempts to reproduce a recording are ranked, the lowest being
+    /// best. It is the number of differences from the recording, and then the number of rings with
+    /// a wrong sequence number.
     pub(super) fn cost(&self) -> (usize, usize) {
         let deviations = self.archived_deviations + self.deviations.len();
         (deviations, self.mismatched_rings)
@@ -175,8 +193,9 @@ impl Candidate {
         self.cluster.nodes().map(state).collect()
     }
 
-    /// Moves the candidate's new steps and deviations to `archive`, and discards its cluster's log,
-    /// so that the cost of a clone does not grow with the recording.
+    /// Moves this candidate's newest scenario steps, and its newest differences from the recording,
+    /// to the `archive` that all candidates share. Also discards its cluster's log. A candidate is
+    /// cloned for every cause that is tried, so it must not grow with the recording.
     pub(super) fn archive(&mut self, archive: &mut Archive) {
         self.cluster.forget_past();
         self.archived_deviations += self.deviations.len();
@@ -188,8 +207,9 @@ impl Candidate {
         });
     }
 
-    /// Returns this candidate's whole explanation of the recording from the `archive`: the
-    /// scenario's steps, and the differences from the recording, the oldest first.
+    /// Collects from the `archive` all scenario steps by which this candidate reproduces the
+    /// recording, and all differences that remain between its simulation and the recording. Both
+    /// lists have the oldest first.
     pub(super) fn history(&self, archive: &Archive) -> (Vec<Step>, Vec<Deviation>) {
         let entries = std::iter::successors(self.last_entry, |at| archive.0[*at].parent);
         let entries: Vec<_> = entries.map(|at| &archive.0[at]).collect();
@@ -199,8 +219,9 @@ impl Candidate {
         (steps.collect(), deviations.collect())
     }
 
-    /// Returns copies of this candidate that each try another cause for the next recorded `event`.
-    /// There is always at least one. `rest` is the remaining recording, beginning with `event`.
+    /// Tries each plausible cause of the next recorded `event`, such as a kill or a partition, on a
+    /// copy of this candidate's simulated cluster, and returns the copies. There is always at least
+    /// one. `rest` is the remaining recording, beginning with `event`.
     pub(super) fn after(&self, event: &RecordedEvent, rest: &[RecordedEvent]) -> Vec<Self> {
         // Events before the first observation are ignored, because the cluster's state is unknown.
         let Some(offset) = self.offset else {
@@ -227,10 +248,10 @@ impl Candidate {
         self.cluster.engine(self.node).map(View::of)
     }
 
-    /// Returns a copy of this candidate in which `operations` have run, early enough for the
-    /// recorded node to observe their effect at the recorded time of `event`. `offset` maps that
-    /// time to virtual time. If the event is an `observation`, the copy notes how the simulation
-    /// differs from it.
+    /// Returns a copy of this candidate in which `operations` have run as the cause of a recorded
+    /// `event`, and have become steps of the scenario. They run early enough for their effect to
+    /// show at the event's time, which `offset` converts to virtual time. If `observation` gives
+    /// what the real node saw, the copy notes how the simulation differs from it.
     fn perform(
         &self,
         offset: TimeOffset,
@@ -287,8 +308,9 @@ impl Candidate {
         next
     }
 
-    /// Tries `operations` on a clone of the cluster. Returns how long the recorded node takes to
-    /// observe them, and the sequence number of its ring afterwards.
+    /// Does a dry run of `operations` on a clone of the cluster, so that the caller can time them
+    /// to match the recording. Returns how long it takes until the simulated counterpart of the
+    /// recorded node is notified, and the sequence number of that node's ring afterwards.
     fn probe(&self, operations: &[Operation]) -> (Duration, u64) {
         let mut cluster = self.cluster.clone();
         cluster.run_until(self.earliest);
@@ -311,7 +333,9 @@ impl Candidate {
         (notified.saturating_sub(begin), number)
     }
 
-    /// Connects a client to the recorded node that tracks votequorum, as the recorder did.
+    /// Connects a simulated client to votequorum on the node of the recording, and subscribes it to
+    /// notifications. It stands in for `quorate record`, so that its notifications can be compared
+    /// with the recorded ones.
     fn observe(&mut self) {
         self.cluster.take_outputs();
         self.observer = self.cluster.connect(self.node).ok();
@@ -324,11 +348,14 @@ impl Candidate {
         }
     }
 
-    /// Notes how the simulated node's notifications and state differ from a recorded `observation`.
-    /// If the observation includes votequorum's state, also adds a step to the scenario that
+    /// Compares the simulated node's notifications and votes with those that the real node had in
+    /// one recorded change (`observation`), and stores the differences. If the recording has
+    /// votequorum's state after that change, also adds a step to the generated scenario that
     /// expects the simulated state.
     fn compare_view(&mut self, event: &RecordedEvent, observation: &Observation) {
         let now = self.cluster.now();
+        // Collect the notifications of the client that stands in for `quorate record`, as the same
+        // texts that a recording contains.
         let outputs = self.cluster.take_outputs().into_iter();
         let notifications = outputs.filter_map(|output| match output.kind {
             OutputKind::Notify {
@@ -339,11 +366,14 @@ impl Candidate {
             _ => None,
         });
         let notifications: Vec<String> = notifications.collect();
+        // Compare them, and the simulated votequorum's state, with the recording.
         let view = self.view();
         let found = (now, notifications.as_slice(), view.as_ref());
         self.deviations
             .extend(compare::deviations(event, observation, found));
         self.earliest = now + STEP_GAP;
+        // The step expects the simulated values and not the recorded ones, because any difference
+        // between the two has already been noted above.
         if let (Some((line, _)), Some(view)) = (&observation.view, view) {
             self.steps.push(Step {
                 expect: vec![Expectation {

@@ -110,6 +110,8 @@ impl Corosync<'_> {
                 context,
                 notification,
             } => {
+                // Log the notifications for programs, but not those for the simulated quorum
+                // device.
                 if self.state.process.device_client != Some(client) {
                     let text = notifications::notification_text(context, &notification);
                     self.record_notification(client, text);
@@ -134,6 +136,8 @@ impl Corosync<'_> {
                 quorate,
             } => {
                 self.record_quorum(members.len(), quorate);
+                // Make the cluster check its invariants, such as that only one partition is
+                // quorate.
                 self.outbox.has_quorum_changed = true;
                 self.publish(OutputKind::Quorum {
                     ring,
@@ -141,6 +145,7 @@ impl Corosync<'_> {
                     quorate,
                 });
             }
+            // Tell the ring that this node has sent all of votequorum's state.
             Effect::SyncDone => {
                 self.state.process.owes_barrier = false;
                 self.multicast(TotemMessage::Barrier);
@@ -150,8 +155,11 @@ impl Corosync<'_> {
             Effect::SyncReleased if self.state.process.owes_barrier => {
                 self.handle(Input::SyncProcess)
             }
+            // votequorum's phase has not begun, or is over, so there is nothing to continue.
             Effect::SyncReleased => {}
             Effect::SetTimer { timer, after_ms } => {
+                // Scheduled events can't be removed. Storing a new number makes the event of an
+                // earlier start of this timer outdated.
                 let number = self.events.new_number();
                 self.state.process.timers[timer_slot(timer)] = Some(number);
                 let after = Duration::from_millis(after_ms.into());

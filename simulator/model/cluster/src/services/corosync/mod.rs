@@ -31,8 +31,9 @@ use crate::synchrony::Checker;
 /// The time from the beginning of a clean stop until corosync exits, which allows enough token
 /// rounds for the node's last messages.
 const STOP_TIME: Duration = Duration::from_millis(2);
-/// The time from the beginning of a clean stop until corosync exits, if the seed can delay messages
-/// (ring races). It is longer than [`STOP_TIME`], so that the node's last messages still arrive.
+/// The time from the beginning of a clean stop until corosync exits, if messages are delayed at
+/// random (`Cluster::set_ring_races`). It is longer than [`STOP_TIME`], so that the node's last
+/// messages still arrive.
 const SEEDED_STOP_TIME: Duration = Duration::from_millis(30);
 
 /// A short-lived view of one node's corosync, which borrows the node's state and all that the
@@ -103,8 +104,8 @@ impl Corosync<'_> {
             .schedule_in(time, Event::Stop(self.node, number));
     }
 
-    /// Returns whether the clean stop that scheduled the `Event::Stop` with this `number` is still
-    /// under way. It is not if the node has been killed meanwhile.
+    /// Returns whether corosync should exit now that the `Event::Stop` with this `number` is due.
+    /// It should not if the process whose clean stop scheduled the event has been killed meanwhile.
     pub(crate) fn is_stopping(&self, number: u64) -> bool {
         self.state.process.stopping == Some(number)
     }
@@ -184,9 +185,9 @@ impl Corosync<'_> {
         }
     }
 
-    /// Tells the node's votequorum that one of its timers has expired. `number` identifies the
-    /// start of that timer, so that its [`Event::Timer`] is ignored after a cancellation or a
-    /// restart.
+    /// Tells the node's votequorum that one of its timers has expired. `number` comes from the
+    /// [`Event::Timer`] that is due. If the timer has been cancelled or restarted since that event
+    /// was scheduled, the number is outdated and nothing happens.
     pub(crate) fn timer_expired(&mut self, timer: Timer, number: u64) {
         let armed = &mut self.state.process.timers[timer_slot(timer)];
         if armed.take_if(|armed| *armed == number).is_some() {

@@ -149,8 +149,9 @@ impl Corosync<'_> {
         }
     }
 
-    /// Calls `check` with the checker of virtual synchrony and this node's id, to report a ring or
-    /// a message that the node has received. The first violation turns the checker off, because all
+    /// Reports a ring or a message that this node has received to the `Checker`, which verifies
+    /// that all nodes receive them in a consistent order. The closure `check` makes the report, and
+    /// gets this node's id. The first violation is stored and turns the checker off, because all
     /// further violations would be its consequences.
     fn check(&mut self, check: impl FnOnce(&mut Checker, u32) -> Result<(), synchrony::Error>) {
         let node = self.node.id().0;
@@ -166,6 +167,8 @@ impl Corosync<'_> {
     fn reload(&mut self, from: Node, number: u64, refusal: Option<&Refusal>) {
         let text = format!("Config reload requested by node {}", from.id());
         self.log("notice", text);
+        // Refuse the file if it changes a node's address. A refusal in the request takes
+        // precedence.
         let (running, file) = (&self.state.config.config, &self.file.config);
         let has_moved = |node: &NodeId| running.moved_links(file, *node) != 0;
         let moved_node = self.file.ids.iter().copied().find(has_moved);
@@ -183,6 +186,7 @@ impl Corosync<'_> {
                 None => is_readable = false,
             }
         } else {
+            // Adopt the file. Keys that can't change at runtime keep their values, and are logged.
             self.record(LogEvent::Reload);
             let (keys, refused) = self.state.config.keys.reloaded(&self.file.keys);
             for key in refused {
@@ -193,11 +197,14 @@ impl Corosync<'_> {
             }
             self.state.config.reload(self.file, keys);
         }
+        // Report the outcome in either case, so that the requesting client gets its reply.
         self.publish(OutputKind::Reloaded {
             number,
             keys: is_readable.then(|| Arc::clone(&self.state.config.keys)),
             accepted: refusal.is_none(),
         });
+        // Pass an accepted file on to votequorum, the other members, the quorum device and the
+        // network.
         if refusal.is_none() {
             self.handle(Input::Reload(Box::new(self.state.config.quorum())));
             self.send_config_version();

@@ -203,8 +203,9 @@ impl CpgService {
         members.filter(|member| !has_left(member)).collect()
     }
 
-    /// Sends the current ring to each client that has asked for it in its join and has not received
-    /// it yet. corosync does so with the next change of any group.
+    /// Sends the current ring and its nodes to each client that has joined with
+    /// `CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF` and has not received that event yet. corosync does
+    /// so with the next membership change of any group.
     fn send_initial_rings(&mut self, outbox: &mut CpgOutbox) {
         let event = Event::TotemConfchg {
             ring: self.ring,

@@ -62,7 +62,8 @@ pub(crate) struct CpgMessage {
     content: Content,
 }
 
-/// What a cpg message says about its process and its group.
+/// The kind and payload of a message between the cpg services of two nodes: a process joins or
+/// leaves a group, is listed as a member, or multicasts data.
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum Content {
     Join,
@@ -70,8 +71,9 @@ enum Content {
         /// Why the process leaves, as one of the constants in [`reason`].
         reason: u32,
     },
-    /// The process is a member of the group. A node lists its members in this way while the ring
-    /// with this sequence number synchronizes.
+    /// Tells the other nodes that the process is already a member of the group. Each node sends one
+    /// such message for each of its members after a new ring has formed. `ring` is that ring's
+    /// sequence number, by which outdated messages are recognized.
     Process {
         ring: u64,
     },
@@ -116,12 +118,15 @@ pub(crate) struct CpgOutbox {
     pub(crate) messages: Vec<CpgMessage>,
     /// Each encoded event, with the client that is to receive it.
     pub(crate) events: Vec<(ClientId, Vec<u8>)>,
-    /// If the events deliver a program's message: the sending node, and that node's number for the
-    /// message. The log uses them to match deliveries with multicasts.
+    /// Identifies the program's multicast that `events` deliver, by the sending node's id and that
+    /// node's serial number for the message. `None` for any other events. The log uses it to match
+    /// deliveries with multicasts.
     pub(crate) delivers: Option<(u32, u64)>,
     /// The groups that have grown beyond [`MEMBERS_MAX`](quorate_proto::cpg::MEMBERS_MAX).
     pub(crate) oversized_groups: Vec<Vec<u8>>,
-    /// The groups that will keep a dead process of this node as a member, and for how long.
+    /// The groups in which a process of this node will stay listed as a member although it has
+    /// ended, which is a bug of corosync that the model can reproduce. Each comes with how long the
+    /// entry stays, for the log.
     pub(crate) dead_members: Vec<(GroupName, KeptUntil)>,
 }
 

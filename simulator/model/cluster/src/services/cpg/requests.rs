@@ -65,6 +65,7 @@ impl CpgService {
                 let error = client.leave(group, pid, outbox);
                 CpgReply::status(reply_id::LEAVE, error)
             }
+            // A plain multicast is the only request without a reply message.
             Request::Mcast { data, .. } => CpgReply {
                 error: self.clients.get(&client)?.multicast(data, outbox),
                 message: None,
@@ -84,6 +85,7 @@ impl CpgService {
                 let reply = WordReply::new(reply_id::LOCAL_GET, CS_OK, self.id);
                 CpgReply::with(CS_OK, reply.as_bytes())
             }
+            // Opening an iterator fails only if the connection has too many.
             Request::IterInit { group, kind } => {
                 let iterators = &mut self.clients.get_mut(&client)?.iterators;
                 let handle = iterators.open(&self.processes, kind, group);
@@ -93,6 +95,8 @@ impl CpgService {
             }
             Request::IterNext { handle } => {
                 let next = self.clients.get_mut(&client)?.iterators.next(handle);
+                // `CS_ERR_NO_SECTIONS` marks the end of the iteration, and `CS_ERR_LIBRARY` an
+                // unknown handle.
                 let entry = match &next {
                     Ok(Some((group, node, pid))) => Ok((&group[..], *node, *pid)),
                     Ok(None) => Err(CS_ERR_NO_SECTIONS),
@@ -108,10 +112,12 @@ impl CpgService {
                 let error = if ended { CS_OK } else { CS_ERR_LIBRARY };
                 CpgReply::status(reply_id::ITER_FINALIZE, error)
             }
+            // The client gets no more events, but leaves its group only when its connection closes.
             Request::Finalize => {
                 self.clients.get_mut(&client)?.finalized = true;
                 CpgReply::status(reply_id::FINALIZE, CS_OK)
             }
+            // Zero-copy requests are refused, as in newer versions of corosync.
             Request::ZeroCopy => CpgReply::status(reply_id::ZERO_COPY, CS_ERR_NOT_SUPPORTED),
         })
     }

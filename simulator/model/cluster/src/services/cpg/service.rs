@@ -72,8 +72,9 @@ impl CpgClient {
             && *self.group == *group
     }
 
-    /// Counts a fragment of `len` bytes towards the client's message of `total` bytes. Returns
-    /// false if the fragment neither begins nor continues that message, or exceeds its size.
+    /// Checks the next fragment, of `len` bytes, of a large message of `total` bytes that the
+    /// client is sending, and adds it to the bytes sent. Returns false if the fragment neither
+    /// begins nor continues that message, or would exceed its size.
     pub(super) fn accept_fragment(&mut self, fragment_kind: u32, total: u32, len: usize) -> bool {
         let before = match fragment_kind {
             kind::FIRST => Fragments { total, sent: 0 },
@@ -108,9 +109,12 @@ pub(crate) struct CpgService {
     pub(super) members: Vec<u32>,
     /// The node ids of the members of the last ring for which cpg has synchronized.
     pub(super) synced_members: Vec<u32>,
-    /// Those `synced_members` that have not come into the latest ring together with this node.
+    /// The nodes that have left or restarted since cpg last synchronized: those of `synced_members`
+    /// that have not come into the latest ring together with this node. Their processes are removed
+    /// from all groups when that ring has synchronized.
     pub(super) lost: Vec<u32>,
-    /// The processes that the nodes have listed so far during the current synchronization.
+    /// The group members that the nodes of a new ring have reported so far, each node its own. When
+    /// all have reported, `processes` is brought into line with this list.
     pub(super) listed: Vec<GroupMember>,
 }
 
@@ -171,6 +175,8 @@ impl CpgService {
         match content {
             Content::Join => self.on_join(from, pid, group, outbox),
             Content::Leave { reason } => self.on_leave(from, pid, group, *reason, outbox),
+            // Collect the members that nodes list for a new ring. They are applied together, once
+            // all nodes have sent their lists.
             Content::Process { ring } => {
                 // Ignore a list that is left over from an earlier ring.
                 if *ring == self.ring.seq {
@@ -187,6 +193,7 @@ impl CpgService {
                 };
                 self.deliver_to_group(from, group, &event, outbox);
             }
+            // Each fragment is passed on by itself, and the client's library reassembles them.
             Content::Fragment { total, kind, data } => {
                 let event = Event::PartialDeliver {
                     group,
