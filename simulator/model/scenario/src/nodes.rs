@@ -120,9 +120,9 @@ pub trait Nodes {
     }
 }
 
-/// The period after a link has come up during which knet, corosync's network layer, uses a longer
-/// timeout to declare that link down. knet multiplies the link's timeout by
-/// `KNET_LINK_PONG_TIMEOUT_BACKOFF`, which is 10, and lowers that factor by one each second.
+/// How long after a link has gone down knet, corosync's network layer, is slow to declare it down
+/// again. knet multiplies the link's timeout by `KNET_LINK_PONG_TIMEOUT_BACKOFF`, which is 10, and
+/// lowers that factor by one each second.
 pub const KNET_BACKOFF: Duration = Duration::from_secs(10);
 
 impl Operation {
