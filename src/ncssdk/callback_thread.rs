@@ -1,9 +1,9 @@
-//! The thread that runs the program's callbacks.
+//! The thread of libncssdk that runs the program's callbacks for changes of the membership.
 //!
 //! A callback may end its thread: by `pthread_exit`, by cancellation, or as Python's callbacks do
 //! while the interpreter shuts down. So the thread's functions have no destructors, and a new
-//! thread takes over for the callbacks that follow. Novell's callbacks came from the cluster's own
-//! threads, which a program could not end.
+//! thread takes over for the callbacks that follow. (In Novell's original SDK, callbacks came from
+//! the cluster's own threads, which a program could not end.)
 //!
 //! The thread blocks all signals while it waits, so that it consumes no signal that the program
 //! awaits with `sigwait` or a signalfd. A callback runs with the signal mask of the process's first
@@ -28,6 +28,8 @@ const STACK_SIZE: usize = 8 << 20;
 /// The signal mask with which a callback thread begins its first callback.
 static CALLBACK_MASK: PerProcess<OnceLock<u64>> = PerProcess::new(OnceLock::new(), OnceLock::new);
 
+/// A thread-local mark that only the callback thread sets. It identifies that thread, and its
+/// destructor runs when the thread ends.
 static MARK: ThreadMark = ThreadMark::new(on_thread_exit);
 
 /// Counts the thread that calls `NCS_Register` as a living thread of the program, unless it is the
@@ -52,6 +54,14 @@ pub(super) fn start() -> Option<Thread> {
     unsafe { Thread::start_raw(STACK_SIZE, Signals::Blocked, main, ptr::null_mut()) }.ok()
 }
 
+/// Runs one callback after another, until the last handle is deregistered. A signal mask here has
+/// one bit for each blocked signal, and the thread switches between two masks:
+///
+/// | while the thread | it blocks |
+/// |---|---|
+/// | runs a callback | `callback_mask`, which keeps the changes that callbacks make to it |
+/// | waits, and the program has threads | all signals |
+/// | waits, and the program's threads have ended | what the last of them or callbacks block |
 extern "C-unwind" fn main(_: *mut c_void) -> *mut c_void {
     let begun = catch_panic(|| {
         MARK.set()?;
@@ -62,14 +72,18 @@ extern "C-unwind" fn main(_: *mut c_void) -> *mut c_void {
     let Ok(Some(mut callback_mask)) = begun else {
         return ptr::null_mut();
     };
-    // This mask leaves out the signals that the C library needs in every thread.
+    // The thread has started with all signals blocked, except those that the C library needs in
+    // every thread.
     let all_signals = signal_mask::current();
+    // The signals that belong to the program's own threads. While one of them lives, that is all.
     let mut reserved = u64::MAX;
+    // `guarded` waits for the next task, and blocks cancellation while it touches the SDK's state.
     while let Ok(task) = guarded(|sdk| next_task(sdk, reserved)) {
         let callback = match task {
             Task::Run(callback) => callback,
             Task::Reserve(signals) => {
                 reserved = signals;
+                // Unblock the signals that neither the program's threads nor its callbacks block.
                 signal_mask::replace(all_signals & (reserved | callback_mask));
                 continue;
             }
@@ -89,7 +103,9 @@ extern "C-unwind" fn main(_: *mut c_void) -> *mut c_void {
     ptr::null_mut()
 }
 
+/// What the callback thread does after a wait.
 enum Task {
+    /// Runs a callback of the program.
     Run(Callback<EpochChange>),
     /// Changes the signal mask with which the callback thread waits: from now on, it blocks only
     /// these signals and those that callbacks run with blocked. The thread can so handle the
@@ -97,6 +113,7 @@ enum Task {
     Reserve(u64),
 }
 
+/// Returns the next callback, or a change of the `reserved` signals, or else what to wait for.
 fn next_task(sdk: &'static Sdk<EpochChange>, reserved: u64) -> Result<Step<Task, Wait>, Code> {
     Ok(match sdk.next_callback(0, Dispatch::Library)? {
         Step::Done(callback) => Step::Done(Task::Run(callback)),
