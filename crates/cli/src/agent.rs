@@ -21,12 +21,14 @@ use crate::corosync_client::{QuorumState, query};
 use crate::exit::{CommandError, Exit};
 use crate::output;
 
-/// The pause before the agent connects to corosync again, or repeats a request that has failed.
+/// How long `quorate agent`, the helper that talks to a real corosync inside a test node, pauses
+/// before it reconnects or repeats a failed request.
 const RETRY: Duration = Duration::from_millis(20);
 /// The time between two queries of the node's state, which reveal the changes that cause no event.
 const INTERVAL: Duration = Duration::from_millis(200);
 
-/// The maximum number of attempts to send a request while corosync starts or synchronizes.
+/// How many times `quorate agent --do` tries to send its request to corosync. The request fails for
+/// a while if corosync is still starting or is synchronizing with other nodes.
 const ATTEMPTS: u32 = 500;
 
 /// Report the state of the local corosync, or send it one request.
@@ -69,7 +71,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     Ok(Exit::Success)
 }
 
-/// Connects to corosync, and makes the call that carries out an operation of a scenario.
+/// Carries out a step of a test scenario on the local, real corosync: sets votes or expected votes,
+/// reloads the configuration, or sets or deletes a cmap key. Fails for any other operation.
 fn request(options: &Options, operation: &Operation) -> Result<(), Error> {
     match operation {
         Operation::SetVotes(set) => VoteQuorum::connect(options)?.set_votes(set.node, set.votes),

@@ -91,9 +91,9 @@ impl ClusterArguments {
         self.scenario.is_some()
     }
 
-    /// Returns the settings for a simulated cluster that runs in real time, which the caller
-    /// adjusts to its subcommand. Also raises the open-file limit of this process as far as the
-    /// nodes require.
+    /// Returns the default settings with which to start `scenario`'s cluster and `programs`:
+    /// simulated nodes, whose clock follows real time. Each subcommand then overrides what it
+    /// needs. Also raises this process's open-file limit as far as the nodes require.
     pub(crate) fn setup<'a>(
         &'a self,
         scenario: &'a Scenario,
@@ -130,10 +130,10 @@ impl ClusterArguments {
     /// Returns the directory in which the scenario's programs must run, or `None` to stay in the
     /// working directory.
     ///
-    /// The scenario's key `directory` says where its programs are. That key is used only if the
-    /// first file that the programs' command lines name exists there, and not in the working
-    /// directory. So a find (a failing scenario that a search has stored) replays from anywhere,
-    /// and also after it was copied to another build of its programs.
+    /// The result is the scenario's key `directory`, but only if that is needed. The test is the
+    /// first file that the programs' command lines name: it must exist in that directory, and be
+    /// missing from the working directory. So a find (a failing scenario that a search has stored)
+    /// replays from anywhere, and also after it was copied to another build of its programs.
     pub(crate) fn directory(&self, scenario: &Scenario) -> Option<PathBuf> {
         let beside = input::directory_of(self.scenario.as_ref()?);
         let directory = beside.join(scenario.directory.as_ref()?);
@@ -296,8 +296,8 @@ impl ClusterArguments {
 fn raise_open_file_limit(nodes: usize) -> anyhow::Result<()> {
     /// The number of descriptors that are budgeted for each node.
     const PER_NODE: u64 = 10;
-    /// The number of descriptors for the programs and their connections, which is added to the
-    /// nodes' needs when the open-file limit has to be raised.
+    /// The number of file descriptors that are budgeted for the programs under test and their
+    /// connections. When the open-file limit is raised, this is added to what the nodes need.
     const FOR_PROGRAMS: u64 = 1024;
     let needed = PER_NODE * (nodes as u64 + 1);
     match getrlimit(Resource::RLIMIT_NOFILE) {

@@ -44,9 +44,9 @@ pub(crate) fn connection_error(error: &Error) -> String {
     }
 }
 
-/// The value of the field `client` in each votequorum notification that this command logs. In the
-/// log of a simulated cluster, that field tells the receiving connections apart, but this command
-/// has only one connection that tracks changes.
+/// The connection number that `quorate record` writes, as the field `client`, with each votequorum
+/// notification. The log of a simulated cluster uses that field to tell the receiving connections
+/// apart. Here only one connection tracks changes, so the number is fixed.
 const CLIENT: u64 = 1;
 
 /// The maximum number of attempts to read the state of all nodes without a membership change in
@@ -58,8 +58,9 @@ const MAX_ATTEMPTS: usize = 100;
 pub(crate) struct Connections {
     /// The connection that receives the notifications of votequorum.
     events: VoteQuorum,
-    /// A second connection to votequorum, for queries. A query requests notifications of its own,
-    /// which must not appear among the recorded events.
+    /// The connection to votequorum on which this command asks for the present members and votes.
+    /// corosync sends part of the answer as notifications. A separate connection keeps those out of
+    /// the recorded events.
     queries: VoteQuorum,
     quorum: Quorum,
     cmap: Cmap,
@@ -67,7 +68,8 @@ pub(crate) struct Connections {
 }
 
 impl Connections {
-    /// Connects to the services, and returns the connections and the id of the local node.
+    /// Connects to corosync's services votequorum, quorum and cmap. Returns the connections and the
+    /// id of the local node.
     pub(crate) fn connect(options: &Options) -> Result<(Self, NodeId), Error> {
         let connections = Self {
             queries: VoteQuorum::connect(options)?,
@@ -81,8 +83,8 @@ impl Connections {
         Ok((connections, node))
     }
 
-    /// Subscribes to the events of all services, and returns the present configuration as a log
-    /// event.
+    /// Subscribes to the changes that corosync's votequorum, quorum and cmap report. Returns a log
+    /// event with the present cmap keys of the sections `totem`, `quorum` and `nodelist`.
     pub(crate) fn track(&self) -> Result<LogEvent, Error> {
         // Subscribe before reading the keys, so that no change is missed in between.
         for section in SECTIONS {
@@ -116,8 +118,8 @@ impl Connections {
         (&self.queries, &self.cmap)
     }
 
-    /// Returns the next queued event of any service, or `None` if no event is queued. Does not
-    /// block.
+    /// Returns the next change that corosync's cmap, votequorum or quorum service has reported, as
+    /// an event for the log. Returns `None` if there is none. Does not block.
     pub(crate) fn next_event(&mut self) -> Result<Option<LogEvent>, Error> {
         loop {
             if let Some(change) = self.cmap.queued_events().next().transpose()? {
@@ -208,20 +210,22 @@ pub(crate) fn query(votequorum: &VoteQuorum) -> Result<QuorumState, Error> {
     ))
 }
 
-/// Which nodes are members and whether they are quorate, as votequorum's two notifications NODELIST
-/// and QUORUM report it. `query` compares two such values to detect a change during its queries, so
-/// the lists are sorted.
+/// The cluster's members and whether they are quorate, as votequorum's notifications NODELIST and
+/// QUORUM report them. `query` reads this before and after it asks about each node, to detect a
+/// change in between. The lists are sorted for that comparison.
 #[derive(Default, PartialEq)]
 struct Membership {
     ring: RingId,
     members: Vec<u32>,
     quorate: bool,
-    /// The id of each node that votequorum knows, and the number of that node's state.
+    /// The id of each node that votequorum knows, with its state as a numeric code, such as
+    /// `NODESTATE_MEMBER`.
     nodes: Vec<(u32, u32)>,
 }
 
 impl Membership {
-    /// Asks votequorum to send both notifications for the present state, and waits for them.
+    /// Returns the cluster's present members and quorum state. Asks votequorum to send its NODELIST
+    /// and QUORUM notifications now, and blocks until both have arrived.
     fn query(votequorum: &VoteQuorum) -> Result<Self, Error> {
         votequorum.track(TrackFlags::CURRENT)?;
         let mut membership = Self::default();

@@ -25,7 +25,8 @@ pub(crate) enum Exit {
     Usage,
     /// No test cluster is running under the name that the subcommand should use.
     NoCluster,
-    /// An expectation or a property of the scenario did not hold.
+    /// A test has failed: the cluster did not reach a state that the scenario expects, or a
+    /// property (a shell command that must succeed) has failed.
     Expectation,
     /// Quorate itself has failed, rather than the user's programs.
     Internal,

@@ -82,7 +82,8 @@ pub(crate) fn write(path: &Path, text: &str) -> anyhow::Result<()> {
     written.with_context(|| path.display().to_string())
 }
 
-/// The name of an option that selects an output file, such as `--log`, and the option's value.
+/// A file that this command is asked to write: the name of the option, such as `--log`, and the
+/// path if the user has given one.
 pub(crate) type Output<'a> = (&'static str, &'a Option<PathBuf>);
 
 /// Identifies a regular file, so that two paths to the same file compare equal.

@@ -8,7 +8,8 @@
 use quorate_search::stored::Remark;
 use quorate_timeline::text::truncate;
 
-/// The number of characters after which a shell command in a message is cut off.
+/// The maximum number of characters with which a shell command is quoted when the user is told how
+/// a stored failing scenario is replayed. A longer command is cut off.
 const COMMAND_WIDTH: usize = 100;
 
 /// Tells the user how the command line has changed the programs and properties (shell commands that
@@ -22,9 +23,9 @@ pub(crate) fn show(remarks: &[Remark]) {
     }
 }
 
-/// Describes in words one way in which a replay treats the commands or settings of a find (a stored
-/// failing scenario), as in "with 'a' in place of 'b'". The result completes a sentence that begins
-/// with "the find runs" or "it ran".
+/// Returns a phrase that tells the user which command or setting is used when a find (a stored
+/// failing scenario) runs again, such as "with 'a' in place of 'b'". The phrase completes a
+/// sentence that begins with "the find runs" or "it ran".
 pub(crate) fn text(remark: &Remark) -> String {
     let short = |command: &str| truncate(&command.replace('\n', " "), COMMAND_WIDTH);
     match remark {

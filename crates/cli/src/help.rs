@@ -16,14 +16,14 @@
 
 use clap::Command;
 
-/// The last line of `-h` for the subcommands whose short help shows only the options that the
-/// guides use.
+/// A hint that `--help` shows more than `-h`. It ends the short help of `quorate run` and
+/// `quorate search`, which lists only the options that the guides use.
 pub(crate) const MORE: &str = "--help lists all options, the exit statuses and examples.";
 
 /// A part of a help text that is wrapped as a whole: a paragraph, a table row, or an example.
 struct Item {
-    /// What precedes the text on the first line: the indentation, and the first column of a table
-    /// row.
+    /// The start of the item's first line, which is not wrapped: its indentation and, in a table
+    /// row, the first column.
     label: String,
     text: String,
     /// Whether the item is a shell command or shell comment below the heading "Examples:".
@@ -77,8 +77,9 @@ fn reflow(text: &str, width: usize) -> String {
     lines.join("\n")
 }
 
-/// Splits a help text into items. A line continues the previous item if the line starts in the
-/// column of that item's text.
+/// Splits a help text into the parts that are wrapped separately: paragraphs, table rows and
+/// example commands. A line continues the previous part if it starts in the same column as that
+/// part's text.
 fn items(text: &str) -> Vec<Item> {
     // `is_example` is true while the lines are below the heading "Examples:".
     let (mut items, mut is_example) = (Vec::<Item>::new(), false);

@@ -108,9 +108,10 @@ pub(crate) fn warn(message: impl Display) {
     report(format_args!("warning: {message}"));
 }
 
-/// Calls `run`, which starts the user's programs, while a [`Relay`] passes their standard output
-/// on. The relay delays their SIGPIPE when the reader of that output, such as `head`, has gone. If
-/// the relay has lost output, a success becomes [`Exit::Internal`].
+/// Calls `run`, which starts the user's programs, and returns its exit status. Meanwhile their
+/// standard output goes through a [`Relay`], a pipe that a thread copies to the real standard
+/// output. This delays their SIGPIPE if the reader, such as `head`, exits early. If the copying has
+/// lost output, a success becomes [`Exit::Internal`].
 pub(crate) fn relayed(
     run: impl FnOnce() -> Result<Exit, CommandError>,
 ) -> Result<Exit, CommandError> {
@@ -127,8 +128,8 @@ pub(crate) fn relayed(
     })
 }
 
-/// The [`Console`] that passes the output of a cluster's programs, and messages about them, to this
-/// command's standard output and standard error.
+/// Prints the output of the programs under test, and messages about them, on this command's
+/// standard output and standard error. A test cluster calls it through the trait [`Console`].
 #[derive(Debug)]
 pub(crate) struct Terminal;
 

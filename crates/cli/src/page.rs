@@ -32,7 +32,8 @@ const HEADING: Style = Style::new().add_modifier(Modifier::BOLD);
 /// The style of the bars at the top and the bottom of the screen.
 const BAR: Style = Style::new().add_modifier(Modifier::REVERSED);
 
-/// The text that describes one node on a page.
+/// One node's entry in the table that `quorate status` and `quorate watch` show: its text in a long
+/// and a short form, and its style.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Row {
     pub(crate) style: Style,
@@ -110,7 +111,8 @@ impl Page {
         (rows, columns.min(needed).max(1))
     }
 
-    /// Returns the largest useful value of `scroll`, at which the last node is visible in `area`.
+    /// Returns how far the table of nodes can be scrolled down on a screen of the size `area`. This
+    /// is the value of `scroll` at which the last node becomes visible.
     pub(crate) fn last_scroll(&self, area: Rect) -> usize {
         let (rows, columns) = self.grid(area);
         self.rows.len().saturating_sub(rows * columns)

@@ -73,9 +73,9 @@ fn is_preloaded() -> bool {
     env::var_os("LD_PRELOAD").is_some_and(|list| list.to_string_lossy().contains(LIBRARY))
 }
 
-/// Returns the options of the `quorate run` that stands for a program started with
-/// `QUORATE_SCENARIO`: the file `scenario`, the defaults `-q` and `--libraries=quorate`, and the
-/// words of `QUORATE_OPTIONS`.
+/// Builds the options for `quorate run` when a user has started a program with the variable
+/// `QUORATE_SCENARIO`, which is a shorthand for that command. They are `--scenario` with the file
+/// `scenario`, the defaults `-q` and `--libraries=quorate`, and the words of `QUORATE_OPTIONS`.
 fn options_of_run(scenario: OsString) -> Result<Vec<OsString>, CommandError> {
     if scenario.is_empty() {
         return Err(CommandError::usage(anyhow!(
@@ -108,8 +108,9 @@ fn options_of_run(scenario: OsString) -> Result<Vec<OsString>, CommandError> {
     Ok(options)
 }
 
-/// Returns the word with which `quorate run` starts the program: the original `argv[0]` in `name`
-/// if a search in `PATH` leads from that name to the program's `file`, and otherwise `file`.
+/// Chooses the name by which `quorate run` executes the user's program. Returns `name`, the
+/// program's original `argv[0]`, if looking that up in `PATH` finds the executable `file`.
+/// Otherwise returns `file`.
 fn program<'a>(file: &'a OsStr, name: &'a OsStr) -> &'a OsStr {
     let found = find_program(name, &env::var_os("PATH").unwrap_or("/bin:/usr/bin".into()));
     match found.and_then(std::fs::canonicalize) {

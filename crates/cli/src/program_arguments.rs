@@ -74,7 +74,8 @@ pub(crate) struct Placement {
     pub(crate) typed: Option<TypedProgram>,
     /// The node of the main program, or the first node if `--node` names several.
     pub(crate) node: NodeId,
-    /// All nodes of the main program, if `--node` is a list or `all`.
+    /// The nodes that each run a copy of the main program, if `--node` is a list or `all`.
+    /// Otherwise `None`.
     pub(crate) list: Option<Vec<NodeId>>,
     /// The programs of `--on`. A program that runs on several nodes has an entry for each node.
     pub(crate) others: Vec<NodeCommand>,
@@ -147,9 +148,9 @@ impl ProgramArguments {
         })
     }
 
-    /// Returns the indices of the scenario's `[[program]]` entries whose command is replaced by
-    /// `typed`, the program after `--`. `nodes` are the nodes of `--node`. If they differ from an
-    /// entry's nodes, the program runs in addition to that entry.
+    /// Decides which of the scenario's `[[program]]` entries get `typed`, the program after `--`,
+    /// as their command, and returns their indices. `nodes` is the value of `--node`. If that names
+    /// other nodes than an entry has, the entry is kept, and `typed` runs in addition to it.
     fn replaced(
         &self,
         scenario: &Scenario,

@@ -68,7 +68,8 @@ const RETRY: Duration = Duration::from_millis(100);
 struct Recorder {
     options: Options,
     log: RecordingFile,
-    /// The time between two queries of the votes, which reveal the changes that cause no event.
+    /// How often `quorate record` asks corosync for the members and their votes. It must poll,
+    /// because corosync sends no event for some changes.
     interval: Duration,
     /// A descriptor that is readable while SIGINT, SIGTERM or SIGHUP is pending.
     termination: SignalFd,
@@ -104,10 +105,10 @@ impl Recorder {
         }
     }
 
-    /// Connects to corosync, and records its events and votes until a termination signal arrives.
-    /// Sets `connected` once the connection stands, so that the caller reports the next outage. The
-    /// error is an [`Error`] if the connection fails, and has another type if the recording cannot
-    /// be written.
+    /// Connects to corosync, and records its events and votes until a termination signal arrives or
+    /// the connection fails. Sets `connected` to true after connecting, so that the caller tells
+    /// the user about the next outage. The error is an [`Error`] if the connection has failed, and
+    /// has another type if the recording cannot be written.
     fn record_connection(&mut self, connected: &mut bool) -> anyhow::Result<()> {
         let (mut connections, node) = Connections::connect(&self.options)?;
         self.log.node = Some(node);
@@ -147,7 +148,8 @@ impl Recorder {
         Ok(())
     }
 
-    /// Takes a pending termination signal, and returns whether there was such a signal.
+    /// Returns whether SIGINT, SIGTERM or SIGHUP has arrived, which ends the recording. Consumes
+    /// that signal, and does not block.
     fn is_terminated(&self) -> anyhow::Result<bool> {
         let signal = self.termination.read_signal();
         Ok(signal?.is_some())

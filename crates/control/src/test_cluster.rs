@@ -139,8 +139,9 @@ impl TestCluster {
     }
 }
 
-/// The event loop's program manager for a cluster that starts no programs. A test starts its
-/// programs itself, and must also restart them after a node has lost power.
+/// An implementation of `Programs` that starts nothing. The event loop of a cluster uses that trait
+/// to start and stop a scenario's programs. With a `TestCluster`, the test starts its programs
+/// itself, and must also restart them after a node has lost power.
 struct NoPrograms;
 
 impl Programs for NoPrograms {

@@ -59,8 +59,8 @@ pub(crate) struct StartingServer {
     /// The directory in which the new cluster creates its sockets.
     directory: PathBuf,
     child: Child,
-    /// The pipe from the command's standard output. The command writes to it when the cluster is
-    /// ready, and closes it without writing on failure.
+    /// The pipe from the standard output of `quorate serve`. That command writes to it when the
+    /// cluster is ready, and closes it without writing if the start fails.
     stdout: ChildStdout,
 }
 
@@ -124,9 +124,10 @@ impl AsFd for StartingServer {
     }
 }
 
-/// Prepares the forked child for running the server. Unblocks all signals, because the library
-/// blocks them during a call. Marks the test's descriptors as close-on-exec, because a pipe that
-/// the server inherited would stay open as long as the cluster.
+/// Resets the signal mask and the descriptors of a forked child before it executes `quorate serve`.
+/// Unblocks all signals, because libquorate blocks them during a call. Marks the test program's
+/// descriptors as close-on-exec, because an inherited pipe would stay open as long as the cluster
+/// runs.
 fn prepare_child() -> io::Result<()> {
     // SAFETY: sigset_t is plain data, which sigemptyset initializes.
     unsafe {

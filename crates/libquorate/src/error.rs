@@ -12,7 +12,8 @@ use quorate_scenario::message::ErrorKind;
 use crate::types::quorate_error;
 use crate::waiting::Wait;
 
-/// The reason why the body of a C function has ended without a result.
+/// The reason why the Rust implementation of one of libquorate's C functions has returned no
+/// result: either it has failed, or it must wait and then be run again.
 #[derive(Debug)]
 pub(crate) enum Error {
     /// The function has not failed, but needs something that has not arrived, such as the cluster's

@@ -73,16 +73,17 @@ pub(crate) fn call_status(function: &str, body: impl Fn() -> Result<(), Error>) 
     }
 }
 
-/// The values, such as an open connection, that this thread's C functions keep while they wait for
-/// a cluster's process. They are stored here because a thread may be cancelled during the wait, and
-/// its stack must then have no destructors.
+/// Per-thread storage for the values, such as an open connection, that a C function of libquorate
+/// needs again after it has waited for the simulated cluster. They cannot stay on the stack: a
+/// thread may be cancelled during the wait, and its stack must then have no destructors.
 #[derive(Default)]
 struct Suspended {
     /// The saved state of each waiting function, with the id of its [`Wait`]. There is more than
     /// one entry if a signal handler calls this library during a wait.
     waiting: Vec<(usize, Box<dyn Any>)>,
-    /// The saved state of the function that is running again after its wait, until
-    /// [`advance_or_suspend`] takes it.
+    /// The value, such as an open connection, that a C function saved before the wait that has just
+    /// ended. It lies here until the function's body, which runs again, takes it back through
+    /// [`advance_or_suspend`].
     resumed: Option<Box<dyn Any>>,
 }
 
@@ -90,9 +91,9 @@ thread_local! {
     static SUSPENDED: RefCell<Suspended> = RefCell::default();
 }
 
-/// Runs the `body` of a C function once. If the function has just finished the wait `after`, first
-/// hands the state that it has saved before that wait, such as its connection, back to
-/// [`advance_or_suspend`].
+/// Runs `body`, the implementation of one of libquorate's C functions, once and returns its result.
+/// `after` is the wait that the function has just finished, if any. The value that was saved before
+/// that wait, such as a connection, is first made available to [`advance_or_suspend`] again.
 pub(crate) fn resume<T>(after: Option<Wait>, body: impl FnOnce() -> T) -> T {
     SUSPENDED.with_borrow_mut(|suspended| {
         let waiting = &mut suspended.waiting;

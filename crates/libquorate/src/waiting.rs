@@ -19,9 +19,9 @@ unsafe extern "C-unwind" {
 /// expires.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Wait {
-    /// The key under which the waiting C function finds its saved state, such as its connection,
-    /// after this wait. The key is the state's address, and is 0 until
-    /// [`crate::resumable::advance_or_suspend`] has saved the state.
+    /// Identifies the value, such as an open connection, that a C function of libquorate has saved
+    /// to continue with after this wait. The id is that value's address. It is 0 until
+    /// [`crate::resumable::advance_or_suspend`] has saved the value.
     pub(crate) id: usize,
     /// The descriptor to poll, or -1 to wait only for the timeout.
     fd: c_int,

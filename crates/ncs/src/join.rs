@@ -20,13 +20,15 @@ use crate::v0_1_0::process_number;
 
 /// The pause before a connection or request is repeated that corosync has refused for the moment.
 const RETRY_INTERVAL: Duration = Duration::from_millis(10);
-/// The longest time for which such a connection or request is repeated.
+/// How long the library keeps repeating a connection attempt or a request that corosync refuses
+/// temporarily, for example with `CS_ERR_TRY_AGAIN`.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The flag for joining a CPG group that makes corosync report its present node membership (ring)
-/// at once, in addition to all later ones.
+/// The flag for joining a CPG group that makes corosync report at once which nodes are in the
+/// cluster (its ring). corosync reports each later change too.
 pub(crate) const ALL_RINGS: u32 = 1;
-/// The flags for joining a CPG group if only later node memberships (rings) are to be reported.
+/// The empty set of flags for joining a CPG group. With it, corosync reports which nodes are in
+/// the cluster (its ring) only when that next changes.
 pub(crate) const NEW_RINGS: u32 = 0;
 
 /// Opens a CPG connection, and asks corosync to add this process to the group `name`. Returns the
@@ -81,7 +83,8 @@ fn await_working_ring(options: &Options, end: Option<Instant>) -> Result<(), Err
     next_members(&probe, end).map(drop)
 }
 
-/// Waits for the next change of the connection's group, and returns the group's processes.
+/// Blocks until corosync reports a change in the members of the CPG group that `cpg` has joined.
+/// Returns the processes that are then in the group. Fails with a timeout at the deadline `end`.
 pub(crate) fn next_members(cpg: &Cpg, end: Option<Instant>) -> Result<Vec<Address>, Error> {
     let mut buffer = CpgBuffer::new();
     loop {
@@ -97,7 +100,9 @@ pub(crate) fn next_members(cpg: &Cpg, end: Option<Instant>) -> Result<Vec<Addres
     }
 }
 
-/// Connects, and tries again for a while if other processes have filled corosync's listen backlog.
+/// Opens a connection to a service of corosync by calling `connect`. If other processes have filled
+/// corosync's listen backlog, tries again until the timeout of `options` or `RETRY_TIMEOUT` has
+/// passed.
 pub(crate) fn connect_with_retry<S>(
     options: &Options,
     connect: fn(&Options) -> Result<S, Error>,
@@ -108,8 +113,11 @@ pub(crate) fn connect_with_retry<S>(
     retry(end, || connect(options))
 }
 
-/// Repeats an attempt that corosync refuses for the moment: while nodes join or leave, while its
-/// listen backlog is full, or while another process joins with the same number.
+/// Calls `attempt`, which connects or sends a request to corosync, and repeats it while corosync
+/// refuses temporarily. Returns the last result. Gives up at `end`, or after `RETRY_TIMEOUT`.
+///
+/// corosync refuses while nodes join or leave, while its listen backlog is full, and while another
+/// process joins the CPG group with the same process number.
 fn retry<T>(
     end: Option<Instant>,
     mut attempt: impl FnMut() -> Result<T, Error>,

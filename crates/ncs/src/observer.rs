@@ -27,9 +27,10 @@ use crate::types::{Address, nodes_of};
 use crate::v0_1_0::marked_instance;
 use crate::wire::{Message, StateRequest};
 
-/// The name of the CPG group that a reader of the lock table (an observer) joins before and while
-/// it is in libncssdk's own group, so that concurrent observers can count each other. Release 0.1.3
-/// uses `quorate.ncs.observers`, which it may have filled with dead processes.
+/// The name of an extra CPG group in which the processes that read the lock table (observers) count
+/// each other. An observer joins it before libncssdk's own group, and stays in it meanwhile. The
+/// name differs from release 0.1.3's `quorate.ncs.observers`, because that group may be full of
+/// dead processes.
 const OBSERVERS: &[u8] = b"quorate.observers";
 
 /// The maximum number of processes that may try to read the lock table at the same time. Further
@@ -37,8 +38,9 @@ const OBSERVERS: &[u8] = b"quorate.observers";
 /// heap.
 const MAX_OBSERVERS: usize = 32;
 
-/// The number of processes in libncssdk's CPG group at which `quorate status --locks` no longer
-/// joins it. This leaves the group's last place to a program that wants to register.
+/// `quorate status --locks` joins libncssdk's CPG group only while the group has fewer processes
+/// than this. The group's size is limited, and its last place is kept for a program that wants to
+/// register.
 const PLACES: usize = MEMBERS_MAX - 1;
 
 /// The total time for which `observe` tries to get the lock table. It outlasts a failover with
@@ -130,9 +132,9 @@ fn processes_without_observers(options: &Options) -> Result<Vec<Address>, Error>
     Ok(processes)
 }
 
-/// Makes one attempt to fetch the lock table: joins libncssdk's CPG group, asks for its state, and
-/// leaves. Returns `None` if the group has no room or no answer has come. Shortens the deadline
-/// `end` once corosync is known to deliver messages.
+/// Tries once to fetch the lock table: joins libncssdk's CPG group, asks the processes in it, and
+/// leaves. Returns `None` if the group is full or no process has answered. Once corosync is known
+/// to deliver messages, moves the deadline `end` to at most `TIME_TO_ANSWER` from then.
 fn attempt(options: &Options, end: &mut Instant) -> Result<Option<State>, Error> {
     let joined = join(options, OBSERVERS, NEW_RINGS, MAX_OBSERVERS, Some(*end))?;
     let Some((among_observers, _)) = joined else {
@@ -200,9 +202,10 @@ impl Visit {
         }
     }
 
-    /// Asks one process after another for the lock table and the rest of the shared state, until
-    /// one has sent it. Returns `None` at the deadline `end`, or if this process must leave the CPG
-    /// group so as not to hold up the others.
+    /// Asks one process after another for the lock table and the rest of the shared state, and
+    /// returns the first complete answer. Returns `None` at the deadline `end`. Also gives up
+    /// early, so as not to hold up the other processes, if the cluster's membership changes, the
+    /// CPG group gets too full, or no process in it has a table.
     fn run(mut self, cpg: &Cpg, end: Instant) -> Result<Option<State>, Error> {
         let mut buffer = CpgBuffer::new();
         while self.state.is_none() && !self.is_in_the_way() && Instant::now() < end {

@@ -84,9 +84,9 @@ pub(crate) struct Assembly {
 }
 
 impl Assembly {
-    /// Adds a fragment, and returns the whole snapshot after the last fragment. A sender's
-    /// fragments arrive in order, so a fragment out of sequence belongs to a reply that can't be
-    /// completed, and is ignored.
+    /// Appends one received piece of the serialized lock table and shared state. Returns all the
+    /// bytes after the last piece, and `None` before. A piece out of sequence is ignored: a
+    /// sender's pieces arrive in order, so it belongs to a reply that cannot be completed.
     pub(crate) fn add(&mut self, fragment: &Fragment) -> Option<Vec<u8>> {
         if fragment.index != self.next {
             return None;

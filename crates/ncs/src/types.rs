@@ -72,7 +72,8 @@ pub struct Address {
     pub pid: u32,
 }
 
-/// \[OURS\] Why a process joined or left the group: CPG's reasons.
+/// \[OURS\] The reason why a process has joined or left a CPG group (one of corosync's multicast
+/// groups). The variants correspond to corosync's `CPG_REASON_` constants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Reason {
     /// The process joined the group.

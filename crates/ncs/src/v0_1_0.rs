@@ -14,9 +14,10 @@ use std::ops::Range;
 use crate::types::{Address, nodes_of};
 use crate::wire::structs;
 
-/// The range of the numbers that versions after 0.1.0 give CPG in place of their process id, so
-/// that other processes can tell the version. Version 0.1.0 joins with a process id, which is below
-/// 2^22, or with a substitute from 2^30 on.
+/// The range from which libncssdk takes the number that it reports to corosync's CPG service in
+/// place of its process id. A number in this range tells other processes that the library is newer
+/// than 0.1.0. That version reports its process id, which is below 2^22, or a substitute from 2^30
+/// on.
 const PROCESS_NUMBERS: Range<u32> = 1_000_000_000..1 << 30;
 
 /// \[OURS\] Returns the number that the process `pid` gives CPG in place of its process id. Its
@@ -43,23 +44,25 @@ pub(crate) fn runs_v0_1_0(process: Address) -> bool {
     !PROCESS_NUMBERS.contains(&process.pid)
 }
 
-/// Identifies one of the sets of processes that were separated by a partition and have met again.
-/// `ring` is the number of the corosync membership in which they met, and `head` is the set's
-/// lowest process. Under the rules of version 0.1.0, only one such set keeps its locks.
+/// Identifies one side of a network partition that has just healed. Under the rules of libncssdk
+/// 0.1.0, only the processes of one side keep their locks. `ring` is the number of the corosync
+/// membership in which the sides have met again. `head` is this side's process with the lowest node
+/// id and process number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Branch {
     pub(crate) ring: u64,
     pub(crate) head: Address,
 }
 
-/// The magic value in the upper 32 bits of a process's otherwise random instance number, by which
-/// the process tells the others that it supports the exchange of votes and has corosync 3.1 or
-/// later.
+/// A magic value by which a process tells the others that it can exchange the nodes' quorum votes,
+/// and runs on corosync 3.1 or later. It forms the upper 32 bits of the otherwise random id (the
+/// instance number) that the process sends when it joins.
 const MARK: u64 = u32::from_be_bytes(*b"NCS2") as u64;
 
-/// \[OURS\] Builds a process's random identifier ([`Config::instance`](crate::Config::instance))
-/// with a magic upper half. That mark tells the other processes that this one knows which nodes
-/// join and leave, and the cluster's votes. So use it only if the state machine is given
+/// \[OURS\] Builds the id that a process sends when it joins
+/// ([`Config::instance`](crate::Config::instance)), from `random` and a magic upper half. The magic
+/// value tells the other processes that this one knows the cluster's votes, and which nodes join
+/// and leave. So use it only if the state machine is given
 /// [`Input::NodeList`](crate::Input::NodeList) and [`Input::Votes`](crate::Input::Votes).
 #[must_use]
 pub fn marked_instance(random: u32) -> u64 {
@@ -80,9 +83,9 @@ pub struct Votes {
 }
 
 impl Votes {
-    /// Returns whether the nodes in the mask `part` have more than half of the cluster's votes.
-    /// Nodes in the mask `seen` that were added to the cluster after the votes were read count as
-    /// one vote each.
+    /// Returns whether the nodes in the bit mask `part` have more than half of the cluster's votes.
+    /// `seen` is the mask of the nodes that are known to exist. If one of them was added to the
+    /// cluster after these votes were read, it counts as one more vote.
     fn is_majority(&self, part: u32, seen: u32) -> bool {
         let of = |node| self.nodes.get(&node).map(|votes| u64::from(*votes));
         let added = nodes_of(seen).filter(|node| of(*node).is_none()).count();
@@ -92,13 +95,14 @@ impl Votes {
     }
 }
 
-/// The data that all processes share only to stay compatible with version 0.1.0 of this library:
-/// the cluster's votes, and which processes may be too old to use them. It is not sent to those
-/// ("unmarked") processes.
+/// The part of the processes' shared state that is needed only to work with libncssdk 0.1.0. It has
+/// the cluster's quorum votes, and lists the processes that may be too old to use them. Those
+/// processes are sent the shared state without this part.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(crate) struct CompatState {
-    /// The processes, admitted or still joining, that have not shown by the mark in their instance
-    /// number that their library and their corosync are new enough to use `votes`.
+    /// The processes whose libncssdk or corosync may be too old to use `votes`. A newer process
+    /// puts a magic value (the mark) into the id that it sends when it joins, and these have not
+    /// been seen to do so. The set includes processes that are still joining.
     pub(crate) unmarked: BTreeSet<Address>,
     pub(crate) votes: Votes,
 }
@@ -110,8 +114,9 @@ structs! {
 }
 
 impl CompatState {
-    /// Returns the cautious default for when the state came from an old library: the votes are
-    /// unknown, and all `processes` count as too old to use them.
+    /// Returns a value in which the cluster's votes are unknown, and all `processes` count as too
+    /// old to use votes. This is the safe assumption when a joining process gets the lock table
+    /// from an old libncssdk, which sends neither piece of information.
     pub(crate) fn unknown(processes: impl Iterator<Item = Address>) -> Self {
         Self {
             unmarked: processes.collect(),
@@ -119,10 +124,12 @@ impl CompatState {
         }
     }
 
-    /// Updates the set of processes that may be too old to use the votes, when the joining process
-    /// `from` asks `sender` for the shared state. A mark in `instance` shows that `from` is new
-    /// enough. If it is, but `sender` is not, the votes are forgotten and all `processes` (admitted
-    /// and joining) count as old.
+    /// Records whether the joining process `from` is new enough to use the cluster's votes. A magic
+    /// value in its id `instance` shows that it is. This is called when `from` asks the process
+    /// `sender` for the lock table.
+    ///
+    /// An old `sender` cannot pass this data on to a new `from`. In that case the votes are
+    /// forgotten, and all `processes` (admitted and joining) count as old.
     pub(crate) fn record_request(
         &mut self,
         from: Address,
@@ -141,10 +148,10 @@ impl CompatState {
         }
     }
 
-    /// Returns whether it is certain that no other nodes had quorum between two corosync
-    /// memberships (rings) that this node has seen. The arguments are node masks: `before` and
-    /// `now` are the nodes of these rings, and `stayed` went directly from the first ring to the
-    /// second.
+    /// Returns true if the cluster cannot have continued with quorum elsewhere between two corosync
+    /// memberships (rings) that this node has seen. False means that it may have. The arguments are
+    /// bit masks of nodes: `before` is the first ring, `now` is the second, and `stayed` has the
+    /// nodes that went directly from one to the other.
     pub(crate) fn is_continuous(&self, before: u32, stayed: u32, now: u32) -> bool {
         // If no node seems to have changed, corosync abandoned the skipped ring before reporting
         // which nodes had merged in that ring.

@@ -12,8 +12,9 @@ use quorate_control::{Client, Reply, Request, Status, TestCluster};
 use crate::error::{Error, Result};
 use crate::spawned::Spawned;
 
-/// A running cluster, with the control client and the list of child processes that the test's
-/// `Cluster`, `Node` and `Program` values share.
+/// A test's access to its running simulated cluster. It owns the cluster's thread, a client of the
+/// control socket, and the list of the programs that the test has started. The test's `Cluster`,
+/// `Node` and `Program` values all share it.
 #[derive(Debug)]
 pub(crate) struct Connection {
     client: Mutex<Client>,
@@ -39,9 +40,9 @@ impl Connection {
         Ok(lock(&self.client).ask(request)?)
     }
 
-    /// Sends a request that advances virtual time, and returns whether what it was waiting for has
-    /// happened: a `Step` has found a scheduled event, or the process of an `AdvanceUntil` has
-    /// exited.
+    /// Sends the cluster a request that advances virtual time, and returns whether the request has
+    /// reached its goal. For `Step`, true means that there was a scheduled event to run. For
+    /// `AdvanceUntil`, it means that the awaited process has exited.
     pub(crate) fn ask_happened(&self, request: &Request) -> Result<bool> {
         let reply = self.ask(request)?;
         Ok(matches!(reply, Reply::Done { happened: true, .. }))

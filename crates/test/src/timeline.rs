@@ -9,8 +9,9 @@ use quorate_timeline::terminal::{Style, draw};
 
 use crate::connection::lock;
 
-/// A timeline to which the cluster's thread adds events, and which the test's thread draws in the
-/// end. If the events exceed the size limit, an error replaces the timeline.
+/// Collects the events of a test's cluster, so that they can be printed as a chart when the test
+/// ends. The cluster's thread adds the events, and the test's thread draws them. If they exceed a
+/// size limit, only an error is kept.
 #[derive(Clone, Debug)]
 pub(crate) struct Timeline(Arc<Mutex<Result<Builder, quorate_timeline::TooLarge>>>);
 

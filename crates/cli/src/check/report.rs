@@ -76,7 +76,9 @@ impl Report {
     }
 }
 
-/// Returns the whole text that `quorate check` prints for an assessment.
+/// Formats the result of analysing a corosync.conf as the text that `quorate check` prints. It has
+/// the file's errors, a summary of the cluster, advice, and a table of what each failure would do
+/// to quorum.
 pub(super) fn report(verdict: &Assessment, has_colors: bool) -> Text {
     let mut report = Report {
         text: Text::default(),
@@ -121,8 +123,9 @@ pub(super) fn report(verdict: &Assessment, has_colors: bool) -> Text {
 }
 
 impl Report {
-    /// Appends a list of statements about the cluster, each marked as good, bad, uncertain or
-    /// neutral.
+    /// Appends a list of findings about the checked cluster, such as which failures it survives. A
+    /// strength is marked with `+`, a weakness with `!`, an uncertain result with `?`, and a plain
+    /// fact not at all.
     fn statements(&mut self, statements: &[Statement]) {
         for statement in statements {
             let (color, mark) = match statement.sign {
@@ -231,7 +234,8 @@ impl Report {
         }
     }
 
-    /// Ends a list with the line "and N more", if the list has more `items` than the report shows.
+    /// Appends the line "and N more" to a list that was cut off after `SHOWN` entries. `items` is
+    /// the list's full length. Does nothing if the whole list was shown.
     fn more(&mut self, items: usize) {
         if items > SHOWN {
             self.item(

@@ -71,8 +71,9 @@ fn cluster_directory(run_dir: &Path) -> &Path {
     run_dir.parent().unwrap_or(run_dir)
 }
 
-/// Returns whether the cluster in `directory` belongs to a `quorate run`, rather than to a
-/// `quorate serve`. Only the directory of a served cluster has a cluster name.
+/// Returns whether the test cluster whose files are in `directory` was started by `quorate run`,
+/// rather than by `quorate serve`. The path shows this, because only the directories of
+/// `quorate serve` are named after their cluster.
 fn is_run(directory: &Path) -> bool {
     ClusterName::of_directory(directory).is_none()
 }

@@ -42,9 +42,9 @@ impl Entry {
         Self::new(directory, file, Content::Text(text.to_owned()))
     }
 
-    /// Returns whether `file` is unchanged since an earlier export has written it. In place of a
-    /// symbolic link, a copy of the link's target counts too, because `cp -rL` and zip turn links
-    /// into copies.
+    /// Returns whether the existing `file` is just as an earlier `quorate export` wrote it,
+    /// according to that export's list of files, `manifest`. If this entry is a symbolic link, a
+    /// copy of the link's target counts too, because `cp -rL` and zip turn links into copies.
     fn is_listed(&self, manifest: &Manifest, file: &Path) -> bool {
         manifest.describes(&self.name, file)
             || matches!(self.content, Content::Link(target) if manifest.describes(&format!("lib/{target}"), file))
@@ -52,8 +52,9 @@ impl Entry {
 }
 
 impl Content {
-    /// Returns the bytes from which the manifest computes its size and checksum. For a symbolic
-    /// link, these are the name of its target.
+    /// Returns the exported file's bytes, or for a symbolic link the name of its target. The export
+    /// stores their size and checksum, so that a later export can tell whether the file has
+    /// changed.
     fn bytes(&self) -> &[u8] {
         match self {
             Self::Text(text) => text.as_bytes(),

@@ -163,8 +163,8 @@ impl From<Pace> for quorate_schedule::Pace {
 #[derive(Debug)]
 pub(super) struct Plan {
     pub(super) scenario: Scenario,
-    /// With `--replay`, the places in which the simulation cannot reproduce the recording. Each
-    /// becomes a failed check of the run.
+    /// The differences between the recording of `--replay` and what the simulator can reproduce of
+    /// it. Each is reported as a failed check of the run. Empty without `--replay`.
     pub(super) deviations: Vec<Deviation>,
     /// All programs to start, with the main program first.
     pub(super) programs: Vec<Spec>,
@@ -289,9 +289,9 @@ impl Arguments {
     }
 }
 
-/// Returns the programs of the command line that `quorate run` starts directly, with the main
-/// program first. If `--node` names several nodes, returns none, and adds all these programs to
-/// `scenario` as `[[program]]` entries instead, so that the scenario starts them.
+/// Decides who starts the programs that the command line names. Normally `quorate run` does, and
+/// this function returns them, with the main program first. If `--node` names several nodes, it
+/// instead adds them all to `scenario` as `[[program]]` entries, and returns an empty list.
 fn distribute_programs(placement: Placement, scenario: &mut Scenario) -> Vec<Spec> {
     let words = placement.words;
     let others = placement.others.into_iter();

@@ -17,16 +17,18 @@ use std::time::Duration;
 
 use quorate_schedule::{Activity, ActivityKind, WallClockNotice};
 
-/// What a run leaves behind besides its verdict: the data that explains a difference between two
-/// runs, and the logs that explain a failure of real daemons.
+/// The events and logs that were collected during one run of a test cluster. `--check-determinism`
+/// compares those of two runs, and explains any difference from them. The logs of real corosync
+/// daemons help to explain a failure.
 #[derive(Debug, Default)]
 pub(super) struct Trace {
     /// The virtual time and the JSON line of each event of the run.
     pub(super) events: Vec<(Duration, String)>,
     /// When each program has connected to corosync, begun a wait, or continued.
     pub(super) activities: Vec<Activity>,
-    /// The warnings about programs that have used real time, or whose threads have run outside the
-    /// order that the seed decides. Either can make two runs differ.
+    /// The simulator's warnings that a program may behave differently in each run. Such a program
+    /// has used the real clock, or has run threads outside the order that the simulator derives
+    /// from the random seed.
     pub(super) notices: Vec<WallClockNotice>,
     /// The file name and content of each real daemon's log. Empty if `--keep` saves the logs
     /// anyway.
@@ -97,10 +99,9 @@ fn describe_activity(activity: &Activity) -> String {
     }
 }
 
-/// Compares the order in which the programs' threads were woken in the two runs of
-/// `--check-determinism`, and describes the first difference. Returns `None` if there is none.
-/// Wake-ups are recorded only if the simulator runs the threads one at a time, in an order that the
-/// seed decides.
+/// Describes the first point at which the two runs of `--check-determinism` have woken the
+/// programs' threads differently, or returns `None` if there is none. Wake-ups are recorded only if
+/// the simulator runs the threads one at a time, in an order that it derives from the random seed.
 fn first_different_turn(runs: &[Trace; 2]) -> Option<String> {
     let is_turn = |activity: &&Activity| matches!(activity.kind, ActivityKind::Continues(_));
     let [first, second] = runs

@@ -140,7 +140,9 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
     Ok(exit)
 }
 
-/// Returns a failed check, and prints its cause, if the two runs of `--check-determinism` differ.
+/// Compares the events of the two runs of `--check-determinism`. If they differ, prints the first
+/// difference and its probable cause, and returns a failed test case for the report. Returns `None`
+/// if they are equal.
 fn compare_runs(traces: [Trace; 2]) -> Option<Check> {
     let (difference, cause) = determinism::difference(traces)?;
     output::failure(format_args!("the second run differs: {difference}"));
@@ -165,8 +167,9 @@ fn warn_of_old_find(scenario: &Scenario) {
     }
 }
 
-/// Starts a cluster, runs the plan's programs in it, and returns the verdict and the trace of the
-/// run. `keep` is the directory in which to save the nodes' files.
+/// Starts a test cluster, and runs the programs of `plan` in it. Returns the verdict (what has
+/// passed and failed), and the events and logs that were collected to explain it. `keep` is the
+/// directory in which to save the nodes' files.
 fn run_once(
     arguments: &Arguments,
     plan: &Plan,

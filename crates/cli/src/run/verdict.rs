@@ -14,12 +14,12 @@ use quorate_scenario::Verdict;
 use super::arguments::Arguments;
 use crate::{files, output};
 
-/// Prints the failures of a run, or if there are none, warnings about what the run could not
-/// examine.
+/// Prints the outcome of `quorate run` on standard error. For a failed run, these are its failures.
+/// For a successful run, they are warnings about what it could not examine.
 ///
-/// A limit of the simulation may explain a failure, so such limits are printed in either case.
-/// Failed programs come before failed expectations, because a program's failure often makes
-/// expectations fail.
+/// Warnings that the simulation has reached one of its limits are printed in both cases, because
+/// they may explain a failure. Failed programs come before the scenario's failed expectations,
+/// because they often cause those.
 pub(crate) fn print_verdict(verdict: &Verdict) {
     verdict.messages.iter().for_each(output::failure);
     output::eprint(&verdict.evidence);

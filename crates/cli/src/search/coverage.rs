@@ -13,7 +13,8 @@ use quorate_search::Explored;
 use quorate_search::histories::Novelty;
 use quorate_timeline::text::{plural, wrap};
 
-/// The width of the table's first column, which has the titles of the rows.
+/// The width, in characters, of the column of row titles in the table that shows what a search has
+/// exercised.
 const INDENT: usize = 14;
 
 /// Returns a table of how often each operation, library call, error and event has occurred in the
@@ -63,8 +64,9 @@ fn items(counts: &Counts) -> Vec<String> {
         .collect()
 }
 
-/// Formats one row of the table, with commas between its items. Lines break between items, and
-/// within an item only if the item is longer than a line.
+/// Formats one row of the table that shows what a search has exercised: `title`, and then `items`
+/// such as `kill 812`, separated by commas and wrapped to `width` columns. An item is split only if
+/// it is longer than a line.
 fn row(title: &str, items: &[String], width: usize) -> String {
     let (space, mut lines) = (width - INDENT - 1, Vec::<String>::new());
     for item in items {

@@ -10,8 +10,8 @@ use quorate_timeline::text::plural;
 
 use crate::find_overrides;
 
-/// The note that is shown for a stored failing scenario which has not yet been reduced to the steps
-/// that its failure needs. It takes the place of the note on how reliably the scenario fails.
+/// The note that a search prints for a find (a stored failing scenario) from which it has not yet
+/// removed the unnecessary steps. For other finds, it prints there how reliably they fail.
 pub(super) const NOT_SHRUNK: &str = "not shrunk yet, which the next search will do";
 
 /// Returns the status of a find (a stored failing scenario) in words, such as "still fails",
@@ -34,9 +34,9 @@ pub(super) fn text(find: &Find) -> String {
     })
 }
 
-/// Returns whether `find` is a failing scenario that an earlier search has stored, and that this
-/// search has tried to run again. Its status was then printed at once, and need not be repeated at
-/// the end.
+/// Returns whether this search has tried to replay `find`, a failing scenario that an earlier
+/// search has stored. The status of such a find is printed at once, so the summary at the end need
+/// not repeat it.
 pub(super) fn was_tried(find: &Find) -> bool {
     !matches!(
         find.status,

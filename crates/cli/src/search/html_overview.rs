@@ -17,17 +17,20 @@ use super::arguments::Arguments;
 use super::coverage;
 use super::find_status::{self, NOT_SHRUNK};
 
-/// The number of columns at which the page wraps the table of what the search has covered.
+/// The width, in characters, of the text table that shows in a search's HTML overview which
+/// operations and events its runs have exercised.
 const WIDTH: usize = 120;
 
-/// Whether the search is still running when its overview is written, and if not, how it has ended.
+/// The state of a search at the moment when its HTML overview is written: still running, or ended
+/// with these results.
 pub(super) enum Stage<'a> {
     Running,
     Ended {
         /// The statistics of the randomly generated scenarios, such as how many have run and
         /// failed, or `None` if the search has run none.
         explored: Option<&'a Explored>,
-        /// The errors and warnings of the search, which the page shows above the finds.
+        /// The errors and warnings of the search. The HTML overview shows them above its list of
+        /// finds (stored failing scenarios).
         notes: Vec<String>,
     },
 }

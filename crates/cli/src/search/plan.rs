@@ -32,8 +32,9 @@ use crate::program_arguments::Placement;
 /// arguments validated.
 pub(super) struct Plan {
     pub(super) work: Work,
-    /// The programs, properties and settings of the command line, which replace the stored ones
-    /// when a failing scenario of an earlier search runs again.
+    /// The programs, properties (shell commands that must succeed) and settings that the user has
+    /// given this search. When a find (a failing scenario that an earlier search has stored) runs
+    /// again, they replace the ones that were stored with it.
     pub(super) given: Given,
     /// The directory in which the programs run, if that is not the working directory.
     pub(super) directory: Option<PathBuf>,
@@ -60,15 +61,19 @@ impl Work {
     }
 }
 
-/// A scenario into which the programs and options of the command line have been merged.
+/// The scenario on which `quorate search` bases its runs, after the programs and options of the
+/// command line have been merged into it.
 struct Combined {
-    /// The merged scenario as TOML.
+    /// The complete scenario as a TOML table, including the programs and options of the command
+    /// line.
     table: Table,
     given: Given,
-    /// The node of the main program, on which the command of `--check` runs too.
+    /// The node on which the user's main program runs. The shell command of `--check` runs there
+    /// too.
     node: NodeId,
-    /// Whether the command line names a program. Its path is then relative to the user's working
-    /// directory, which must not change.
+    /// Whether the user has named a program on the command line, after `--` or with `--on`. Its
+    /// path is relative to the user's working directory, so the search must then stay in that
+    /// directory.
     has_typed_program: bool,
 }
 
@@ -109,9 +114,10 @@ impl Arguments {
         })
     }
 
-    /// Prepares `--retry` for a find (a failing scenario that a search has stored) in `file`, by
-    /// merging the command line into the find. `options` is the scenario that the command line
-    /// would describe without `--scenario`.
+    /// Returns the task for `--retry` of a find (a failing scenario that a search has stored): to
+    /// run it again, with the programs and options of the command line merged in. `find` was read
+    /// from `file`. `options` is the scenario that the command line would describe without
+    /// `--scenario`.
     fn retry_find(
         &self,
         file: &Path,
@@ -176,10 +182,12 @@ impl Arguments {
         })
     }
 
-    /// Reduces the scenario's TOML table `keys` to the settings that the user has chosen
-    /// explicitly, because only these may override a failing scenario that an earlier search has
-    /// stored. Removes the default number of nodes, and adds the values of `--libraries` and
-    /// `--within`. `is_scenario` says whether `keys` come from a file.
+    /// Returns the scenario settings that the user has chosen explicitly, as a TOML table. Only
+    /// these may override a find (a failing scenario that an earlier search has stored).
+    ///
+    /// The result is `keys` without a number of nodes that is only the default, and with the values
+    /// of `--libraries` and `--within`. `is_scenario` says whether `keys` come from a scenario
+    /// file.
     fn explicit_keys(&self, mut keys: Table, is_scenario: bool) -> Table {
         if !is_scenario && !self.cluster.has_cluster_option() {
             if let Some(Value::Table(cluster)) = keys.get_mut("cluster") {
@@ -196,10 +204,11 @@ impl Arguments {
         keys
     }
 
-    /// Turns the merged scenario into the search's task: a generator that appends random failures
-    /// to it, or with `--retry` the scenario itself, to be run repeatedly. Failing scenarios that a
-    /// search has stored are retried by `retry_find` instead. `name` is the scenario's name in
-    /// error messages.
+    /// Decides what the search does with the scenario in `combined`. Normally it runs the scenario
+    /// with random failures appended. With `--retry`, it runs the scenario itself repeatedly.
+    /// `name` is the scenario's name in error messages.
+    ///
+    /// `--retry` of a find (a failing scenario that a search has stored) uses `retry_find` instead.
     fn work(&self, name: &str, combined: &Combined) -> anyhow::Result<Work> {
         let text = toml::to_string(&combined.table)?;
         let read = |name: &str| {
@@ -289,10 +298,11 @@ impl Arguments {
     }
 }
 
-/// Converts the programs of the command line to a scenario's `[main]` and `[[program]]` entries,
-/// because a failing scenario must replay without that command line. A scenario has no key for the
-/// further main programs that `--on` means in `quorate run`, so each of several programs becomes a
-/// `[[program]]`.
+/// Converts the programs of the command line to a scenario's `[main]` and `[[program]]` entries. A
+/// failing scenario needs them to replay without that command line.
+///
+/// The programs of `--on` become `[[program]]` entries. In `quorate run` they are further main
+/// programs, but a scenario can have only one `[main]`.
 fn as_scenario_programs(placement: Placement, scenario: &Scenario) -> (Option<Main>, Vec<Program>) {
     let Placement {
         words,

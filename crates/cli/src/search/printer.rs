@@ -20,7 +20,8 @@ use crate::output;
 /// The hint that is printed if a failure has recurred in only some of its replays.
 const NOT_DETERMINISTIC: &str = "the failure is not deterministic: `quorate run --check-determinism` names the first wake-up that differs";
 
-/// The [`Observer`] that prints the events of a search on standard error.
+/// Prints the progress and the failures of `quorate search` on standard error. The search reports
+/// them to it through the trait [`Observer`].
 pub(super) struct Printer<'a> {
     pub(super) arguments: &'a Arguments,
     pub(super) options: &'a Options,
@@ -133,8 +134,8 @@ impl Printer<'_> {
         ));
     }
 
-    /// Prints the kinds of steps that were possible but that the search has not used, so that the
-    /// user does not overrate a search without failures.
+    /// Prints the kinds of failures, such as `pause`, that the search could have simulated but has
+    /// not. This keeps the user from overrating a search that has found nothing.
     fn report_untried(&self, explored: &Explored, generator: &Generator) {
         let mut untried = self.arguments.possible_kinds(generator.scenario());
         // A kind also counts as tried if it has run as one of the scenario's own steps, or together

@@ -18,7 +18,8 @@ use crate::output;
 /// continues with other runs.
 static BARS: LazyLock<MultiProgress> = LazyLock::new(MultiProgress::new);
 
-/// The lock that a thread holds while it draws a bar or prints text, so that the two do not mix.
+/// The mutex that a thread holds while it draws a progress bar or prints a message, so that bars
+/// and messages do not garble each other on the terminal.
 static SCREEN: Mutex<()> = Mutex::new(());
 
 /// Erases the progress bars, and calls `print`. The next update of a bar draws the bars again,
@@ -48,7 +49,8 @@ const INTERVAL: Duration = Duration::from_secs(5);
 /// one that has failed. Dropping the value removes the bar from the screen.
 pub(super) struct Bar {
     bar: ProgressBar,
-    /// When the last progress line was printed in place of the bar.
+    /// When progress was last printed as a plain line of text. Without a terminal, such lines
+    /// replace the bar, and this time limits how often they appear.
     reported: Mutex<Instant>,
 }
 

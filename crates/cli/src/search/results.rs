@@ -48,7 +48,8 @@ pub(super) fn save_early(arguments: &Arguments, options: &Options, found: &Faile
     }
 }
 
-/// Returns whether an output is a file that can be written twice, unlike a pipe or `/dev/stdout`.
+/// Returns whether the output path `file` is a regular file or does not exist yet. A search can
+/// write such a file twice, unlike a pipe or `/dev/stdout`.
 fn is_regular(file: &&Path) -> bool {
     !is_stdio(file) && file.symlink_metadata().map_or(true, |meta| meta.is_file())
 }
@@ -234,8 +235,9 @@ fn rewritten_properties(find: &Find) -> impl Iterator<Item = Check> {
         })
 }
 
-/// Returns a JUnit test case, marked as skipped, for each thing that some runs of the search should
-/// have verified but could not. Its message says in how many runs that happened.
+/// Returns a skipped JUnit test case for each check that some runs of the search had to leave out,
+/// so that the report shows what was not verified. Each case's message says in how many runs that
+/// happened.
 fn unexamined(explored: &Explored) -> Vec<Check> {
     let runs = plural(explored.runs, "run");
     let skipped = explored.skipped.iter();
@@ -244,9 +246,10 @@ fn unexamined(explored: &Explored) -> Vec<Check> {
         .collect()
 }
 
-/// Warns of a generated scenario that has exceeded the timeout in parallel with other runs, but has
-/// passed alone. `origin` names its run in the warning. Saves the scenario next to the file of
-/// `--output`, or else in the directory for temporary files.
+/// Saves a generated scenario (`history`) that was too slow, and prints a warning with the file's
+/// path. The scenario has exceeded `--timeout` in parallel with other runs, but has passed alone.
+/// `origin` names its run in the warning. The file goes next to that of `--output`, or else into
+/// the directory for temporary files.
 pub(super) fn keep_slow(arguments: &Arguments, options: &Options, origin: &str, history: &History) {
     let seed = history.seed();
     let why = format!("{origin} exceeded --timeout, and passed when it ran again alone");

@@ -56,8 +56,9 @@ pub(super) fn start(owner: Option<i32>) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
-/// Redirects the standard streams to `/dev/null`, which tells the waiting `--detach` that the
-/// server is ready.
+/// Redirects the standard streams of the background server to `/dev/null`. The
+/// `quorate serve --detach` that has started the server reads its output until end of file, and so
+/// learns that the cluster is ready.
 pub(super) fn close_standard_streams() -> anyhow::Result<()> {
     let null = std::fs::OpenOptions::new()
         .read(true)

@@ -54,7 +54,8 @@ Exit status: 0; 1 with --once if there is nothing to show.";
 /// The pause between two queries of the cluster's state.
 const INTERVAL: Duration = Duration::from_millis(200);
 
-/// The maximum number of corosync's events that the page keeps. Older events are dropped.
+/// The maximum number of corosync's events that `quorate watch` keeps for display. Older events are
+/// dropped.
 const MAX_EVENTS: usize = 256;
 
 /// The cluster that `quorate watch` shows. Each variant has what is needed to connect, and the
@@ -81,8 +82,8 @@ impl Source {
         Ok(Source::Corosync(corosync_client::options()?, None))
     }
 
-    /// Fills the page with the present state of the cluster. If that fails, marks the page as
-    /// outdated and returns the error.
+    /// Queries the watched cluster, and puts its present state into `page`, which `quorate watch`
+    /// displays. If the query fails, marks the page as outdated and returns the error.
     fn update(&mut self, page: &mut Page) -> anyhow::Result<()> {
         let updated = match self {
             Source::Served(cluster, client) => {

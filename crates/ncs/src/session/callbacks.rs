@@ -24,9 +24,10 @@ use std::sync::Arc;
 /// Which thread calls the function that a program has registered for membership changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Dispatch {
-    /// A thread that libncssdk starts for this purpose calls the function. This is the default.
+    /// A thread of libncssdk calls the program's callback function when nodes join or leave. This
+    /// is the default.
     Library,
-    /// The function runs in whichever thread of the program calls `ncs_dispatch`.
+    /// The program runs its callback function itself, in whichever thread calls `ncs_dispatch`.
     Program,
 }
 
@@ -34,7 +35,8 @@ pub enum Dispatch {
 /// the receiver of this value must now call it.
 #[derive(Clone, Copy, Debug)]
 pub struct Callback<C> {
-    /// The number that `NCS_Register` has returned for this function.
+    /// The handle of the registration that this callback is for, as `NCS_Register` has returned it
+    /// to the program.
     pub handle: u32,
     /// The cluster membership to report: the nodes, the master, and the epoch that numbers it.
     pub view: View,
@@ -171,9 +173,10 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         self.changed.notify();
     }
 
-    /// Returns `result`, or a wait instead while the library's thread is in the callback function
-    /// of `handle`. A call from within that function gets `result` at once, because it would wait
-    /// for itself.
+    /// Holds back the `result` of a call, such as `NCS_Deregister`, until the callback function of
+    /// `handle` has returned. Returns a `Wait` while the library's thread runs that function, and
+    /// otherwise `result`. A call from within that function gets `result` at once, because it would
+    /// wait for itself.
     pub(super) fn after_callback<T>(
         &'static self,
         core: &Core<C>,

@@ -30,10 +30,11 @@ const TIME_TO_ANSWER: Duration = Duration::from_millis(100);
 pub enum Deregistration {
     /// The deregistration has not begun, so the handle is still registered.
     New,
-    /// The handle is removed. The call waits for the handle's callback function to return, if the
-    /// library's thread is in it.
+    /// The handle has been removed. If the library's thread is still running the handle's callback
+    /// function, `NCS_Deregister` waits for that function to return.
     AwaitsCallback,
-    /// The call waits for the end of the library's threads, until this deadline.
+    /// `NCS_Deregister` waits for the library's own threads to exit, as they do once no handle is
+    /// left. The value is the deadline of this wait.
     AwaitsThreads(Option<Instant>),
 }
 
@@ -194,8 +195,10 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         result
     }
 
-    /// Starts a lock or unlock call if `request` is `None`, and then returns its result, or a wait
-    /// for that result. Withdraws the call if its time is up.
+    /// Does as much of a lock or unlock call as is possible without blocking. If `request` is
+    /// `None`, first sends the request and stores its number there. Returns the call's result, or a
+    /// `Wait` after which the caller must call again. Cancels the request when its deadline has
+    /// passed.
     fn call_step(
         &'static self,
         core: &mut Core<C>,
@@ -308,8 +311,9 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }
     }
 
-    /// Forgets a call whose result the program will never see, and makes sure that it leaves no
-    /// lock behind. An unlock still takes effect.
+    /// Cancels the lock or unlock call with the number `request`, because it has timed out or its
+    /// thread has abandoned it. If the call has won its lock, releases that lock. An unlock still
+    /// takes effect.
     fn withdraw(&self, core: &mut Core<C>, request: u64) {
         let Some(call) = core.calls.remove(&request) else {
             return;
@@ -334,8 +338,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
 }
 
 impl Call {
-    /// Returns the deadline of a pending lock or unlock call, or `None` if it may wait for ever,
-    /// and the error that the call returns at that deadline.
+    /// Returns when this pending lock or unlock call times out, and the error code that it then
+    /// returns. The time is `None` if the call may wait for ever.
     fn timeout(&self) -> (Option<Instant>, Code) {
         // The program's own timeout covers the whole call. Without one, only the delivery of the
         // request has a deadline, because a holder may keep its lock for as long as it likes.

@@ -39,7 +39,8 @@ pub(super) struct Connections {
     pub(super) quorum: Quorum,
     pub(super) votes: VoteQuorum,
     pub(super) cmap: Cmap,
-    /// An eventfd by which other threads interrupt the reader thread's `poll` on these connections.
+    /// An eventfd that wakes the library's thread that sleeps in `poll` for corosync's events on
+    /// these connections. Other threads write to it when they have work for that thread.
     pub(super) wakeup: Wakeup,
     /// Where the connections lead: to the machine's corosync, or to a simulated node.
     pub(super) endpoint: Endpoint,
@@ -48,13 +49,14 @@ pub(super) struct Connections {
     pub(super) limit: Option<Duration>,
 }
 
-/// What this process has learned about itself and the cluster while connecting to corosync. The
-/// lock protocol's state machine is initialized from it.
+/// The facts that this process reads from corosync when it connects, such as the cluster's nodes
+/// and their votes. They are the first input of the lock protocol's state machine.
 pub(super) struct Start {
     pub(super) config: Config,
-    /// The sequence number of the ring (corosync's membership) that was found to be quorate.
+    /// The sequence number of corosync's membership (its ring) at the time when this process
+    /// connected. That membership had quorum.
     pub(super) ring: u64,
-    /// The ids of the nodes in that ring.
+    /// The ids of the nodes that were in corosync's membership when this process connected.
     pub(super) nodes: Vec<u32>,
     pub(super) votes: Votes,
     /// The ids of the nodes that have announced their clean shutdown to votequorum.

@@ -26,7 +26,8 @@ use std::time::{Duration, Instant};
 
 /// The mutable state of libncssdk in this process. `C` is a pointer to a program's callback.
 pub(super) struct Core<C> {
-    /// The connections and protocol state, while this process is in the CPG group.
+    /// This process's connections to corosync, and its copy of the lock table. `None` while the
+    /// process is outside the CPG group through which libncssdk's processes communicate.
     pub(super) membership: Option<Membership>,
     pub(super) threads: Threads,
     /// All registrations by handle, including those for which `NCS_Register` has not yet returned.
@@ -48,18 +49,21 @@ pub(super) struct Core<C> {
     /// The eventfd that a program polls if it runs its callbacks itself. It is readable while a
     /// callback waits for `ncs_dispatch`, and `None` until the program asks for it.
     pub(super) ready_fd: Option<Arc<Wakeup>>,
-    /// Whether `ready_fd` is readable now.
+    /// Whether the eventfd `ready_fd` is now set, which tells a polling program that `ncs_dispatch`
+    /// has a callback to run.
     is_ready: bool,
-    /// The corosync endpoint and timeout that the reader thread must use when it next connects. A
-    /// registration leaves them here if that thread is running but has no connection to share.
+    /// The address and timeout for the library's next connection to corosync. `NCS_Register` leaves
+    /// them here for the library's thread that connects and reads events, if that thread already
+    /// runs but has no connection that the new registration can use.
     pub(super) next_options: Option<Options>,
     pub(super) reporter: Reporter,
 }
 
-/// The connections and the protocol state of one stay of this process in libncssdk's CPG group,
-/// from joining to leaving.
+/// The connections to corosync and the lock protocol's state that this process has while it is in
+/// libncssdk's CPG group. Each time the process joins that group, it creates a new value.
 pub(super) struct Membership {
-    /// A serial number that tells this stay from the process's earlier and later ones.
+    /// A serial number that is new each time this process joins libncssdk's CPG group. It reveals
+    /// the handles that were registered before the process last left the group.
     pub(super) id: u64,
     /// The id of the local node.
     pub(super) node: u32,
@@ -69,18 +73,20 @@ pub(super) struct Membership {
     /// The multicast messages that are still to be sent, oldest first. They stay here while
     /// corosync has no room for them.
     pub(super) outbox: VecDeque<Vec<u8>>,
-    /// Whether corosync's flow control has refused the last attempt to send `outbox`. Only the
-    /// reader thread then tries again, and other threads just append their messages.
+    /// Whether corosync's flow control has refused a message, so that it still waits in `outbox`.
+    /// Only the library's thread that reads corosync's events then tries to send again. Other
+    /// threads just append their messages.
     pub(super) is_backlogged: bool,
-    /// Whether the reader thread is about to leave the CPG group and disconnect. A new registration
-    /// must then wait for a new connection.
+    /// Whether this process is about to leave libncssdk's CPG group and to disconnect from
+    /// corosync. A new `NCS_Register` must then wait for a new connection.
     pub(super) is_closing: bool,
 }
 
 /// One registration that the program has made with `NCS_Register`.
 pub(super) struct Handle<C> {
-    /// The `Membership::id` of the stay in the CPG group to which this registration belongs; `None`
-    /// while the process has yet to join the group for it.
+    /// The serial number (`Membership::id`) that this process got when it joined the CPG group
+    /// through which this registration works. A later join has another number. `None` until the
+    /// process has joined for this registration.
     pub(super) membership: Option<u64>,
     /// The id of the node on which the handle was registered, or 0 before that. The id is kept
     /// after the node has left the cluster.
@@ -102,22 +108,25 @@ pub(super) enum Registration {
     Requested,
     /// The registration has failed with this error, which the calling thread has yet to fetch.
     Refused(Code),
-    /// The registration has succeeded, but the program does not know the handle yet, so no callback
-    /// may run.
+    /// The registration has succeeded, but `NCS_Register` has not yet given the handle to the
+    /// program. The handle's callback function must not be called before that.
     Accepted,
     /// The program has received the handle, and may use it.
     Registered,
 }
 
-/// The program's thread that waits in `NCS_Register` or in a lock call, with the data that reveals
-/// whether it has abandoned the call, for example by `longjmp`.
+/// Identifies a thread of the program that waits in `NCS_Register` or in a lock call, and holds
+/// that call's deadline. The library also uses it to notice that the thread will never fetch the
+/// result, for example after a `longjmp`.
 pub(super) struct CallingThread {
     /// The thread's `pthread_t`.
     pub(super) thread: usize,
-    /// When the call fails if the cluster has not answered it, or `None` to wait for ever.
+    /// The time at which the thread's `NCS_Register` or lock call fails if the cluster has not
+    /// answered it. `None` means that the thread waits for ever.
     pub(super) deadline: Option<Instant>,
-    /// The number of the library's periodic checks at which the call's result was ready, but the
-    /// thread had not fetched it. Above a limit, the call counts as abandoned and is undone.
+    /// Counts how long the thread has left the result of its `NCS_Register` or lock call unfetched,
+    /// in periodic checks by the library. Above `MAX_CHECKS`, the library assumes that the thread
+    /// is gone, and releases the handle or lock that the call has won.
     pub(super) missed_checks: u32,
 }
 
@@ -138,8 +147,9 @@ pub(super) struct Call {
     /// Once the call has completed: its result code, and with `NCS_TRYLOCK_HELD` the bit of the
     /// node that holds the lock.
     pub(super) result: Option<(Code, u32)>,
-    /// Whether the request has reached the lock's queue, so that the call now waits for the holder
-    /// to release the lock, and no longer for corosync to deliver the request.
+    /// Whether the cluster has received this lock request, and has queued it behind the lock's
+    /// holder. Until then, the call waits for corosync to deliver the request. From then on, it
+    /// waits for the holder to release the lock.
     pub(super) is_queued: bool,
     /// For `ncs_timed_lock`, when the call began and how long it may wait for the lock.
     pub(super) limit: Option<(Instant, Duration)>,
@@ -199,9 +209,9 @@ impl<C> Core<C> {
             .ok_or(Code::BadHandle)
     }
 
-    /// Returns the connections and protocol state through which a handle's calls go. Fails with
-    /// [`Code::NotMember`] if the process has left the CPG group since the handle was registered,
-    /// even if it has joined again.
+    /// Returns the connections to corosync and the lock protocol's state that serve the
+    /// registration `handle`. Fails with [`Code::NotMember`] if the process has left libncssdk's
+    /// CPG group since the handle was registered, even if it has joined again.
     pub(super) fn membership_of(&self, handle: u32) -> Result<&Membership, Code> {
         let id = self.registered(handle)?.membership;
         self.membership
@@ -220,8 +230,9 @@ impl<C> Core<C> {
         }
     }
 
-    /// Sets or clears the eventfd that the program polls, so that it is readable exactly while
-    /// `ncs_dispatch` has a callback to run. Must follow every change that can affect this.
+    /// Makes the eventfd `ready_fd` readable if `ncs_dispatch` has a callback to run, and clears it
+    /// otherwise. A program that runs its own callbacks polls that descriptor. Call this after
+    /// every change to the queued callbacks or their handles.
     pub(super) fn update_ready_fd(&mut self) {
         let Some(fd) = &self.ready_fd else { return };
         let is_due = self.due.iter().any(|due| {
@@ -240,8 +251,9 @@ impl<C> Core<C> {
 }
 
 impl<C> Handle<C> {
-    /// Returns whether the kind of thread in `dispatch` (the library's or the program's) may call
-    /// this handle's callback function. None may before `NCS_Register` has given out the handle.
+    /// Returns whether this handle's callback function may now be called by the caller that
+    /// `dispatch` names: the library's thread, or the program's `ncs_dispatch`. Always false until
+    /// `NCS_Register` has given the handle to the program.
     pub(super) fn may_run(&self, dispatch: Dispatch) -> bool {
         self.registration == Registration::Registered && self.dispatch == dispatch
     }

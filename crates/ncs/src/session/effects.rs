@@ -15,9 +15,9 @@ use super::core::{Core, DueCallback, Membership, Registration};
 use crate::{Code, Effect, Input, View};
 use quorate_client::{Error, IpcError};
 
-/// The arguments of the callback that tells the program that its node has left the cluster: no
-/// members. They are used if the connection ends without the protocol's state machine having made
-/// such a callback, for example after a panic.
+/// A cluster membership without members, by which a callback tells the program that its node has
+/// left the cluster. The library reports this value if the connection to corosync ends before the
+/// lock protocol has told the program so, for example after a panic.
 const NOT_MEMBER_VIEW: View = View {
     epoch: 0,
     members: 0,
@@ -43,10 +43,10 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }
     }
 
-    /// Cleans up after this process has left libncssdk's CPG group, or has failed to join it.
-    /// Pending lock calls fail with `NotMember`, and each registration that does not know yet gets
-    /// a callback without members. If `refusal` is set, all waiting `NCS_Register` calls fail with
-    /// that code.
+    /// Tells the program that this process has left libncssdk's CPG group, or has failed to join
+    /// it. Pending lock calls fail with `NotMember`. Each registered handle gets a callback with an
+    /// empty list of members, unless it has had one. If `refusal` is set, all waiting
+    /// `NCS_Register` calls fail with that code.
     pub(super) fn end_membership(&self, core: &mut Core<C>, refusal: Option<Code>) {
         let ended = core.membership.take().map(|membership| membership.id);
         for (handle, found) in &mut core.handles {
@@ -79,8 +79,9 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         self.changed.notify();
     }
 
-    /// Carries out one action that the state machine has asked for, and wakes the threads that wait
-    /// for it. A result for a handle or call that no longer exists is dropped.
+    /// Carries out one action that the lock protocol's state machine has asked for, such as
+    /// queueing a callback or completing a lock call. Wakes the threads that wait for that. A
+    /// result for a handle or call that no longer exists is dropped.
     fn apply_effect(&self, core: &mut Core<C>, effect: Effect) {
         let Some(membership) = &mut core.membership else {
             return;
@@ -148,7 +149,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
 }
 
 impl Membership {
-    /// Discards the unsent messages, and wakes the reader thread so that it leaves the CPG group.
+    /// Starts to disconnect from corosync. Discards the unsent messages, and wakes the library's
+    /// thread that reads corosync's events. That thread then leaves the CPG group.
     fn begin_closing(&mut self) {
         self.is_closing = true;
         self.outbox.clear();

@@ -64,7 +64,8 @@ use std::time::{Duration, Instant};
 /// program's registrations, its pending lock calls, and the connections to corosync. `C` is a
 /// pointer to the function that the program wants called when nodes join or leave.
 pub struct Sdk<C: 'static> {
-    /// Everything that the program's threads and the library's threads share.
+    /// The library's mutable state, such as registrations, pending lock calls and queued callbacks.
+    /// The program's threads and the library's own threads share it under this mutex.
     core: Mutex<Core<C>>,
     /// The futex on which threads wait for a registration's result, for a callback to be queued or
     /// to return, and for the library's threads to exit.
@@ -79,7 +80,8 @@ pub struct Sdk<C: 'static> {
 #[derive(Clone, Copy, Debug)]
 pub struct Wait {
     notifier: &'static Notifier,
-    /// The futex's counter when the wait was prepared. The wait ends once the counter differs.
+    /// The value that the futex `notifier` had when this `Wait` was created. Each signal increments
+    /// the futex, so the wait ends once the value differs, and misses no signal.
     seen: u32,
     limit: Option<Duration>,
 }
@@ -108,7 +110,9 @@ impl<C> Sdk<C> {
         self.core.lock()
     }
 
-    /// Returns the futex on which the lock or unlock call with this request number waits.
+    /// Returns the futex that is signalled when the lock or unlock call with the number `request`
+    /// makes progress or completes. The calling thread sleeps on it. Several calls may share a
+    /// futex.
     fn completions(&self, request: u64) -> &Notifier {
         &self.completions[request as usize % self.completions.len()]
     }

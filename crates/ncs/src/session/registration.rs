@@ -58,8 +58,10 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         result
     }
 
-    /// Begins a registration if `handle` is `None`, and then returns its result, or a wait for that
-    /// result. A registration that fails is removed.
+    /// Does as much of an `NCS_Register` call as is possible without blocking. If `handle` is
+    /// `None`, first creates the registration and stores its handle there. Returns the call's
+    /// result, or a `Wait` after which the caller must call again. A registration that fails is
+    /// removed.
     fn registration_step(
         &'static self,
         core: &mut Core<C>,
@@ -110,8 +112,9 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }
     }
 
-    /// Creates the handle for a new registration, and sets about getting it admitted: through the
-    /// existing connections to corosync, or else by having the reader thread connect.
+    /// Starts an `NCS_Register` call: creates a handle for `callback`, asks the cluster to accept
+    /// it, and returns the handle. Uses the existing connections to corosync if possible. Otherwise
+    /// the library's thread that reads corosync's events connects first.
     fn request(&'static self, core: &mut Core<C>, callback: C) -> Result<u32, Code> {
         let options = Options::from_environment().map_err(|_: OptionsError| Code::BadParameter)?;
         // A thread waits in one call at a time, so it has abandoned any earlier registration that
@@ -170,9 +173,9 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         Ok(handle)
     }
 
-    /// Ties a new registration to this process's present stay in the CPG group, and passes it to
-    /// the protocol's state machine, which accepts it once the other processes have admitted this
-    /// one.
+    /// Asks the lock protocol's state machine to accept the new registration `handle`. It does so
+    /// once the other processes in libncssdk's CPG group have admitted this process. Also notes in
+    /// the handle which node and which connection to corosync it belongs to.
     pub(super) fn request_membership(&self, core: &mut Core<C>, handle: u32) {
         if let (Some(registered), Some(membership)) =
             (core.handles.get_mut(&handle), &core.membership)

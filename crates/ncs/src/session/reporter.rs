@@ -28,8 +28,8 @@ pub(super) struct Reporter(Option<PathBuf>);
 impl Reporter {
     pub(super) const SILENT: Self = Self(None);
 
-    /// Returns the reporter for the corosync at `endpoint`, which is silent unless that is a
-    /// simulated node.
+    /// Creates the channel through which libncssdk tells the simulator about the program's calls.
+    /// If `endpoint` is not a simulated node, the channel does nothing.
     pub(super) fn to(endpoint: &Endpoint) -> Self {
         match endpoint {
             Endpoint::RunDir(run_dir) => Self(Some(run_dir.clone())),
@@ -37,7 +37,8 @@ impl Reporter {
         }
     }
 
-    /// Whether the node is simulated.
+    /// Returns whether the program runs on a node of Quorate's simulator, rather than on a real
+    /// corosync.
     pub(super) fn is_simulated(&self) -> bool {
         self.0.is_some()
     }
@@ -70,7 +71,8 @@ impl Reporter {
         injected.map_or(Ok(()), |(code, _)| Err(*code))
     }
 
-    /// Tells the simulator the result of the call that this thread has reported with `called`.
+    /// Tells the simulator that this thread's current call of libncssdk, such as `NCS_Lock`,
+    /// returns `code`. The method `called` has reported the start of that call.
     pub(super) fn returned(&self, code: Code) {
         self.send(|| ReportKind::Return(name_in_c(code).to_owned()));
     }
@@ -85,8 +87,9 @@ impl Reporter {
     }
 }
 
-/// Writes one report as a line to the cluster's FIFO. Returns `None` if that fails. A full FIFO
-/// loses the report instead of blocking the program.
+/// Tells the simulator about one call or callback of libncssdk, by writing a line to the FIFO
+/// beside the simulated node's directory `run_dir`. Returns `None` if that fails. If the FIFO is
+/// full, the line is lost, so that the program never blocks.
 fn write(run_dir: &Path, kind: ReportKind) -> Option<()> {
     // Extracts the node id from `…/nodeN`, and the thread id from `PID/task/TID`.
     let number_in = |path: &Path| {
@@ -117,9 +120,10 @@ fn write(run_dir: &Path, kind: ReportKind) -> Option<()> {
     fifo.write_all(format!("{report}\n").as_bytes()).ok()
 }
 
-/// Reads from the simulator's socket for the C function `function` the name of the error to inject,
-/// which is empty if the call may proceed. Fails if there is no such socket, because the test
-/// scenario does not intercept the function.
+/// Asks the simulator whether this call of the C function `function` must fail. Returns the name of
+/// the error to inject, or an empty string if the call may proceed. The answer comes from a socket
+/// in `run_dir` with the function's name. Fails if there is no such socket, which means that the
+/// test scenario does not intercept the function.
 fn ask(run_dir: &Path, function: &str) -> io::Result<String> {
     let path = run_dir.join(function);
     path.metadata()?;

@@ -25,8 +25,9 @@ const MEMBER_KEYS: [&str; 2] = ["runtime.members.", "runtime.totem.pg.mrp.srp.me
 /// The node id with which votequorum is asked about the local node.
 pub(super) const LOCAL_NODE: u32 = 0;
 
-/// Reads from corosync the votes of each node, how often each node has joined, and whether half of
-/// the votes can be a quorum. These show whether other nodes can have had quorum without this one.
+/// Asks corosync for the votes of each node, how often each node has joined, and whether half of
+/// the votes are enough for quorum. After a membership change, the lock protocol needs these to
+/// tell whether other nodes may have had quorum without this one.
 ///
 /// `ring`, the sequence number of the present membership, only labels the result. corosync answers
 /// with its latest values, so the caller must check that no newer membership has formed meanwhile.
@@ -93,8 +94,9 @@ fn counted_node(key: &str, prefix: &str) -> Option<u32> {
 #[derive(Default)]
 pub(super) struct Addresses {
     nodes: Vec<ConfiguredNode>,
-    /// How often each node had joined the cluster when `nodes` was read. The node list is read
-    /// again only when these numbers change.
+    /// For each node, how many times it had joined the cluster when corosync's node list was last
+    /// read into `nodes`. The list is read again only when a count changes. `None` before the first
+    /// reading.
     joins: Option<JoinCounts>,
 }
 

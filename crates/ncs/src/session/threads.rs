@@ -21,12 +21,13 @@ pub(super) const WAIT_FOR_THREADS: Duration = Duration::from_millis(500);
 
 /// The threads that libncssdk has started, and has neither joined nor detached.
 pub(super) struct Threads {
-    /// The thread that connects to corosync and receives its events. While it is set, no second one
-    /// is needed: before it exits, it connects again for any registration that still waits.
+    /// The thread that connects to corosync and receives its events, if it is running. There is at
+    /// most one. Before it exits, it connects again for any `NCS_Register` call that still waits.
     pub(super) reader: Option<Thread>,
     /// The thread that calls the program's callback functions, if it is running.
     pub(super) callbacks: Option<Thread>,
-    /// The number of calls of `NCS_Deregister` that have not returned.
+    /// The number of `NCS_Deregister` calls that are in progress. While there is one, an exiting
+    /// thread of the library is kept for `pthread_join` instead of being detached.
     pub(super) deregistrations: u32,
     /// The library's threads that have finished their work. `NCS_Deregister` or a failing
     /// `NCS_Register` will `pthread_join` them.
@@ -45,15 +46,17 @@ impl Threads {
 }
 
 impl<C> Core<C> {
-    /// Returns whether `NCS_Deregister` has a thread to wait for: no registration is left, so the
-    /// library's threads will exit, but one of them other than the calling thread still runs.
+    /// Returns whether a thread of the library is about to exit, so that `NCS_Deregister` should
+    /// wait for it. That is the case if no handle is left and such a thread still runs. The calling
+    /// thread does not count.
     pub(super) fn has_ending_thread(&self) -> bool {
         let mut running = self.threads.reader.iter().chain(&self.threads.callbacks);
         self.handles.is_empty() && running.any(|thread| !thread.is_current())
     }
 
-    /// Disposes of a library thread that is about to exit. Keeps it for `pthread_join` if an
-    /// `NCS_Deregister` or a refused `NCS_Register` has yet to return, and otherwise detaches it.
+    /// Decides whether an exiting thread of the library is joined or detached. If an
+    /// `NCS_Deregister` or a failed `NCS_Register` is still in progress, stores the thread for that
+    /// call to `pthread_join`. Otherwise detaches it.
     pub(super) fn retire(&mut self, thread: Option<Thread>) {
         let has_refusal = self
             .handles

@@ -48,7 +48,7 @@ impl<'a> Reader<'a> {
         self.0.is_empty()
     }
 
-    /// Ends the decoding, which must have read all bytes.
+    /// Checks that decoding has consumed the whole input. Fails if any bytes are left over.
     pub(crate) fn finish(self) -> Result<(), WireError> {
         self.is_empty().then_some(()).ok_or(WireError::Invalid)
     }

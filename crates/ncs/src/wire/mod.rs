@@ -48,26 +48,27 @@ pub(crate) enum WireError {
     Unknown,
 }
 
-/// Identifies one lifetime of libncssdk's shared state, from its creation by the first processes
-/// until the last process leaves. It names the corosync membership (ring) and the process that
-/// began it.
+/// An id that tells one cluster-wide lock table from earlier and later ones. The first processes
+/// that use libncssdk create a table, and it lasts until the last process leaves. The id names the
+/// corosync membership (ring) in which the table was created, and the process that did so.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Incarnation {
     pub(crate) ring: u64,
     pub(crate) initiator: Address,
-    /// The random number that the creating process chose when it joined the CPG group. It is needed
-    /// because one process may create the shared state twice within one corosync membership.
+    /// The random number that the process `initiator` chose when it joined the CPG group. It keeps
+    /// two lock tables apart if that process creates both within one corosync membership.
     pub(crate) instance: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Message {
-    /// Says that the sender has quorum, but lacks the shared state (the lock table). If all
-    /// processes in the CPG group say so, they create a new state.
+    /// A joining process says that its node has quorum, but that it has no copy of the lock table.
+    /// If all processes in the CPG group say so, they create a new, empty table.
     JoinAnnounce(JoinAnnounce),
-    /// Tells the processes of formerly separate partitions, which have met in the corosync
-    /// membership `ring`, how far the sender's partition has got. `head` is that partition's lowest
-    /// process. The highest `epoch` wins. Only the rules of version 0.1.0 use this message.
+    /// After a network partition has healed, reports the `epoch` (the count of membership changes)
+    /// of the sender's side. The side with the highest epoch keeps its locks. `ring` is the
+    /// corosync membership in which the sides have met, and `head` is the side's lowest process.
+    /// Only the rules of version 0.1.0 use this message.
     MemberState {
         ring: u64,
         epoch: u32,
@@ -75,8 +76,9 @@ pub(crate) enum Message {
     },
     /// A joining process asks for a copy of the shared state, which includes the lock table.
     StateRequest(StateRequest),
-    /// One piece of the serialized shared state, for the joining process `target`. It shows the
-    /// state as it was when that process's request number `serial` was delivered.
+    /// One piece of the serialized lock table and other shared state, for the joining process
+    /// `target` that has asked for it. The copy was made when that process's `StateRequest` with
+    /// the number `serial` was delivered.
     Snapshot {
         target: Address,
         instance: u64,
@@ -102,44 +104,51 @@ pub(crate) enum Message {
         request: u64,
         key: Key,
     },
-    /// Releases all locks and withdraws all requests of a handle.
+    /// Releases all locks that the sender's registration `handle` holds, and cancels all its
+    /// waiting lock requests.
     Release { handle: u32 },
-    /// Withdraws a request, or releases the lock if the request has been granted.
+    /// Cancels the sender's earlier request, with the number `request`, for the lock `key`. If the
+    /// lock has been granted meanwhile, it is released.
     Withdraw { handle: u32, request: u64, key: Key },
-    /// Shares the votes that corosync.conf gives the nodes, which the rules of version 0.1.0 need
-    /// to recognize a majority. It also shows that the sender is new enough to use them.
+    /// Tells all processes how many quorum votes corosync.conf gives each node. They need these to
+    /// recognize a majority under the rules of libncssdk 0.1.0. The message also shows that its
+    /// sender is new enough to use the votes.
     Votes(Votes),
-    /// After a membership change, a process that cannot show a majority reports which nodes stayed
-    /// together with its own. The processes of the merged partitions compare these reports to
-    /// decide which partition keeps its locks.
+    /// Reports which nodes have stayed connected to the sender's node through a membership change.
+    /// A process sends it if it cannot show that these nodes are a majority. When partitions merge,
+    /// the processes compare these reports to decide which partition keeps its locks.
     Claim(Claim),
-    /// Decides which nodes keep their locks after a membership change: those that stayed together
-    /// with the sender, which has proof that the cluster has not continued without them. The first
-    /// such message counts, and the processes of all other nodes leave.
+    /// Tells all processes which nodes keep their locks after a membership change: those that have
+    /// stayed connected to the sender's node. The processes of all other nodes leave. A process
+    /// sends this only if it can prove that the cluster has not continued without these nodes. The
+    /// first such message counts.
     Verdict(Verdict),
-    /// Proposes to create a new shared state without locks, because every process that the sender
-    /// sees in the CPG group has said that it has none. The first proposal that is delivered
+    /// Proposes to create a new, empty lock table. A process sends this once every process that it
+    /// sees in the CPG group has said that it has no table. The first proposal that is delivered
     /// counts.
     Started(Bootstrap),
 }
 
-/// The message that decides, after one or more changes of corosync's membership (its ring), which
-/// nodes' processes keep their locks, and how these processes must apply each change. They apply no
-/// later message until it arrives.
+/// The message that says which nodes keep their locks after corosync's membership (its ring) has
+/// changed once or several times. It also lists the changes, so that all remaining processes apply
+/// them alike. After a change, the processes apply no other message until this one arrives.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Verdict {
-    /// The sequence number of the corosync membership for which the decision was made. The message
-    /// is ignored if it is delivered in another membership.
+    /// The sequence number of the corosync membership in which the sender has decided who keeps
+    /// their locks. If the membership changes again before this message is delivered, it is
+    /// ignored.
     pub(crate) ring: u64,
-    /// The mask of the nodes that stayed together with the sender. Their processes keep their
-    /// locks, and all others must leave.
+    /// A bit mask of the nodes that have stayed connected to the sender's node through the
+    /// membership changes. Their processes keep their locks. The processes of all other nodes must
+    /// leave.
     pub(crate) together: u32,
     pub(crate) steps: Vec<RingStep>,
-    /// How often corosync has counted each node as joining since the last membership that the
-    /// processes have applied; `None` if the sender does not know the counters of that membership.
+    /// For each node, how many times corosync has seen it join during the membership changes that
+    /// this message covers. Receivers add these numbers to their own counts. `None` if the sender
+    /// does not know the counts from before the changes.
     pub(crate) joins: Option<JoinCounts>,
-    /// New addresses of nodes outside `together`, for example of nodes that a configuration reload
-    /// has added.
+    /// The newly learned IP addresses of nodes that are not in the mask `together`, by node id. An
+    /// example is a node that a reload of corosync.conf has added.
     pub(crate) addresses: BTreeMap<u32, IpAddr>,
 }
 
@@ -156,8 +165,9 @@ pub(crate) struct JoinAnnounce {
 pub(crate) struct StateRequest {
     pub(crate) instance: u64,
     pub(crate) serial: u32,
-    /// Selects the process that must send the state: 0 is the one that has been a member longest,
-    /// and higher numbers select the others in turn, in case that one is stopped.
+    /// Selects which process must answer with a copy of the lock table. 0 is the process that has
+    /// been a member longest. Higher numbers select the others in turn, so that a joining process
+    /// can ask again if one is stopped.
     pub(crate) attempt: u32,
 }
 
