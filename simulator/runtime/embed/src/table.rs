@@ -13,7 +13,8 @@
 pub(crate) struct Recipe<'a> {
     /// The library's full file name, such as `libcpg.so.4.1.0`.
     pub(crate) file: &'a str,
-    /// The name of the crate whose static library contains the code.
+    /// The name of the Rust crate whose static library (`.a`) is linked to make this shared
+    /// library.
     pub(crate) archive: &'a str,
     /// The linker options for this library. `abi/libraries.txt` defines named groups of options:
     /// these are the groups that the library's row lists, followed by the group "all".

@@ -42,7 +42,8 @@ type Relocation = [u64; 3];
 /// The arguments and results of one walk over the process's loaded ELF objects, which
 /// `dl_iterate_phdr` passes to its callback.
 struct Walk<'a> {
-    /// Only objects whose file name begins with this prefix are patched.
+    /// The start of the file names of the loaded libraries whose calls of `connect` are to be
+    /// redirected. Other libraries are left alone.
     prefix: &'a [u8],
     /// The address of the function that replaces `connect`.
     connect: u64,
@@ -87,7 +88,9 @@ pub unsafe fn redirect_connect(prefix: &[u8], connect: u64) -> io::Result<usize>
 }
 
 impl Walk<'_> {
-    /// Overwrites the object's GOT slots for `connect`, if the object's file name has the prefix.
+    /// Makes the loaded library `object` call `self.connect` in place of connect(2), by overwriting
+    /// its entries for that function in its global offset table (GOT). Does nothing unless the
+    /// library's file name begins with `self.prefix`.
     ///
     /// # Safety
     ///

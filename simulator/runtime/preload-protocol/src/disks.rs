@@ -55,9 +55,9 @@ pub enum FileUse {
 /// simulated power cut must not undo such changes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum HiddenSyncs {
-    /// Only the writes that bypass the preload library, such as those inside stdio, may have
-    /// reached the disk unreported. The file is open with `O_SYNC` or `O_DSYNC`, so each write
-    /// syncs itself.
+    /// The file is open with `O_SYNC` or `O_DSYNC`, so each write is synced at once. That includes
+    /// writes that the preload library cannot see or report, such as those inside stdio. A
+    /// simulated power cut must keep these too.
     OfUnreportedWrites,
     /// Any change of the file may be synced in the background, for example by `aio_fsync`.
     OfAll,
@@ -132,7 +132,8 @@ struct WireRequest {
     opcode: Opcode,
     #[cfg(target_endian = "little")]
     node: u32,
-    /// The [`FileId`] or [`AddressRange`] that the action applies to.
+    /// What the program's file operation applies to: a file's device and inode ([`FileId`]), or the
+    /// start and end of a memory mapping ([`AddressRange`]).
     subject: [u64; 2],
     /// The numeric arguments of the file operation, depending on the opcode: the start and end
     /// offset, the old and new length, or the virtual time at which a sync ends.

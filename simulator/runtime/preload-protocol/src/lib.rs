@@ -36,8 +36,8 @@ pub const PAGE: &str = "clock";
 /// the simulator.
 pub const SOCKET: &str = "timers";
 
-/// The first message on a connection to [`SOCKET`] that a program will use only to hand further
-/// connections to the simulator. This is called a broker connection.
+/// The first message on a connection to the simulator's [`SOCKET`] that makes it a broker
+/// connection: one through which a program can later connect without access to the socket file.
 ///
 /// A program opens such a connection before it loses access to the cluster's directory, for example
 /// by `chroot`. Each further message carries one end of a socket pair as `SCM_RIGHTS`, which the
@@ -47,8 +47,8 @@ pub const BROKER: &[u8] = b"broker";
 /// The deadline of a wait without a timeout, and of a timer that is not running.
 pub const NEVER: u64 = u64::MAX;
 
-/// The value of [`ClockPage::turn`] without a seeded schedule, when threads run concurrently and
-/// need no permission from the simulator.
+/// The value of [`ClockPage::turn`] that says that threads run concurrently, and need no permission
+/// from the simulator. Any other value means that the simulator schedules the threads.
 pub const NO_TURNS: u64 = 0;
 
 /// The value of [`ClockPage::turn`] that suspends the rule that only one thread runs at a time:

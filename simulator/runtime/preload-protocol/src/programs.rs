@@ -74,9 +74,9 @@ pub const CLIENT_LIBRARIES: [&str; 7] = [
 /// cluster of [`SCENARIO`]. The path of the program follows, and then the program's whole `argv`.
 pub const PRELOADED: &core::ffi::CStr = c"--preloaded";
 
-/// The subcommands of `quorate` that start other programs, and never use the machine's corosync. If
-/// one of them is run with the preload library and `SCENARIO` still exported, the command
-/// executes itself again without that variable.
+/// The subcommands of `quorate` that start other programs, and never use the machine's corosync. A
+/// user may run one while the preload library and `QUORATE_SCENARIO` are still exported. The
+/// command then executes itself again without that variable, which would start another cluster.
 pub const STARTING_SUBCOMMANDS: [&str; 4] = ["run", "search", "serve", "exec"];
 
 /// The paths at which to look for the `quorate` command, relative to the directory of libquorate or
@@ -90,8 +90,9 @@ pub const COMMAND_PLACES: [&str; 5] = [
     "../../target/debug/quorate",
 ];
 
-/// The environment variable that identifies the process that Quorate has started for a program, and
-/// the standard output of that process. The descendants of the process inherit the value.
+/// The environment variable by which a process tells whether Quorate has started it directly. It
+/// holds the id of the directly started process, and a number that identifies that process's
+/// standard output. Descendants inherit the value, and compare it with their own id and output.
 pub const FIRST_PROCESS: &core::ffi::CStr = c"QUORATE_FIRST_PROCESS";
 
 /// The value that Quorate gives to the variable [`FIRST_PROCESS`] when it starts a program, whose
@@ -99,9 +100,9 @@ pub const FIRST_PROCESS: &core::ffi::CStr = c"QUORATE_FIRST_PROCESS";
 /// process.
 pub const UNKNOWN_PROCESS: &str = "--------------------------------";
 
-/// The environment variable that tells a program the process id, in decimal, by which its test
-/// knows it. It is set on a node with Linux namespaces of its own, where the process that the test
-/// has started is only a wrapper outside the node's PID namespace.
+/// The environment variable with the decimal process id under which a test knows a program that it
+/// has started. It is set on a node with Linux namespaces of its own. There the program's real id
+/// is different, because the test's child is only a wrapper outside the node's PID namespace.
 pub const ATTACHED: &core::ffi::CStr = c"QUORATE_ATTACHED";
 
 /// Returns the process id by which the cluster knows a program, given the values of the variables
@@ -135,9 +136,10 @@ impl core::fmt::Display for BacktraceFile {
     }
 }
 
-/// The values for "off" and "on" that Quorate gives to `PYTHONUNBUFFERED`. The leading zeros let
-/// the preload library tell these values from a user's. In each new program, the library chooses
-/// the value that suits the program's standard output.
+/// The values for "off" and "on" that Quorate gives to `PYTHONUNBUFFERED`. In each new program, the
+/// preload library chooses "on" if standard output is still the one that Quorate has set up, and
+/// "off" if it was redirected. The leading zeros tell these values from a user's, which the library
+/// leaves alone.
 pub const PYTHON_UNBUFFERED: [&str; 2] = ["000", "001"];
 
 /// The file in the cluster's directory with the virtual time that each node owes for its attempts
@@ -172,8 +174,8 @@ pub enum Obstacle {
     Go = b'g',
 }
 
-/// The number of bytes to read from the start of a program's file for [`Obstacle::of`]. They
-/// contain the ELF program headers.
+/// The number of bytes at the start of an executable that [`Obstacle::of`] needs in order to tell
+/// whether the preload library can be loaded into it. They contain the ELF program headers.
 pub const HEAD_LEN: usize = 1024;
 
 impl Obstacle {
@@ -191,7 +193,8 @@ impl Obstacle {
         entries.filter_map(|(byte, path)| Some((Self::from_byte(*byte)?, path)))
     }
 
-    /// Returns the obstacle as a clause for a message, such as `it is a static program`.
+    /// Returns why the preload library cannot intercept a program's calls, as a clause for a
+    /// message, such as `it is a static program`.
     #[must_use]
     pub const fn reason(self) -> &'static str {
         match self {
@@ -202,9 +205,10 @@ impl Obstacle {
         }
     }
 
-    /// Returns whether the obstacle is harmless, because the program at `path` only loads another
-    /// program, and the preload library with it. That is true of the dynamic linker, which `ldd`
-    /// runs, and of valgrind's tools.
+    /// Returns whether the executable at `path` is the dynamic linker, which `ldd` runs, or one of
+    /// valgrind's tools, and `self` is `Static` or `Foreign`. The preload library cannot be loaded
+    /// into such an executable, but that is harmless: it only loads another program, and the
+    /// library with it.
     #[must_use]
     pub fn is_loader(self, path: &[u8]) -> bool {
         let mut parts = path.rsplit(|byte| *byte == b'/');

@@ -54,9 +54,11 @@ pub struct Report<'a> {
 /// a report, except for a sanitizer's line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fact<'a> {
-    /// The process listens for connections or datagrams at the socket's address.
+    /// The reporting process listens for TCP connections or UDP datagrams. The value has the local
+    /// address.
     Listens(Socket),
-    /// The process has connected or sent to the socket's address.
+    /// The reporting process has connected or sent on a TCP or UDP socket. The value has the
+    /// destination's address.
     Sends(Socket),
     /// The process could not bind to or listen at the socket's address, because the port was in
     /// use.
@@ -77,7 +79,7 @@ pub enum Fact<'a> {
     Crash {
         /// The id of the dying process.
         process: i32,
-        /// The number of the signal.
+        /// The number of the signal that is killing the crashed process.
         signal: i32,
         /// The name of the dying process; empty if its parent makes the report.
         name: &'a str,
@@ -88,11 +90,12 @@ pub enum Fact<'a> {
     Sent {
         /// The id of the process that receives the signal, or 0 for a group of processes.
         process: i32,
-        /// The number of the signal.
+        /// The number of the signal that one process has deliberately sent to another.
         signal: i32,
     },
-    /// The process is failing, and reports that itself because `quorate run` has not started it,
-    /// and so does not see its exit status.
+    /// The reporting process exits with an error, crashes, or has a sanitizer's report. Only
+    /// processes that `quorate run` has not started send this, because Quorate does not get their
+    /// exit statuses.
     Ends(Ending<'a>),
 }
 
@@ -104,7 +107,8 @@ pub struct Ending<'a> {
     pub process: u32,
     /// The id of the process's parent at the time of the failure.
     pub parent: u32,
-    /// The [id of the program](crate::programs::program_id) to which the process belongs.
+    /// The [process id](crate::programs::program_id) under which the cluster knows the started
+    /// program that the failing process is, or descends from. It is 0 if that is unknown.
     pub program: u32,
     /// Whether the failing process is the one that Quorate has started, a daemon that has detached
     /// itself, or another descendant.
@@ -121,7 +125,8 @@ pub struct Ending<'a> {
 /// detached itself, or another descendant. The variants' names appear in the lines of [`REPORTS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProcessRole {
-    /// The process is the very process that Quorate has started.
+    /// Quorate has started this process directly, so it is a program's first process and not one of
+    /// its descendants.
     First,
     /// The process was forked and has left its session, as a daemon does.
     Detached,
@@ -137,7 +142,8 @@ pub enum Cause<'a> {
     Exit(i32),
     /// The process dies of this signal.
     Crash(i32),
-    /// A sanitizer has reported this line. The process may continue afterwards.
+    /// A sanitizer, such as AddressSanitizer, has found an error in the process. The string is a
+    /// line of its report. The process may continue afterwards.
     Sanitizer(&'a str),
 }
 

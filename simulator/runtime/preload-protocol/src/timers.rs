@@ -43,10 +43,12 @@ pub struct Notification {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, IntoBytes, FromBytes)]
 #[repr(C)]
 pub struct Expiry {
-    /// The time of the first expiration, or [`NEVER`](crate::NEVER) to stop the timer.
+    /// The virtual time at which the timer first expires, or [`NEVER`](crate::NEVER) to stop it. A
+    /// timer on `CLOCK_REALTIME` uses `date_deadline` instead.
     pub deadline: u64,
-    /// The virtual time of the first expiration if the timer runs on `CLOCK_REALTIME`. It then
-    /// replaces `deadline`.
+    /// The virtual time at which the timer first expires, calculated for a timer on
+    /// `CLOCK_REALTIME`. The simulator uses it instead of `deadline` for such a timer. Both are
+    /// sent because the preload library does not remember a timer's clock.
     pub date_deadline: u64,
     /// The period of the timer, or 0 if the timer expires only once.
     pub interval: u64,
@@ -64,8 +66,9 @@ pub struct Expiry {
 /// What a program does to a timer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum TimerAction {
-    /// Creates the timer. For a timerfd, the connection becomes the program's descriptor, and the
-    /// simulator sends on it the `u64` that a read of a timerfd returns.
+    /// Creates a timer in the simulator. For a timerfd, the program gets the socket that has
+    /// carried this request as its descriptor. When the timer expires, the simulator sends on that
+    /// socket the `u64` that a read of a timerfd returns.
     Create {
         /// Whether the timer's absolute times are dates, that is, times of `CLOCK_REALTIME`.
         is_date: bool,
@@ -81,9 +84,9 @@ pub enum TimerAction {
     Received,
     /// Deletes the timer.
     Delete,
-    /// Announces an `exec`. When the `exec` closes this connection, the simulator deletes all POSIX
-    /// timers of the process. Any further message on the connection says that the `exec` has
-    /// failed.
+    /// Asks the simulator to delete all POSIX timers of the process if its imminent `exec`
+    /// succeeds. Success shows in the `exec` closing the socket that has carried this request. Any
+    /// further message on that socket says that the `exec` has failed.
     Exec,
 }
 

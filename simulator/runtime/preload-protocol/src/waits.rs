@@ -32,21 +32,22 @@ pub enum WaitKind {
     /// The thread polls the program's descriptors itself, so a ready descriptor can end the wait
     /// without the simulator's knowledge.
     Polling = 1,
-    /// The thread blocks in a call that cannot also watch the socket to the simulator. So it
-    /// repeats the call with a short real timeout, a [slice](slice_ns), and checks the socket in
-    /// between. Virtual time stops until the thread has noticed the simulator's reply.
+    /// The thread blocks in a call such as `sem_timedwait`, which the simulator's reply on a socket
+    /// cannot interrupt. So it repeats the call with a short real timeout, a [slice](slice_ns), and
+    /// checks for the reply in between. Virtual time stops until the thread has noticed the reply.
     Sliced = 2,
-    /// The thread waits for something whose changes the simulator is not told of, such as a futex
-    /// shared with another process, and wants to check it again whenever anything else has
-    /// happened. Used only while threads run one at a time. A check takes no virtual time and does
-    /// not count as running, so a failed check has no effect on the run.
+    /// The thread asks to be woken whenever anything else has happened, so that it can retry its
+    /// call. It waits for something that the simulator cannot watch, such as a futex shared with
+    /// another process. Used only while threads run one at a time. A retry takes no virtual time
+    /// and does not count as running, so a failed one has no effect on the run.
     Retrying = 3,
-    /// The thread is in a busy loop that reads the clock or polls, and the preload library makes it
-    /// sleep. The wait ends as for [`Self::Parked`].
+    /// The preload library has put the thread to sleep because it reads the clock or polls in a
+    /// busy loop, which would keep virtual time from advancing. The sleep ends at its deadline or
+    /// by a signal, like a wait of the kind [`Self::Parked`].
     Busy = 4,
     /// The thread asks for permission to run, which it needs while the simulator runs threads one
-    /// at a time. It is new, or the kernel has woken it from a call of which the simulator was not
-    /// told.
+    /// at a time. A thread asks when it starts, and after it has blocked in the kernel without
+    /// telling the simulator.
     Turn = 5,
     /// The thread gives up its permission to run, as in `sched_yield`, and asks to continue after
     /// other threads. Used only while the simulator runs threads one at a time.
@@ -54,22 +55,25 @@ pub enum WaitKind {
     /// The thread has reached the [call](WaitReply::stall_point) at which the simulator wants to
     /// pause it, so that other threads run between two of its statements.
     Stall = 7,
-    /// The kernel has woken the thread, which now waits for the simulator's reply before it goes
-    /// on. The request's `number` says which wait has ended. If the simulator has already replied
-    /// to that wait, it repeats the reply at once.
+    /// The thread's blocking call has returned early, for example because data has arrived, and the
+    /// thread asks for the simulator's reply so that it may continue. The request's `number` says
+    /// which wait has ended. If the simulator has already replied to that wait, it repeats the
+    /// reply at once.
     Woken = 8,
     /// The thread has stopped waiting before the simulator's reply, for example because data has
     /// arrived, and continues without one. Used only while threads need no permission to run.
     Left = 9,
-    /// Another thread of the process ends the current wait of this connection's thread, whatever
-    /// the number of that wait is.
+    /// Asks the simulator to wake a blocked thread, for example because a mutex was unlocked.
+    /// Another thread of the process sends this on the blocked thread's own socket to the
+    /// simulator. It ends that thread's current wait, so the request's `number` is not used.
     Wake = 10,
     /// Reports a race in the program: the thread has begun a multicast on a handle of corosync's
     /// libcpg while another thread is sending on it. On a real machine, one message could overwrite
     /// the other.
     SendsConcurrently = 11,
-    /// The message carries an epoll instance for the simulator to watch. An event of the instance
-    /// ends the wait whose number is in the event's data.
+    /// Hands the simulator an epoll descriptor, attached to the message, so that it can watch the
+    /// descriptors for which the thread waits. The data of each epoll event is the serial number of
+    /// the wait that the simulator must then end.
     Watches = 12,
     /// The thread is about to send a signal, which can wake any thread.
     Signals = 13,
@@ -157,9 +161,9 @@ pub struct WaitReply {
     /// expires when [`turn`](crate::ClockPage::turn) in the shared memory moves on to another
     /// period.
     pub turn: u64,
-    /// Tells the thread to pause at the n-th of its next calls that allow a pause, such as lock
-    /// operations, so that other threads can run there. It then sends [`WaitKind::Stall`]. The
-    /// count starts at 1, and 0 means no pause.
+    /// Tells the thread after how many calls to pause, so that other threads can run in between.
+    /// Only calls such as lock operations count. With 3, the thread sends [`WaitKind::Stall`] and
+    /// pauses at the third such call from now. 0 means no pause.
     pub stall_point: u32,
     /// The microseconds that the thread adds to its simulated CPU time on getting this reply. Real
     /// CPU time would differ from run to run.

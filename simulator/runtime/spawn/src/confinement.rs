@@ -23,7 +23,8 @@ static HAS_NO_NEW_PRIVILEGES: AtomicBool = AtomicBool::new(false);
 pub enum Sockets {
     /// Sockets in the abstract namespace, from which Landlock can shut programs out.
     Abstract,
-    /// Sockets in the file system, which [`restrict`] does not protect.
+    /// The machine's real corosync listens on sockets in the file system. [`restrict`] blocks only
+    /// abstract sockets, so it cannot keep programs under test away from these.
     Files,
 }
 

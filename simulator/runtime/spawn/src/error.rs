@@ -16,8 +16,8 @@ pub enum LibraryError {
         soname: String,
         attempts: Vec<LibraryError>,
     },
-    /// No directory can hold the library (the first field), and creating a file in memory has
-    /// failed too (the second field).
+    /// An embedded library could be written neither to a cache directory nor to a file in memory,
+    /// which is the fallback. The fields are the errors of these two attempts, in that order.
     #[error("{0}; in memory: {1}")]
     NoMemory(Box<LibraryError>, #[source] Arc<io::Error>),
     /// The library, or a link to it, cannot be put into this directory.

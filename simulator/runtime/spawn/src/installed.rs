@@ -63,8 +63,9 @@ static LIBRARY_DIRS: LazyLock<Vec<PathBuf>> = LazyLock::new(|| {
     places
 });
 
-/// Returns the directory of the command `quorate`, from `QUORATE_COMMAND` or else from `PATH`.
-/// Returns `None` if this process is that command itself.
+/// Returns the directory that contains the `quorate` executable, for use by another process such as
+/// a test. The executable is the file in `QUORATE_COMMAND`, or else is searched in `PATH`. Returns
+/// `None` if it is not found, or if this process is `quorate` itself.
 fn other_command() -> Option<PathBuf> {
     if std::env::current_exe().ok()?.ends_with("quorate") {
         return None;

@@ -53,8 +53,9 @@ const ONLY_OURS: [&str; 2] = [NCSSDK, "libquorate.so.0"];
 /// The name of the cluster's directory of links to the libraries that only Quorate has,
 /// [`ONLY_OURS`]. It goes at the end of a program's `LD_LIBRARY_PATH`.
 const OWN: &str = "lib-own";
-/// The name of the cluster's directory of links to Quorate's [`REPLACEMENTS`] for those of
-/// corosync's libraries that the system lacks. It follows a program's own `LD_LIBRARY_PATH`.
+/// The name of a subdirectory of the cluster's directory that supplies the corosync libraries which
+/// are not installed on this machine. It has a link to Quorate's version of each (see
+/// [`REPLACEMENTS`]), and is appended to a program's `LD_LIBRARY_PATH`.
 const MISSING: &str = "lib-missing";
 /// The name of the cluster's directory of links to all of Quorate's [`REPLACEMENTS`] for corosync's
 /// libraries. It goes first in `LD_LIBRARY_PATH` if programs are to use Quorate's libraries.
@@ -122,10 +123,10 @@ pub fn search_path(
     Ok(parts.join(OsStr::new(":")))
 }
 
-/// Returns `search_path`, a value of `LD_LIBRARY_PATH`, without the directories of Quorate's
-/// fallback libraries that `program` does not need, because its own `DT_RUNPATH` has these
-/// libraries. The variable would otherwise override `DT_RUNPATH`. Returns `None` if there is
-/// nothing to remove.
+/// Lets `program` load the libraries in its own `DT_RUNPATH` instead of Quorate's fallback copies.
+/// Returns `search_path`, a value of `LD_LIBRARY_PATH`, without the directories of those copies,
+/// because the variable takes precedence over `DT_RUNPATH`. A directory stays if the program needs
+/// another library from it. Returns `None` if there is nothing to remove.
 pub fn yield_to_run_path(program: &Path, search_path: &OsStr) -> Option<OsString> {
     let program = DynamicSection::of(program)?;
     let is_superfluous = |directory: &PathBuf| {

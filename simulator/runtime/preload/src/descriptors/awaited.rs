@@ -28,8 +28,9 @@ pub(crate) struct AwaitedFds {
     entries: [AtomicU64; MAX_FDS + 8],
 }
 
-/// The bits of an entry of [`AwaitedFds`] that hold the program's own descriptor number. The bits
-/// above them hold the duplicate.
+/// The mask that extracts from an entry of [`AwaitedFds`] the number of a descriptor for which a
+/// thread waits. The upper 32 bits hold a duplicate, which keeps the file open if another thread
+/// closes that descriptor.
 const FD_MASK: u64 = u32::MAX as u64;
 
 /// Returns the duplicate that was made when the awaited descriptor in this entry of [`AwaitedFds`]

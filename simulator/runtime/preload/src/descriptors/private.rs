@@ -38,7 +38,8 @@ pub(crate) struct PrivateFd {
     /// The descriptor in the lower 32 bits, or 0 if nothing is open. The upper 32 bits have the
     /// file's inode number, which reveals whether the program has replaced the descriptor.
     socket: AtomicU64,
-    /// The id of the process that has opened the descriptor.
+    /// The id of the process in which this library has opened the hidden descriptor. The child of a
+    /// `vfork` shares this memory, and sees an id other than its own.
     owner: AtomicI32,
 }
 
@@ -50,7 +51,8 @@ impl PrivateFd {
         }
     }
 
-    /// Returns the descriptor without checking that it is still open, or -1 if there is none.
+    /// Returns the number of this descriptor, which the library hides from the program, or -1 if
+    /// nothing was opened. Does not check whether the program has closed it.
     pub(crate) fn number(&self) -> c_int {
         match self.socket.load(SeqCst) {
             0 => -1,
@@ -58,19 +60,22 @@ impl PrivateFd {
         }
     }
 
-    /// Returns the descriptor, unless the program has closed or replaced it.
+    /// Returns the number of this descriptor, which the library hides from the program. Returns
+    /// `None` if nothing was opened, or if the inode shows that the program has closed or replaced
+    /// the descriptor.
     pub(crate) fn get(&self) -> Option<c_int> {
         let both = self.socket.load(SeqCst);
         (both != 0 && inode(both as c_int) == (both >> 32) as u32).then_some(both as c_int)
     }
 
-    /// Returns whether `fd` is this descriptor, and still refers to the library's file.
+    /// Returns whether `fd` is the number of this hidden descriptor, and still refers to the file
+    /// or socket that the library has opened.
     pub(crate) fn has(&self, fd: c_int) -> bool {
         self.number() == fd && self.get().is_some()
     }
 
-    /// Returns whether the calling process has opened the descriptor. That is false in the child of
-    /// a `vfork`, which shares this variable with its parent, but has its own descriptor table.
+    /// Returns whether this hidden descriptor was opened in the calling process. That is false in
+    /// the child of a `vfork`, which shares its parent's memory, but has its own descriptor table.
     pub(crate) fn is_of_this_process(&self) -> bool {
         self.owner.load(SeqCst) == std::process::id() as c_int
     }

@@ -31,9 +31,11 @@ pub(crate) struct Disk(Clock);
 
 /// How a failing disk answers a call: with an error, or with a short write.
 pub(crate) struct Refusal {
-    /// The `errno` with which the call fails if `part` is 0.
+    /// The `errno` that a simulated disk failure gives to the program's write or sync. It is used
+    /// only if `part` is 0, that is, if there is no short write.
     pub(crate) error: c_int,
-    /// The number of bytes that the call writes successfully, or 0 if the call fails.
+    /// The number of bytes that a failing simulated disk still accepts from the program's write,
+    /// which becomes a short write. With 0, the call fails with `error`.
     pub(crate) part: usize,
 }
 
@@ -55,7 +57,8 @@ impl Disk {
         self.0.sync_time() != 0
     }
 
-    /// Returns the `errno` of the disk if it is failing at present.
+    /// Returns the `errno` with which file operations fail while the node's simulated disk is
+    /// broken. Returns `None` while the disk works.
     fn error(self) -> Option<c_int> {
         let machine = self.0.machine()?;
         (self.0.now() < machine.error_end.load(Acquire)).then(|| machine.error.load(Acquire))
@@ -109,9 +112,9 @@ fn encode(action: DiskAction) -> [u8; disks::LEN] {
     DiskRequest { node, action }.to_bytes()
 }
 
-/// The identity and length of a regular file or a directory just before a call of the program, for
-/// reporting that call to the simulator. It can be had only while the scenario simulates a disk
-/// fault. All methods leave `errno` unchanged.
+/// A regular file or directory on which the program is about to operate, with its inode and current
+/// length. Its methods report the operation to the simulator, and leave `errno` unchanged. Values
+/// of this type are created only while the scenario simulates a disk fault.
 #[derive(Clone, Copy)]
 pub(crate) struct StoredFile {
     pub(crate) disk: Disk,

@@ -12,7 +12,8 @@ use crate::support::errno::keeping_errno;
 use crate::support::kernel::direct;
 use crate::support::text::Text;
 
-/// Returns whether corosync.conf has this address or host name, or an error number if the list
+/// Returns whether `host`, an address or host name, is on the cluster's list of hosts from
+/// corosync.conf, which programs must not reach. Returns an error number if the file with that list
 /// cannot be read.
 pub(super) fn has_host(host: impl fmt::Display) -> Result<bool, c_int> {
     ADDRESSES.has_any(&[Text::new(format_args!("host {host}"))])

@@ -45,7 +45,8 @@ impl ClusterFile {
         }
     }
 
-    /// Opens the file, and returns its descriptor or an error number.
+    /// Opens this shared file in the cluster's directory, and returns its descriptor or an error
+    /// number. Falls back to read-only access if the file's usual flags fail.
     fn open(&self) -> Result<c_int, c_int> {
         let dir = any_run_dir().ok_or(libc::ENOENT)?;
         // A sandbox may permit only reading, which is enough to keep a program away from live
@@ -56,8 +57,9 @@ impl ClusterFile {
         attempts.find(|file| *file >= 0).ok_or_else(errno)
     }
 
-    /// Opens the file for good, under a descriptor that is hidden from the program, so that it
-    /// stays usable after a call such as `chroot`. Does nothing if it is already open.
+    /// Opens this shared file of the cluster and keeps it open, so that it stays usable after a
+    /// call such as `chroot`. The descriptor is hidden from the program. Does nothing if the file
+    /// is already kept open.
     fn keep(&self) {
         if self.kept.get().is_none() {
             if let Ok(file) = self.open() {
@@ -66,8 +68,8 @@ impl ClusterFile {
         }
     }
 
-    /// Calls `act` with a descriptor of the file. Returns an error number if the file cannot be
-    /// opened.
+    /// Calls `act` with a descriptor of this shared file of the cluster, which is opened for the
+    /// call unless the process keeps it open. Returns an error number if it cannot be opened.
     fn with<R>(&self, act: impl FnOnce(c_int) -> R) -> Result<R, c_int> {
         keeping_errno(|| {
             if let Some(file) = self.kept.get() {
@@ -86,7 +88,8 @@ impl ClusterFile {
         self.with(|file| may_grow(file).then(|| act(file))).ok()?
     }
 
-    /// Appends a line, and returns whether that was possible.
+    /// Appends a line to this shared file in the cluster's directory, and returns whether that was
+    /// possible.
     pub(super) fn append(&self, line: fmt::Arguments<'_>) -> bool {
         self.with_writable(|file| write_line(file, line)) == Some(true)
     }

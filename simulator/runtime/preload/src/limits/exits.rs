@@ -64,8 +64,9 @@ extern "C" fn start() {
     ARE_REPORTED.store(true, Relaxed);
 }
 
-/// Returns whether this process was started on a node, but not by `quorate run`. Call this only
-/// from constructors, because it uses `dlopen`.
+/// Returns whether this process has to report its own failure to the cluster: it runs on a
+/// simulated node, but `quorate run`, which would get its exit status, has not started it. Call
+/// this only from constructors, because it uses `dlopen`.
 pub(crate) fn is_unsupervised() -> bool {
     // `quorate run` sets the variable `BACKTRACE` for the programs that it supervises.
     if any_run_dir().is_none() || variable(BACKTRACE).is_some() || is_check() {
@@ -104,7 +105,8 @@ pub(crate) fn of_self(cause: Cause<'_>) {
     }));
 }
 
-/// Returns how this process is related to the process that Quorate has started for its program.
+/// Classifies this process for a failure report: as the one that Quorate has started, as a daemon
+/// that has forked and left its session, or as any other process.
 fn kinship() -> ProcessRole {
     // SAFETY: `getpid` and `getsid` take no pointers.
     let (process, session) = unsafe { (libc::getpid(), libc::getsid(0)) };

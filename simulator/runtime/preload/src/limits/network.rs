@@ -91,9 +91,10 @@ fn report_sending(socket: Socket) {
     }
 }
 
-/// Gives an unbound UDP socket its port now, as the kernel is about to do. The interposed `bind`
-/// records the port, so that a reply is not refused although it goes to an address of
-/// corosync.conf.
+/// Binds a UDP socket to a free port if it has none yet, before the kernel does so implicitly on
+/// sending. This goes through the interposed `bind`, which records the port as one of the test
+/// cluster's own. This library would otherwise refuse replies to the socket that go to an address
+/// in corosync.conf.
 fn bind_if_unbound(fd: c_int) {
     let (own, len) = raw_address_of(fd);
     if own.sin6_port == 0 {

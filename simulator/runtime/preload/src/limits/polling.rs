@@ -30,9 +30,9 @@ use crate::time::clock::Clock;
 
 const MILLISECOND: u64 = 1_000_000;
 
-/// The virtual nanoseconds to whose multiple the end of a sleep is rounded up, when this library
-/// slows down a loop that polls corosync. A sleep takes more real time than a call, so one long
-/// sleep is cheaper than many short ones.
+/// The step, in virtual nanoseconds, in which this library delays a loop that polls corosync: each
+/// forced sleep ends at a multiple of this value. A sleep takes more real time than a call, so one
+/// long sleep is cheaper than many short ones.
 const WAIT_GRANULARITY: u64 = 10 * MILLISECOND;
 
 /// The virtual time that one kind of call costs a program that repeats it without a pause, in
@@ -67,9 +67,10 @@ const SDK_QUERY: Price = Price {
     allowance: 5000 * MILLISECOND,
 };
 
-/// The number of entries in the file that rate-limits each node's attempts to connect to corosync.
-/// A node uses the entry at its id modulo this number, so nodes may share one. An entry holds the
-/// virtual time up to which the attempts so far have used up the node's rate.
+/// The number of `u64` entries in the file `DEBTS`, through which the processes of a node share a
+/// rate limit for connecting to corosync. A node uses the entry at its id modulo this number, so
+/// nodes may share one. Each attempt to connect moves the virtual time in the entry further into
+/// the future, and a caller sleeps if that time is too far ahead.
 const DEBT_SLOTS: usize = 4093;
 
 /// Counts an attempt to connect to corosync against a rate limit that all processes of the node
@@ -107,15 +108,17 @@ pub(super) fn charge_refused_multicast() {
     }
 }
 
-/// Makes a loop that polls libncssdk take virtual time, by sleeping once there have been too many
-/// calls. It counts calls of `NCS_Query_Epoch`, and failed calls about a lock.
+/// Rate-limits a program's calls of libncssdk, Quorate's library of cluster-wide locks: counts one
+/// call, and sleeps after too many, so that a polling loop lets virtual time pass. It applies to
+/// `NCS_Query_Epoch`, and to failed calls about a lock.
 pub(crate) fn charge_sdk_query() {
     static PAID_OFF: AtomicU64 = AtomicU64::new(0);
     charge_process(SDK_QUERY, &PAID_OFF);
 }
 
-/// Adds the cost of a call to the virtual time that this process alone owes, and sleeps if it owes
-/// too much. `paid_off` holds the virtual time at which the debt is gone.
+/// Counts one call against a rate limit of this process alone, and sleeps in virtual time if the
+/// limit is exceeded. `paid_off` is the limit's state: a virtual time that each call moves
+/// `price.cost` further into the future.
 fn charge_process(price: Price, paid_off: &AtomicU64) {
     charge(price, |change| {
         let new = change(paid_off.load(Relaxed));
@@ -124,12 +127,12 @@ fn charge_process(price: Price, paid_off: &AtomicU64) {
     });
 }
 
-/// Applies a rate limit to one call: adds `price.cost` to the virtual time that the caller owes
-/// (its debt), and sleeps if that exceeds `price.allowance`. The commands with which a test
-/// scenario verifies the cluster are exempt.
+/// Counts one call against a rate limit, and sleeps in virtual time if the limit is exceeded. The
+/// commands with which a test scenario verifies the cluster are exempt.
 ///
-/// A debt is the virtual time at which it is paid off. `update` applies a function to the stored
-/// debt, and returns the new value.
+/// The limit's state is a virtual time, which each call moves `price.cost` further into the future.
+/// The caller sleeps if that time is more than `price.allowance` ahead. `update` applies a function
+/// to the stored time, and returns the new value.
 fn charge(price: Price, update: impl Fn(&dyn Fn(u64) -> u64) -> Option<u64>) {
     let (Some(clock), false) = (Clock::current(), is_check()) else {
         return;

@@ -33,8 +33,9 @@ use crate::time::clock::{Clock, Epoch, nanoseconds_at};
 /// The mutex that a wait on a condition variable releases, and must lock again at its end.
 struct Released {
     mutex: *mut pthread_mutex_t,
-    /// The result of the last operation on the mutex, as 0 or an error number: first of the unlock,
-    /// and finally of the new lock. `None` until the mutex is unlocked.
+    /// The result, 0 or an error number, of unlocking the mutex at the start of a wait on a
+    /// condition variable. If that has succeeded, the result of locking it again at the end
+    /// replaces the value. `None` until the unlock.
     error: Cell<Option<c_int>>,
 }
 

@@ -59,8 +59,9 @@ pub(crate) fn until<R>(
     })
 }
 
-/// Removes the calling thread from the queue of `address` at the end of its wait. If the thread has
-/// got a wake-up that no attempt has seen, the wake-up goes to the next thread.
+/// Removes the calling thread from this library's queue of waiters for the lock or other object at
+/// `address`. This cleanup handler runs when the thread stops waiting. If the thread was woken but
+/// has not tried the object since, this wakes the next waiter, so that no wake-up is lost.
 extern "C-unwind" fn leave(address: *mut c_void) {
     let is_woken =
         ThreadSlot::own().is_some_and(|slot| slot.address.swap(0, SeqCst) != address as usize);

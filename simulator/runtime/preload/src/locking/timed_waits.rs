@@ -17,7 +17,8 @@ use crate::scheduling::turns;
 use crate::scheduling::wait::{Wait, slices};
 use crate::time::clock::{Clock, Epoch, kernel_now, nanoseconds, nanoseconds_at, timespec_of};
 
-/// A deadline so far in the past that the C library's locks give up without a system call.
+/// An expired deadline that makes a function such as `pthread_mutex_timedlock` try once without
+/// blocking. It is negative, so that the C library gives up without a system call.
 const LONG_AGO: timespec = timespec {
     tv_sec: -1,
     tv_nsec: 0,
@@ -32,7 +33,8 @@ pub(crate) enum Object {
     /// A lock or semaphore at this address that can change without this library's knowledge, for
     /// example by another process.
     Shared(usize),
-    /// An object whose waiters the kernel keeps, such as a message queue.
+    /// The thread waits for something other than a lock or semaphore in memory, such as a message
+    /// queue. This library keeps no queue of waiters for it, so the thread has to retry its call.
     Other,
 }
 
@@ -54,9 +56,9 @@ pub(crate) unsafe fn timed(
     Some(Wait::absolute(clock, call, epoch, time))
 }
 
-/// Describes a blocking call without a timeout, such as `pthread_mutex_lock`, that this library
-/// must wait for itself because the simulator runs threads one at a time. `call` names the
-/// function. Returns `None` if threads run freely, so that the C library can do the waiting.
+/// Returns a `Wait` without a deadline for the function `call`, such as `pthread_mutex_lock`. While
+/// the simulator runs threads one at a time, this library has to do the waiting for such a
+/// function. Returns `None` if threads run concurrently, so that the C library can do it.
 pub(crate) fn untimed(call: &'static str) -> Option<Wait<'static>> {
     Some(Wait::new(turns::regain()?, WaitKind::Parked, call, NEVER))
 }

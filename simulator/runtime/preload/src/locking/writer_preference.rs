@@ -34,8 +34,9 @@ pub(super) enum Access {
 }
 
 impl Access {
-    /// Returns whether this access is a read that would overtake a waiting writer, and so must wait
-    /// although the C library would grant the lock.
+    /// Returns whether this is a request to read-lock `lock` that must be held back, because the
+    /// lock prefers writers and a writer is waiting. The writer waits in this library, so the C
+    /// library does not know of it, and would grant the read lock.
     ///
     /// # Safety
     ///

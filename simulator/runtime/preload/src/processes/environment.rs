@@ -21,7 +21,8 @@ const PRELOAD: &CStr = c"LD_PRELOAD";
 /// An environment variable of Quorate's that stays in effect even if the program unsets it.
 pub(crate) struct Inherited {
     name: &'static CStr,
-    /// A copy of the value from when the library was loaded, or null.
+    /// A copy of the value that the environment variable had when this library was loaded, or null.
+    /// It applies after the program has unset the variable.
     first: AtomicPtr<c_char>,
 }
 
@@ -56,9 +57,9 @@ impl Inherited {
         possibly_empty(self.name).filter(|value| self.accepts(value.to_bytes()))
     }
 
-    /// Returns whether this variable counts as set if it has `value`. An empty value does not,
-    /// except for `QUORATE_SCENARIO`, because a misspelled shell variable must not lead a test to
-    /// the machine's corosync.
+    /// Returns whether this environment variable counts as set if it has `value`. An empty value
+    /// normally counts as unset. An empty `QUORATE_SCENARIO` counts as set: it may come from a
+    /// misspelled shell variable, and the test must not then reach the machine's real corosync.
     fn accepts(&self, value: &[u8]) -> bool {
         !value.is_empty() || self.name == programs::SCENARIO
     }
@@ -150,14 +151,15 @@ pub(crate) fn any_run_dir() -> Option<&'static CStr> {
     run_dir().or_else(|| variable(c"QUORATE_REAL_DIR"))
 }
 
-/// Returns whether this process is outside any cluster, although `QUORATE_SCENARIO` or
-/// `QUORATE_OPTIONS` says that it is part of a test.
+/// Returns whether the user has asked for a simulated cluster, by setting `QUORATE_SCENARIO` or
+/// `QUORATE_OPTIONS`, and this process is not running in one.
 pub(super) fn is_cluster_requested() -> bool {
     any_run_dir().is_none() && (SCENARIO.get().is_some() || OPTIONS.get().is_some())
 }
 
-/// Discards the saved values of the variables that request a cluster, so that they stay unset once
-/// the program has unset them.
+/// Discards this library's saved copies of `QUORATE_SCENARIO`, `QUORATE_OPTIONS` and
+/// `QUORATE_COMMAND`. The library then no longer puts these variables back after the program has
+/// unset them.
 pub(super) fn forget_request() {
     for variable in OF_REQUEST {
         variable

@@ -21,16 +21,18 @@ use crate::support::interpose::interpose;
 use crate::timers::posix_timers;
 use crate::waits::unannounced;
 
-/// Calls `exec`, a closure that replaces the program, with the bookkeeping that the simulator
-/// needs. If the call succeeds, the simulator deletes the process's POSIX timers, and if it runs
-/// threads one at a time, the parent of a `vfork` must ask for permission to continue.
+/// Calls `exec`, a closure that makes a call such as `execve`, and keeps the simulator's state
+/// correct across it. After a successful call, the simulator deletes the process's POSIX timers, as
+/// the kernel would. If threads run one at a time, the parent of a `vfork` must then also ask for
+/// permission to continue.
 fn during_exec<R>(exec: impl FnOnce() -> R) -> R {
     posix_timers::during_exec(|| turns::during_exec(exec))
 }
 
-/// With a seeded schedule, lets other threads run after the function `call`, such as `posix_spawn`,
-/// has started a process. Returns that function's `result`. Such a function returns while the child
-/// is still being executed.
+/// Pauses the calling thread after it has started a process, until the simulator lets it continue,
+/// and passes `result` through. `call` names the function that was used, such as `posix_spawn`,
+/// which returns while the child is still starting up. There is a pause only if the simulator runs
+/// threads one at a time.
 fn spawned<R>(call: &'static str, result: R) -> R {
     turns::ask(WaitKind::Turn, call);
     turns::may_stall(call);

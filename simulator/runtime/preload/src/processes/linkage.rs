@@ -15,8 +15,8 @@ const DT_NEEDED: u64 = 1;
 /// The tag of the ELF dynamic entry with the address of the string table.
 const DT_STRTAB: u64 = 5;
 
-/// Returns whether the program or one of its libraries requires a library whose file name begins
-/// with one of `names`.
+/// Returns whether the program or one of its loaded libraries was linked with a library whose file
+/// name begins with one of `names`, according to their ELF `DT_NEEDED` entries.
 pub(crate) fn requires_any(mut names: &[&str]) -> bool {
     unsafe extern "C" fn visit(object: *mut dl_phdr_info, _: usize, names: *mut c_void) -> c_int {
         // SAFETY: the dynamic linker passes a valid description of a loaded object, and the pointer

@@ -19,7 +19,9 @@ use crate::support::fd::{close, iovec_of};
 #[unsafe(link_section = ".init_array")]
 static RECORD_IF_GO: extern "C" fn() = record_if_go;
 
-/// Records this program if it is written in Go, which shows in an ELF note with Go's build id.
+/// Adds this program to the cluster's list of programs whose calls cannot be intercepted, if it is
+/// written in Go. Go makes system calls without the C library, so the `quorate` command warns of
+/// it. A Go program is recognized by the ELF note with Go's build id.
 extern "C" fn record_if_go() {
     unsafe extern "C" fn has_note(
         info: *mut libc::dl_phdr_info,

@@ -86,9 +86,12 @@ unsafe extern "C" fn start(count: c_int, arguments: Strings) {
     ]);
 }
 
-/// Stops this library from restoring `QUORATE_SCENARIO` and its related variables if this `execve`
-/// is the `quorate` command executing itself to get rid of them. Before 0.1.3 the command does not
-/// set `QUORATE_SCENARIO_CONSUMED`, and would otherwise execute itself for ever.
+/// Lets the `quorate` command remove `QUORATE_SCENARIO` and its related variables from its own
+/// environment. Call this before each `execve`. If the command is executing itself, this discards
+/// the saved values, which this library would otherwise put back.
+///
+/// Before 0.1.3 the command does not set `QUORATE_SCENARIO_CONSUMED` for that purpose, and would
+/// execute itself for ever.
 ///
 /// # Safety
 ///
@@ -146,8 +149,9 @@ pub(crate) fn suggest_scenario() {
     }
 }
 
-/// Prints `occasion` and the advice to set `QUORATE_SCENARIO`, unless this process has already
-/// printed that advice.
+/// Advises the user on standard error to set `QUORATE_SCENARIO`, which gives a program a simulated
+/// cluster. `occasion` is the start of the line, and says what has gone wrong. Prints at most once
+/// in each process.
 fn suggest_once(occasion: &[u8]) {
     static HAS_SUGGESTED: AtomicBool = AtomicBool::new(false);
     let has_suggested = HAS_SUGGESTED.swap(true, Relaxed);

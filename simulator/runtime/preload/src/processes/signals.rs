@@ -28,8 +28,9 @@ use crate::tools::backtrace;
 /// The program's own signal handlers, which [`trampoline`] calls, indexed by signal number.
 static HANDLERS: [AtomicUsize; 65] = [const { AtomicUsize::new(0) }; 65];
 
-/// How many signal handlers have run in a thread with a seeded schedule. A wait compares the counts
-/// to learn whether a handler has interrupted it.
+/// Counts of the signal handlers that have run in one thread, kept while the simulator runs threads
+/// one at a time. An emulated blocking call compares the counts from before and after blocking, to
+/// learn whether a handler has interrupted it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct HandlerCounts {
     all: u32,
@@ -182,9 +183,11 @@ macro_rules! interpose_installers {
 
 interpose_installers!(signal bsd_signal sysv_signal __sysv_signal sigset);
 
-/// Prepares for a call such as `kill`. With a seeded schedule, waits until this thread may run, and
-/// tells the simulator of the signal, which can wake any thread. `sends` is false for a call that
-/// only probes, with signal 0. Returns `None`, so that the original function is called.
+/// Tells the simulator that this thread is about to send a signal, as with `kill`, because that can
+/// wake any thread. Acts only while the simulator runs threads one at a time, and first waits for
+/// its permission to run. If `sends` is false, as for signal 0, this only waits.
+///
+/// Always returns `None`, so that the C library's own function is called next.
 pub(crate) fn announce<R>(sends: bool) -> Option<R> {
     let (clock, reason) = (turns::regain()?, errno());
     if sends {

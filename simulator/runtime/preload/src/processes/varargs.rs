@@ -11,9 +11,10 @@ use crate::processes::environment::Strings;
 use crate::support::errno::fail;
 use crate::support::scratch::with_words;
 
-/// The index of the `execl` argument that this CPU's ABI would put at the base of the stack frame,
-/// which the unwinder reports as the canonical frame address (CFA). With it, a long argument list
-/// can be found on the stack. Index 0 is the first argument after the path.
+/// Says where the arguments of `execl` lie on the stack on this CPU, so that a long list can be
+/// read from there. Argument `i` is `i - INDEX_AT_CFA` words above the canonical frame address
+/// (CFA), the base of the stack frame that the unwinder reports. Argument 0 is the first after the
+/// path.
 const INDEX_AT_CFA: isize = if cfg!(target_arch = "x86_64") {
     5
 } else if cfg!(target_arch = "s390x") {

@@ -18,7 +18,8 @@ use crate::waits::unannounced;
 /// replaces the bytes from this stream by bytes from the seed.
 static DEVICE_STREAM: AtomicPtr<FILE> = AtomicPtr::new(std::ptr::null_mut());
 
-/// Fills a buffer with bytes that are derived from the seed. Returns `None` without a seed.
+/// Fills a buffer with repeatable pseudo-random bytes, derived from `QUORATE_RANDOM_SEED`. Returns
+/// `None` if that variable is not set.
 ///
 /// # Safety
 ///
@@ -31,7 +32,8 @@ unsafe fn fill(buffer: *mut c_void, size: usize) -> Option<()> {
     Some(())
 }
 
-/// Returns a number that is derived from the seed, or `None` without a seed.
+/// Returns a repeatable pseudo-random number, derived from `QUORATE_RANDOM_SEED`, or `None` if that
+/// variable is not set.
 fn number() -> Option<u64> {
     let bytes = random_stream::bytes()?.take(size_of::<u64>());
     Some(bytes.fold(0, |number, byte| number << 8 | u64::from(byte)))
@@ -91,9 +93,9 @@ interpose! {
     }
 }
 
-/// Fills a buffer from the seed, or else from the kernel, and aborts if that fails. There may be no
-/// original to call: before glibc 2.36, this library can be a program's only source of
-/// `arc4random`.
+/// Fills a buffer with random bytes for `arc4random` and its variants, and aborts if that fails.
+/// The bytes are derived from `QUORATE_RANDOM_SEED` if that is set, and otherwise come from the
+/// kernel. This cannot be left to glibc, which lacks these functions before 2.36.
 ///
 /// # Safety
 ///
@@ -111,7 +113,8 @@ unsafe fn fill_anyway(buffer: *mut c_void, size: usize) {
     }
 }
 
-/// Returns a random number from the seed, or else from the kernel.
+/// Returns a random number that is derived from `QUORATE_RANDOM_SEED` if that is set, and otherwise
+/// comes from the kernel.
 fn number_anyway() -> u64 {
     number().unwrap_or_else(|| {
         let mut number = 0_u64;

@@ -24,7 +24,8 @@ const UNKNOWN: u8 = 0;
 const UNSEEDED: u8 = 1;
 const SEEDED: u8 = 2;
 
-/// Whether this process has a seed: [`UNKNOWN`], [`UNSEEDED`] or [`SEEDED`].
+/// Caches whether `QUORATE_RANDOM_SEED` makes this process's random numbers repeatable: [`SEEDED`]
+/// if so, [`UNSEEDED`] if not, and [`UNKNOWN`] until the variable has been read.
 static STATE: AtomicU8 = AtomicU8::new(UNKNOWN);
 static SEED: AtomicU64 = AtomicU64::new(0);
 /// The key from which this process derives its random numbers and the keys of its children.
@@ -61,7 +62,9 @@ pub(crate) fn is_seeded() -> bool {
     STATE.load(Ordering::Acquire) == SEEDED
 }
 
-/// Reads the seed and this process's key from the environment. Returns `None` without a seed.
+/// Initializes this process's repeatable random numbers from the environment: reads the run's seed
+/// from `QUORATE_RANDOM_SEED`, and the process's own seed (its key) from `QUORATE_RANDOM_STREAM`.
+/// Returns `None` if the run has no seed.
 fn load() -> Option<()> {
     let seed: u64 = RANDOM_SEED.get()?.to_str().ok()?.parse().ok()?;
     let inherited = || {
@@ -81,14 +84,16 @@ fn next_key() -> u64 {
     Rng::new(key ^ USES.fetch_add(1, Ordering::Relaxed)).next_u64()
 }
 
-/// Returns an endless sequence of bytes for one request of random data, or `None` without a seed.
+/// Returns an endless sequence of repeatable pseudo-random bytes, a different one at each call.
+/// They are derived from `QUORATE_RANDOM_SEED`. Returns `None` if that variable is not set.
 pub(crate) fn bytes() -> Option<impl Iterator<Item = u8>> {
     let mut rng = Rng::new(is_seeded().then(next_key)?);
     Some(std::iter::repeat_with(move || rng.next_u64()).flat_map(u64::to_le_bytes))
 }
 
-/// Calls `start` with the environment variable that gives a new program its random key, or with
-/// `None` without a seed.
+/// Calls `start`, which starts a program, with a value of `QUORATE_RANDOM_STREAM` to add to that
+/// program's environment. The value gives the program its own repeatable random numbers. `start`
+/// gets `None` if `QUORATE_RANDOM_SEED` is not set.
 pub(crate) fn with_variable<R>(start: impl FnOnce(Extra<'_>) -> R) -> R {
     if !is_seeded() {
         return start(None);

@@ -69,10 +69,11 @@ static USED: AtomicUsize = AtomicUsize::new(0);
 static KEY: AtomicU32 = AtomicU32::new(0);
 
 thread_local! {
-    /// The calling thread's slot, once the thread has taken one.
+    /// The calling thread's entry in `SLOTS`, the table with each thread's socket to the simulator.
+    /// It is `None` until the thread first needs an entry.
     static OWN: Cell<Option<&'static ThreadSlot>> = const { Cell::new(None) };
-    /// The process in which this thread has connected. The child of a `vfork` shares this variable
-    /// with its parent.
+    /// The process id at the time when this thread connected to the simulator, or 0. The child of a
+    /// `vfork` shares this variable with its parent, and recognizes itself by having another id.
     static PROCESS_ID: Cell<c_int> = const { Cell::new(0) };
     /// The id by which this thread names itself to the simulator: its kernel thread id, or 0 for
     /// the first thread of a process.
@@ -117,8 +118,9 @@ impl ThreadSlot {
         OWN.get().is_none_or(|own| !std::ptr::eq(own, self)) && self.socket.is_of_this_process()
     }
 
-    /// Returns the numbers of the descriptors that the library has opened for this slot, without
-    /// checking that they are still open.
+    /// Returns the descriptors that this library has opened for one thread: duplicates of those for
+    /// which it waits, its socket to the simulator, and its epoll instance. Does not check that
+    /// they are still open.
     pub(crate) fn numbers(&self) -> impl Iterator<Item = c_int> {
         self.awaited
             .copies()
@@ -136,8 +138,9 @@ impl ThreadSlot {
     /// Moves or closes the descriptor `fd` if this library has it open for this slot's thread, so
     /// that the program can put its own file at that number, as with `dup2`.
     pub(crate) fn vacate(&'static self, fd: c_int) {
-        /// The most real nanoseconds to wait for another thread to stop polling the socket's old
-        /// number. That needs a reply from the simulator, which may be stopped.
+        /// The most real nanoseconds that `vacate` waits, after moving a thread's socket to the
+        /// simulator to another descriptor number, for that thread to stop polling the old one.
+        /// Only a reply of the simulator wakes the thread, and the simulator may be stopped.
         const TIMEOUT_NS: u64 = 5_000_000_000;
 
         if !self.has(fd) || !self.socket.is_of_this_process() {
@@ -161,7 +164,8 @@ impl ThreadSlot {
         }
     }
 
-    /// Closes the slot's descriptors, and makes the slot available to another thread.
+    /// Releases this entry of the thread table for use by another thread, and closes the
+    /// descriptors that this library had opened for the entry's thread.
     fn free(&'static self) {
         if self.socket.get().is_some() {
             self.poller.close(Connection(self));
@@ -231,9 +235,9 @@ impl Connection {
         self.0.socket.number()
     }
 
-    /// Calls `block`, which is to poll the socket to the simulator, with that socket's descriptor.
-    /// Publishes the number meanwhile, so that a thread that moves the socket to another number can
-    /// wait until the old one is out of use.
+    /// Calls `block` with the descriptor of this thread's socket to the simulator, for `block` to
+    /// poll it. Meanwhile the descriptor's number is recorded as being in use. If the program wants
+    /// that number, as in `dup2`, another thread moves the socket and waits for this poll to end.
     pub(crate) fn poll<R>(self, block: impl FnOnce(c_int) -> R) -> R {
         self.0.polled.store(self.fd(), SeqCst);
         let result = block(self.fd());
@@ -241,8 +245,8 @@ impl Connection {
         result
     }
 
-    /// Sends a request, and ignores errors. If the simulation has ended, [`Self::receive`] notices
-    /// that.
+    /// Sends `request` to the simulator on this thread's socket, and ignores errors. If the
+    /// simulation has ended, [`Self::receive`] notices that.
     pub(crate) fn send(self, request: WaitRequest) {
         self.send_bytes(&request.to_bytes());
     }
@@ -254,14 +258,16 @@ impl Connection {
         while send() < 0 && errno() == libc::EINTR {}
     }
 
-    /// Sends the simulator a notification, which is a request that begins no wait. `number` names
-    /// the wait that the notification is about, or is 0.
+    /// Sends the simulator a message of the type `kind` that only reports an event, and does not
+    /// block for a reply. `number` is the serial number of the blocking call that the event
+    /// concerns, or 0.
     pub(crate) fn tell(self, kind: WaitKind, number: u64) {
         self.send(request(kind, number));
     }
 
-    /// Returns the next reply without blocking, or `Ok(None)` if none has arrived yet. An error
-    /// means that no reply will come.
+    /// Reads the simulator's next reply from this thread's socket without blocking. Returns
+    /// `Ok(None)` if none has arrived yet. An error means that no reply will come, for example
+    /// because the simulation has ended.
     pub(crate) fn receive(self, clock: Clock) -> Result<Option<WaitReply>, ()> {
         let mut bytes = [0; WaitReply::LEN];
         let (start, size) = (bytes.as_mut_ptr(), bytes.len());
@@ -292,9 +298,9 @@ pub(crate) fn request(kind: WaitKind, number: u64) -> WaitRequest {
     }
 }
 
-/// Opens a new connection to the simulator. If its socket file is out of reach, as after `chroot`,
-/// this goes through the connection that [`broker`] has kept open. Returns `None` if that fails, or
-/// if the simulation has ended.
+/// Connects a new socket to the simulator, and returns its descriptor. Returns `None` if that
+/// fails, or if the simulation has ended. If the simulator's socket file is out of reach, as after
+/// `chroot`, this connects through an older socket that [`broker`] has kept open for the purpose.
 pub(crate) fn open(clock: Clock) -> Option<c_int> {
     let dir = environment::run_dir().filter(|_| !clock.has_ended())?;
     let connect = || {

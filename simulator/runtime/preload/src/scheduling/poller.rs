@@ -33,9 +33,11 @@ pub(crate) const MAX_FDS: usize = 128;
 /// place.
 static HAS_SIGNALFD: AtomicBool = AtomicBool::new(false);
 
-/// The epoll instance through which the simulator watches the descriptors for which one thread
-/// waits. The value is the instance's descriptor, or 0. The program may close the descriptor and
-/// reuse its number, so the instance is recognised by containing the thread's connection.
+/// The descriptor of one thread's epoll instance, or 0 if it has none. The thread adds the
+/// descriptors for which it waits, and the simulator watches a copy of the instance.
+///
+/// The program may close the descriptor and reuse its number. To detect that, the instance always
+/// contains the thread's socket to the simulator, as a marker.
 pub(crate) struct Poller(AtomicI32);
 
 impl Poller {
@@ -43,19 +45,23 @@ impl Poller {
         Self(AtomicI32::new(0))
     }
 
-    /// Returns the descriptor, without checking that it is still open.
+    /// Returns the descriptor of the thread's epoll instance, or 0 if it has none. Does not check
+    /// whether the program has closed it.
     pub(crate) fn number(&self) -> c_int {
         self.0.load(Relaxed)
     }
 
-    /// Returns the descriptor if it still refers to the thread's epoll instance.
+    /// Returns the descriptor of the thread's epoll instance. Returns `None` if there is none, or
+    /// if the program has closed or replaced it. The test is whether the instance contains
+    /// `connection`, the thread's socket to the simulator.
     pub(crate) fn get(&self, connection: Connection) -> Option<c_int> {
         let poller = self.0.load(Relaxed);
         // `EPOLL_CTL_MOD` changes nothing here. It fails unless the instance has the connection.
         (poller != 0 && control(poller, EPOLL_CTL_MOD, connection.fd(), 0, 0)).then_some(poller)
     }
 
-    /// Creates the epoll instance, and sends a copy of its descriptor to the simulator.
+    /// Creates an epoll instance for the descriptors on which this thread will wait, and returns
+    /// its descriptor. Sends a copy over `connection`, so that the simulator can watch it.
     fn open(&self, connection: Connection) -> Option<c_int> {
         // SAFETY: `epoll_create1` takes no pointers.
         let poller = unsafe { direct!(SYS_epoll_create1(libc::EPOLL_CLOEXEC)) };
@@ -75,8 +81,9 @@ impl Poller {
         self.0.store(0, Relaxed);
     }
 
-    /// Makes the simulator end the wait `number` when one of the descriptors in `all` becomes
-    /// ready. Returns false if that is not possible, so that the thread has to poll the descriptors
+    /// Adds the descriptors in `all` to the thread's epoll instance, so that the simulator wakes
+    /// the thread when one becomes ready. `number` is the serial number of the thread's blocking
+    /// call. Returns false if that is not possible, so that the thread has to poll the descriptors
     /// itself.
     pub(crate) fn arm(&self, connection: Connection, number: u64, all: Descriptors<'_>) -> bool {
         // epoll takes each descriptor only once, so merge the events of duplicates. The extra entry

@@ -32,16 +32,19 @@ use crate::tools::debugger;
 /// thread that polls a variable under a mutex would otherwise keep out the thread that changes it.
 const LONGEST_TURN: u32 = 100_000;
 
-/// Whether the threads of this process run one at a time, in turns. Constructors of other libraries
-/// run before this flag is set, and so without turns.
+/// Whether the threads of this process run one at a time, each only with the simulator's
+/// permission. This library's constructor sets the flag, so the constructors of other libraries
+/// that run earlier need no permission.
 static ARE_ENABLED: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
-    /// The number of the turn in which the simulator last let this thread run. Once the clock page
-    /// shows another number, the thread has to ask for a new turn.
+    /// The serial number of this thread's latest permission to run alone (a turn). The simulator
+    /// publishes the current number in shared memory. Once the two differ, the thread has to ask
+    /// for permission again.
     static TURN: Cell<u64> = const { Cell::new(NO_TURNS) };
-    /// Counts down the thread's stall points, the calls at which it can be paused, until the one at
-    /// which the simulator wants a pause. 0 means no pause. See [`WaitReply::stall_point`].
+    /// The number of calls, such as lock operations, until this thread must pause and let other
+    /// threads run. The simulator chooses it in [`WaitReply::stall_point`], and each call of
+    /// `may_stall` subtracts 1. 0 means that no pause is due.
     static POINTS: Cell<u32> = const { Cell::new(0) };
     /// How many calls at which it could be paused the thread has made since the simulator last let
     /// it run. At `LONGEST_TURN`, the thread lets the others run.
@@ -65,8 +68,8 @@ extern "C" fn start() {
     }
 }
 
-/// Returns the virtual clock if the calling thread runs in turns, that is, one at a time with all
-/// other threads under a seeded schedule. Otherwise returns `None`.
+/// Returns the virtual clock if the calling thread may run only with the simulator's permission,
+/// one thread at a time. Returns `None` if the thread runs freely.
 pub(crate) fn clock() -> Option<Clock> {
     if !ARE_ENABLED.load(Relaxed) || IS_UNSCHEDULED.get() {
         return None;
@@ -99,10 +102,11 @@ pub(crate) fn begin(reply: &WaitReply) {
     cpu_time::begin_turn(reply.cpu_time);
 }
 
-/// Lets other threads run: asks the simulator for a new turn, and blocks until that turn begins.
-/// `kind` gives the reason (`Turn`, `Yield` or `Stall`), and `call` names the function for reports.
-/// Does nothing without a seeded schedule. This is no cancellation point, and leaves `errno`
-/// unchanged.
+/// Lets other threads run, and blocks until the simulator permits this thread to continue. Does
+/// nothing unless the simulator runs threads one at a time.
+///
+/// `kind` gives the reason (`Turn`, `Yield` or `Stall`), and `call` names the intercepted C
+/// function for reports. This is no cancellation point, and leaves `errno` unchanged.
 pub(crate) fn ask(kind: WaitKind, call: &'static str) {
     let Some(clock) = clock() else {
         return;
@@ -146,10 +150,12 @@ fn report_lost_turn() {
     }
 }
 
-/// Blocks until the simulator lets this thread run, like [`resume`], but first reports it if the
-/// thread has been running without permission. The replacements of C functions call this on entry,
-/// after the program's own code has run. Returns the virtual clock, or `None` at once unless the
-/// simulator runs threads one at a time.
+/// Blocks until the simulator lets this thread run, and returns the virtual clock. Returns `None`
+/// at once unless the simulator runs threads one at a time.
+///
+/// Unlike [`resume`], this first tells the simulator if the thread has been running without
+/// permission. So the replacements of C functions call it on entry, after the program's own code
+/// has run.
 pub(crate) fn regain() -> Option<Clock> {
     report_lost_turn();
     resume()
@@ -165,8 +171,10 @@ pub(crate) fn resume() -> Option<Clock> {
     Some(clock)
 }
 
-/// Lets other threads run at this call if the simulator has chosen it for a pause, or if this
-/// thread has run for too long. Such a call is a stall point, and `call` names it for reports.
+/// Gives the simulator a chance to switch threads inside the intercepted C function `call` (a stall
+/// point). The thread pauses and lets others run if the simulator has chosen this call in advance,
+/// or if the thread has made too many such calls in a row.
+///
 /// First waits for permission to run, like [`regain`]. Returns the virtual clock, or `None` unless
 /// the simulator runs threads one at a time.
 pub(crate) fn may_stall(call: &'static str) -> Option<Clock> {
@@ -181,9 +189,12 @@ pub(crate) fn may_stall(call: &'static str) -> Option<Clock> {
     Some(clock)
 }
 
-/// Calls `exec`, which executes a program. In the child of a `vfork`, this first clears the
-/// permission to run, which is in memory that the parent shares. The parent continues before the
-/// new program has started, and must then ask the simulator again, as only one thread may run.
+/// Calls `exec`, a closure that executes a program, so that the parent of a `vfork` afterwards has
+/// to ask the simulator for permission to run. The parent could otherwise run while the new program
+/// is starting, although only one thread may run at a time.
+///
+/// The permission is in memory that parent and child share. The child clears it, and restores it if
+/// `exec` fails.
 pub(crate) fn during_exec<R>(exec: impl FnOnce() -> R) -> R {
     let turn = TURN.get();
     if are_enabled() && connection::is_vfork_child() {

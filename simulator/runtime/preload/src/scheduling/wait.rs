@@ -31,7 +31,8 @@ use crate::support::errno::{errno, fail, set_errno};
 use crate::time::clock::{Clock, Epoch, kernel_now, timespec_of};
 use crate::waits::poll::ppoll;
 
-/// The real time after which a thread that cannot reach the simulator repeats its attempt.
+/// The interval, in real nanoseconds, at which a blocked thread retries the program's call if it
+/// has no connection to the simulator, which would normally wake it.
 const UNCONNECTED_NS: u64 = 1_000_000;
 
 /// What happens to a wait after a signal handler has run.
@@ -54,13 +55,15 @@ pub(crate) struct Wait<'a> {
     pub(crate) call: &'static str,
     /// The virtual time in nanoseconds at which the wait times out, or `NEVER`.
     pub(crate) deadline: u64,
-    /// The program's deadline as a time of `CLOCK_REALTIME`, if the program gave it as such. A jump
-    /// of the date then moves `deadline`.
+    /// The deadline as nanoseconds of `CLOCK_REALTIME`, if the program gave it on that clock. It is
+    /// kept so that `deadline`, which is in virtual time, can be recalculated if the node's clock
+    /// is set during the call.
     pub(crate) date: Option<u64>,
     pub(crate) on_signal: OnSignal,
     /// The signal mask during the wait.
     pub(crate) mask: Option<&'a sigset_t>,
-    /// The descriptors that the wait polls, if the simulator can watch them for the thread.
+    /// The program's descriptors whose readiness ends this blocking call, if it has any. While
+    /// threads run one at a time, the simulator watches them in the thread's place where it can.
     pub(crate) descriptors: Option<Descriptors<'a>>,
     /// Whether the thread is blocking again for the same call, after a wake-up that brought neither
     /// a result nor a signal. The simulator is told so, and does not take it for progress of the
@@ -69,8 +72,8 @@ pub(crate) struct Wait<'a> {
 }
 
 thread_local! {
-    /// The serial number of the last wait that this thread has announced to the simulator. A reply
-    /// with another number belongs to an earlier wait, and is ignored.
+    /// The serial number of the last blocking call of which this thread has told the simulator. The
+    /// simulator's wake-up message repeats the number, and one with another number is ignored.
     static NUMBER: Cell<u64> = const { Cell::new(0) };
     /// Whether the simulator has yet to reply to this thread's last wait.
     static IS_PENDING: Cell<bool> = const { Cell::new(false) };
@@ -327,8 +330,9 @@ impl<'a> Wait<'a> {
     }
 }
 
-/// Reads the replies that have arrived, and returns whether the reply to the thread's last wait is
-/// still to come.
+/// Returns whether this thread still awaits the simulator's wake-up message for its latest blocking
+/// call. First reads the messages that have arrived, without blocking, and discards those for
+/// earlier calls.
 fn is_pending(connection: Connection, clock: Clock) -> bool {
     while IS_PENDING.get() {
         match connection.receive(clock) {
@@ -379,9 +383,9 @@ extern "C-unwind" fn finish(announced: *mut c_void) {
     set_errno(reason);
 }
 
-/// Keeps a wait that a signal handler has interrupted from hanging, by asking the simulator to send
-/// its wake-up message again. The handler has read the first one from the socket, and the
-/// interrupted code may be just about to block for it. Does nothing if no wait was interrupted.
+/// Asks the simulator to repeat its wake-up message for a blocking call that a signal handler has
+/// interrupted. The handler's own calls have read the first message from the thread's socket, so
+/// the interrupted call could otherwise block for ever. Does nothing if no call was interrupted.
 fn wake_outer_wait(connection: Connection) {
     if ACTIVE.get() != 0 {
         connection.tell(WaitKind::Woken, ACTIVE.get());
@@ -394,8 +398,9 @@ pub(crate) fn is_active() -> bool {
     ACTIVE.get() != 0
 }
 
-/// Ends the wait that a signal has interrupted, if any. Call this before the program's handler
-/// runs.
+/// Tells the simulator that a signal has interrupted this thread's blocking call, if it is in one.
+/// If threads run one at a time, this then waits for permission to run. Call this before the
+/// program's signal handler runs.
 pub(crate) fn interrupt(clock: Clock) {
     if let Some(connection) = IS_PENDING.get().then(|| Connection::own(clock)).flatten() {
         leave(connection, clock, None);

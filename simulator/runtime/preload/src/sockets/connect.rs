@@ -132,8 +132,9 @@ fn service_of(path: &[u8]) -> Option<&'static str> {
     (unsafe { libc::access(FORCE_FILESYSTEM.as_ptr(), libc::F_OK) } == 0).then_some(service)
 }
 
-/// Passes the socket `fd` to the cluster's server, which connects it to the abstract socket `name`.
-/// Returns 0 or an error number.
+/// Asks the process that runs the cluster to connect the socket `fd` to the abstract socket `name`,
+/// on this program's behalf. Programs that were sandboxed separately cannot reach each other's
+/// abstract sockets themselves. `dir` is the node's directory. Returns 0 or an error number.
 fn connect_by_server(fd: c_int, dir: &CStr, name: &[u8]) -> c_int {
     // SAFETY: `socket` takes no pointers.
     let server =

@@ -34,7 +34,8 @@ use crate::time::clock::{Clock, nanoseconds_at, timespec_of, timeval_of};
 use crate::waits::sleep::sleep_until;
 use crate::waits::unannounced;
 
-/// The virtual time between attempts if a socket polls as ready although the call would block.
+/// The virtual nanoseconds to sleep before retrying a send or receive that would block although
+/// `poll` has reported the socket as ready. Polling again at once would spin.
 const RETRY_NS: u64 = 1_000_000;
 
 /// Whether this process has ever set `SO_RCVTIMEO` or `SO_SNDTIMEO` on a socket. Until then, calls

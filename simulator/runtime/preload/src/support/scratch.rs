@@ -4,12 +4,13 @@ use std::ffi::c_void;
 
 use crate::support::cleanup::with_cleanup;
 
-/// The largest buffer on the stack, in 64-bit words. It is enough for as many `pollfd` structures,
-/// or for a typical environment. A larger buffer is mapped, and stays behind in the parent if the
-/// child of a `vfork` executes a program.
+/// The size, in 64-bit words, up to which `with_words` puts a temporary buffer on the stack. That
+/// is enough for 256 `pollfd` structures, or for a typical environment. A larger buffer comes from
+/// `mmap`, and leaks in the parent if the child of a `vfork` executes a program.
 const WORDS: usize = 256;
 
-/// A buffer from `mmap`, as the cleanup handler `unmap` needs to know it.
+/// The address and the length in bytes of a temporary buffer from `mmap`. It is the argument of the
+/// cleanup handler `unmap`, which frees the buffer even if the thread is cancelled.
 #[repr(C)]
 struct Mapping {
     address: *mut c_void,

@@ -44,18 +44,20 @@ const YIELDS: u32 = 20;
 /// The virtual time for which a busy-waiting thread is put to sleep.
 const SLEEP_NS: u64 = 1_000_000;
 
-/// The longest real time for which a busy-waiting thread sleeps, because a test that controls
-/// virtual time may have stopped it. With a seeded schedule a busy wait has no such limit, which
-/// would make the number of calls depend on real time.
+/// The real-time limit, in nanoseconds, of a sleep that this library forces on a busy loop. The
+/// sleep is in virtual time, which a test may have stopped, so it might never end otherwise.
+/// `let_time_pass` sets no limit while the simulator runs threads one at a time, because the loop's
+/// number of calls would then depend on real time.
 const LIMIT_NS: u64 = 10_000_000;
 
-/// The virtual time of the last clock reading or poll that [`count`] has seen. If time has advanced
-/// since then, the process is not stuck, and the counts start again.
+/// The virtual time at which the program last read a clock or polled. [`count`] compares it with
+/// the present time to detect a busy loop, and resets its counters if time has advanced.
 static TIME: AtomicU64 = AtomicU64::new(0);
 /// The number of clock readings and polls since virtual time last changed, or since the last yield
 /// or sleep.
 static CALLED: AtomicU32 = AtomicU32::new(0);
-/// The number of yields and sleeps since the process began to spin.
+/// How often this library has forced the process to yield or sleep during its current busy loop of
+/// clock readings or polls. The first `YIELDS` times it yields, and after that it sleeps.
 static YIELDED: AtomicU32 = AtomicU32::new(0);
 
 /// Counts a call that may be part of a busy loop, such as a clock reading, and yields or sleeps if
@@ -86,12 +88,13 @@ pub(crate) fn count(clock: Clock) {
     }
 }
 
-/// Counts a call of `epoll_wait` with timeout 0 that has found no event, and sleeps after too many
-/// such calls at one virtual time. Leaves `errno` unchanged.
+/// Breaks up an event loop that spins on `epoll_wait` with timeout 0. Call this after each such
+/// call that has found no event. After too many at one virtual time, the thread sleeps so that time
+/// can advance. Leaves `errno` unchanged.
 ///
 /// libqb's loop spins in this way through the last fraction of a millisecond before each timer. The
-/// sleep applies only with a seeded schedule. No other process can reply during a turn, so yielding
-/// first would only cost time.
+/// sleep applies only while the simulator runs threads one at a time. No other process can reply
+/// while this thread runs, so yielding first would only cost time.
 pub(crate) fn count_empty_round(clock: Clock) {
     static LAST: AtomicU64 = AtomicU64::new(0);
     static ROUNDS: AtomicU32 = AtomicU32::new(0);
@@ -103,12 +106,13 @@ pub(crate) fn count_empty_round(clock: Clock) {
     }
 }
 
-/// Returns whether `sched_yield` should do nothing this time. Used only while the kernel, and not
-/// the simulator, decides which threads run.
+/// Returns whether the program's call of `sched_yield` should return without yielding. That is so
+/// in every other real second while virtual time stands still. Used only while threads run
+/// concurrently.
 ///
 /// The simulator recognizes a busy loop by its CPU time, and on a loaded machine a loop of yields
-/// gets hardly any. So while virtual time stands still, yields do nothing in every other real
-/// second. In the seconds between, even a real-time thread lets other threads run.
+/// gets hardly any. Skipping the yields gives it CPU time. In the seconds between, the yields work,
+/// so that even a thread with real-time priority lets other threads run.
 pub(crate) fn skips_yield(clock: Clock) -> bool {
     static LAST: AtomicU64 = AtomicU64::new(u64::MAX);
     static FIRST_YIELD: AtomicU64 = AtomicU64::new(0);
@@ -142,7 +146,8 @@ fn let_time_pass(clock: Clock, deadline: u64) {
     }
 }
 
-/// Blocks until the wait's deadline, a signal, or the end of `limit` real nanoseconds.
+/// Puts the calling thread to sleep until the virtual deadline of `wait`, to slow down a busy loop.
+/// The sleep ends early after a signal, or after `limit` real nanoseconds if that is given.
 fn block(wait: Wait<'_>, limit: Option<u64>) {
     let poll = |socket, timeout: Option<_>| {
         let timeout = timeout.or(limit.map(timespec_of));

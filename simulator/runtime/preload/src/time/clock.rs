@@ -26,7 +26,8 @@ const SECOND: u64 = 1_000_000_000;
 /// is no page.
 static CURRENT: AtomicPtr<ClockPage> = AtomicPtr::new(std::ptr::null_mut());
 
-/// The value of [`CURRENT`] in a process that runs in real time.
+/// A marker that [`CURRENT`] holds instead of a pointer to the simulator's shared memory. It means
+/// that the lookup is done, and that this process has no virtual clock and runs in real time.
 const NO_PAGE: *mut ClockPage = std::ptr::dangling_mut();
 
 /// Once the simulation has ended, the real `CLOCK_MONOTONIC` that corresponds to virtual time 0.
@@ -57,7 +58,8 @@ impl Epoch {
         }
     }
 
-    /// Returns the kernel's main clock with this epoch.
+    /// Returns the id of the kernel's clock that counts from this moment: `CLOCK_MONOTONIC` for the
+    /// boot, and `CLOCK_REALTIME` for 1970.
     pub(crate) fn kernel_clock(self) -> clockid_t {
         match self {
             Self::Boot => libc::CLOCK_MONOTONIC,
@@ -105,18 +107,21 @@ impl Clock {
         }
     }
 
-    /// Returns what the program's clocks with this epoch show now, in nanoseconds.
+    /// Returns the current value of the program's simulated `CLOCK_MONOTONIC` or `CLOCK_REALTIME`,
+    /// in nanoseconds. `epoch` selects the clock.
     pub(crate) fn read(self, epoch: Epoch) -> u64 {
         saturated(self.start(epoch) + i128::from(self.now()))
     }
 
-    /// Returns the virtual time at which the program's clocks with this epoch show `shown`.
+    /// Converts `shown`, a value of the program's `CLOCK_MONOTONIC` or `CLOCK_REALTIME`, to virtual
+    /// time since the cluster's start. `epoch` selects the clock. Both times are nanoseconds.
     pub(crate) fn time_of(self, epoch: Epoch, shown: u64) -> u64 {
         saturated(i128::from(shown) - self.start(epoch))
     }
 
-    /// Guesses the epoch of an absolute time whose clock only the C library or the kernel knows.
-    /// Returns the epoch whose clocks currently show the nearer value.
+    /// Guesses whether the absolute time `shown` is a value of `CLOCK_MONOTONIC` or of
+    /// `CLOCK_REALTIME`, by which clock is currently nearer to it. This is for deadlines whose
+    /// clock only the C library or the kernel knows, as with a condition variable.
     pub(crate) fn epoch_of(self, shown: u64) -> Epoch {
         if shown.abs_diff(self.read(Epoch::Boot)) < shown.abs_diff(self.read(Epoch::Unix)) {
             Epoch::Boot
@@ -125,8 +130,8 @@ impl Clock {
         }
     }
 
-    /// Returns what the program's clocks with this epoch show at virtual time 0, including the
-    /// node's clock skew.
+    /// Returns the nanoseconds that the program's `CLOCK_MONOTONIC` or `CLOCK_REALTIME` shows at
+    /// virtual time 0. `epoch` selects the clock. `CLOCK_REALTIME` includes the node's clock skew.
     fn start(self, epoch: Epoch) -> i128 {
         match epoch {
             Epoch::Boot => self.0.monotonic.load(Ordering::Relaxed).into(),
@@ -195,8 +200,9 @@ impl Clock {
         let _ = ENDED.compare_exchange(0, start.max(1), Ordering::Relaxed, Ordering::Relaxed);
     }
 
-    /// Returns the number of the current turn, the period in which one thread may run under a
-    /// seeded schedule. See [`ClockPage::turn`].
+    /// Returns the serial number of the simulator's latest permission for one thread to run alone
+    /// (a turn). A thread whose permission has an older number must ask again. See
+    /// [`ClockPage::turn`].
     pub(crate) fn turn(self) -> u64 {
         self.0.turn.load(Ordering::Acquire)
     }
@@ -222,8 +228,9 @@ pub(crate) fn forever() -> Option<u64> {
     turns::are_enabled().then_some(NEVER)
 }
 
-/// Maps the clock page, stores it in [`CURRENT`], and returns it. If several threads do so at once,
-/// all use the mapping of the first thread.
+/// Maps the shared memory in which the simulator publishes virtual time, caches its address in
+/// [`CURRENT`], and returns it. Returns `NO_PAGE` if this process runs in real time. If several
+/// threads call this at once, all use the mapping of the first thread.
 fn look_up() -> *const ClockPage {
     let found = match environment::run_dir() {
         Some(dir) if !environment::is_only_connecting() => map(dir),
@@ -243,8 +250,8 @@ fn look_up() -> *const ClockPage {
     }
 }
 
-/// Maps the clock page of the cluster to which the node's directory `dir` belongs. Returns null if
-/// there is no page.
+/// Maps, read-only, the file in which the cluster's simulator publishes virtual time. `dir` is the
+/// directory of one of the cluster's nodes. Returns null if the file cannot be opened or mapped.
 fn map(dir: &CStr) -> *mut ClockPage {
     let file = node_socket::open_in_cluster(dir, PAGE, libc::O_RDONLY);
     if file < 0 {

@@ -35,11 +35,12 @@ fn set(value: u64, interval: u64) -> Option<TimerReply> {
     before
 }
 
-/// Makes the simulator keep to real time for a process that belongs to a cluster but cannot reach
-/// the simulator, by creating a POSIX timer that never fires. Acts once per process.
+/// Creates a POSIX timer that never fires, as a sign to the simulator that it must not let virtual
+/// time run ahead of real time. Acts once per process, and only in a process that belongs to a
+/// cluster but cannot reach the simulator.
 ///
-/// Such a process uses the kernel's alarm, which cannot be seen from outside. A POSIX timer can be
-/// seen, and makes the simulator keep to real time.
+/// Such a process has to use the kernel's `alarm`, which runs in real time. The simulator cannot
+/// see an alarm from outside the process, but it can see a POSIX timer.
 fn create_marker_timer() -> Option<()> {
     static PROCESS: AtomicI32 = AtomicI32::new(0);
     // SAFETY: the path is a NUL-terminated string, all zeros is a valid `sigevent`, and the timer's

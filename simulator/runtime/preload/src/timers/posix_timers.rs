@@ -60,7 +60,8 @@ fn notification(event: Option<&sigevent>, id: timer_t) -> Option<Notification> {
     })
 }
 
-/// Registers a timer that the kernel has just created with the simulator. Returns `None` if the
+/// Hands the POSIX timer `id` over to the simulator, so that it expires in virtual time. Call this
+/// after the kernel's `timer_create` has succeeded with `clock` and `event`. Returns `None` if the
 /// timer has to stay in real time.
 ///
 /// # Safety

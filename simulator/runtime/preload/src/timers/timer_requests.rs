@@ -145,9 +145,10 @@ impl Setting {
         request(timer, TimerAction::Set(expiry))
     }
 
-    /// Converts an absolute setting for a timer that the kernel keeps: the result is as far away in
-    /// real time as this setting is in virtual time. Returns `None` if the setting needs no
-    /// conversion.
+    /// Converts a timer's absolute deadline from virtual to real time, for a timer that the kernel
+    /// runs instead of the simulator. A deadline 5 s ahead in virtual time becomes one 5 s ahead in
+    /// real time. Returns `None` if the deadline is relative, or needs no conversion because it has
+    /// passed or belongs to a CPU clock.
     pub(crate) fn in_real_time(self, clock: Clock) -> Option<itimerspec> {
         // An earlier time has already passed, or belongs to a CPU clock.
         (self.is_absolute && self.value > clock.read(Epoch::Boot)).then(|| {

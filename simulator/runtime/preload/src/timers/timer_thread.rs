@@ -26,15 +26,18 @@ const SIGNAL: c_int = 32;
 /// programs.
 const STACK: usize = 256 * 1024;
 
-/// The id of the process that has started the relay thread, which expires `SIGEV_THREAD` timers for
-/// the simulator. A forked child has another id, and needs a new relay thread.
+/// The id of the process in which this library has started its helper thread for firing
+/// `SIGEV_THREAD` timers, or 0. A forked child has another id, and so knows that it must start its
+/// own helper thread.
 static PROCESS: AtomicI32 = AtomicI32::new(0);
-/// The id of the relay thread, which the simulator signals when a `SIGEV_THREAD` timer is due, or 0
-/// until that thread can take the signal.
+/// The thread id of this library's helper thread for firing `SIGEV_THREAD` timers. The simulator
+/// signals that thread when such a timer is due. The value is 0 until the thread can take the
+/// signal.
 static THREAD: AtomicI32 = AtomicI32::new(0);
 
-/// The spin lock of [`exclusively`]: the id of the process whose thread holds the lock, or 0. A
-/// forked child thus ignores a lock that its parent held.
+/// A spin lock that keeps one thread from deleting a POSIX timer while another fires it; see
+/// [`exclusively`]. It holds the process id while it is locked, and otherwise 0. A forked child
+/// thus ignores a lock that its parent held.
 static LOCK: AtomicI32 = AtomicI32::new(0);
 
 /// Calls `act` while no other thread expires or deletes a timer. Signal handlers are blocked
@@ -125,7 +128,8 @@ extern "C" fn relay(_: *mut c_void) -> *mut c_void {
     }
 }
 
-/// Makes the kernel's timer expire, and spins until it has expired, because virtual time may
+/// Fires the kernel's POSIX timer `id` at once, by setting it to 1 ns, so that the C library runs
+/// the program's `SIGEV_THREAD` function. Spins until the timer has fired, because virtual time may
 /// advance as soon as this thread blocks.
 ///
 /// # Safety

@@ -34,8 +34,12 @@ fn timer(fd: c_int) -> Option<TimerId> {
     (option(fd, libc::SO_RCVLOWAT, 0) == MARK).then(|| id(fd))
 }
 
-/// Adds the overruns to the count of expirations that a program has read, if `fd` is a simulated
-/// timerfd. Returns false if a jump of the date has cancelled the timer.
+/// Corrects the count of expirations in `buffer` after a program has read it from a simulated
+/// timerfd. The read gets only the first expiration, so this asks the simulator for the later ones,
+/// and adds them. Does nothing if `fd` is any other descriptor.
+///
+/// Returns false if a change of the node's clock has cancelled the timer
+/// (`TFD_TIMER_CANCEL_ON_SET`), and otherwise true.
 ///
 /// # Safety
 ///

@@ -62,8 +62,9 @@ extern "C" fn start() {
     }
 }
 
-/// Returns the address of the crash handler, for comparison with the handler that the kernel
-/// reports.
+/// Returns the address of this library's signal handler that writes a backtrace after a crash. The
+/// replacements of `sigaction` and `signal` recognize the handler by it, and show `SIG_DFL` to the
+/// program instead.
 pub(crate) fn handler() -> sighandler_t {
     on_crash as unsafe extern "C" fn(_, _, _) as sighandler_t
 }
@@ -230,8 +231,10 @@ extern "C" fn visit_frame(context: *mut c_void, walk: *mut c_void) -> c_int {
     }
 }
 
-/// Writes the line for the current frame if the loaded `object` contains the frame's address. This
-/// is a callback of `dl_iterate_phdr`, and returns 1 to stop the search.
+/// Writes one stack frame to the backtrace file, as an address within `object` and the path of
+/// `object`, if that program or library contains the frame's code. `walk` points to a `Walk`, which
+/// has the frame and the file. This is a callback of `dl_iterate_phdr`, and returns 1 to stop the
+/// search.
 unsafe extern "C" fn write_if_inside(
     object: *mut libc::dl_phdr_info,
     _: usize,

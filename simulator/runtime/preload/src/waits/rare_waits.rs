@@ -15,11 +15,12 @@ use crate::support::errno::{error_of, fail, result_of};
 use crate::support::interpose::interpose;
 use crate::time::clock::{Clock, Epoch, nanoseconds_at};
 
-/// Waits in virtual time through a function that takes a relative timeout.
+/// Runs the C function `call`, which takes a relative timeout, so that `timeout` passes in virtual
+/// time. Returns 0 or an error number. Returns `None` if the process runs in real time, or if
+/// `timeout` is null or invalid.
 ///
-/// `attempt` calls the original with a real timeout, and returns 0 or an error. `timed_out` is the
-/// error by which the original reports a timeout. Returns `None` in real time, and if `timeout` is
-/// null or invalid.
+/// `attempt` calls the C library's function with a real timeout, and returns 0 or an error.
+/// `timed_out` is the error by which that function reports a timeout.
 ///
 /// # Safety
 ///

@@ -109,11 +109,12 @@ fn is_open(fd: usize) -> bool {
         && !is_private(fd as c_int)
 }
 
-/// Returns how many bits of the program's sets may be read, or `None` if `count` is negative.
+/// Limits `count`, the `nfds` argument of `select`, to the number of bits that can safely be read
+/// from the program's `fd_set`s. Returns `None` if `count` is negative.
 ///
 /// Linux stops at the end of the process's descriptor table, so `select(getdtablesize(), ...)`
-/// works with an ordinary set. The library's private descriptors may have enlarged that table, and
-/// must not count.
+/// works with an ordinary set. The descriptors that this library hides from the program may have
+/// enlarged that table, and must not count.
 fn descriptor_limit(count: c_int) -> Option<usize> {
     let count = usize::try_from(count).ok()?;
     if count <= libc::FD_SETSIZE || is_open(count - 1) {

@@ -47,7 +47,8 @@ interpose! {
     }
 }
 
-/// Closes the signalfd of a wait. This is a cleanup handler, whose argument is the descriptor.
+/// Closes the temporary signalfd on which this library's `sigtimedwait` waits for signals. This is
+/// a pthread cleanup handler, whose argument is the descriptor's number.
 extern "C-unwind" fn close(descriptor: *mut c_void) {
     fd::close(descriptor as usize as c_int);
 }

@@ -23,8 +23,9 @@ use crate::support::errno::fail;
 use crate::support::interpose::interpose;
 use crate::time::{busy_wait, cpu_time};
 
-/// Calls a function that may block in the kernel. With a seeded schedule, waits for the simulator's
-/// permission to run both before and after the call, because other threads run while it blocks.
+/// Calls `function`, which may block in the kernel, and returns its result. If the simulator runs
+/// threads one at a time, this waits for its permission to run both before and after the call,
+/// because other threads run while the call blocks.
 pub(crate) fn call<R>(function: impl FnOnce() -> R) -> R {
     turns::regain();
     let result = function();
@@ -32,9 +33,9 @@ pub(crate) fn call<R>(function: impl FnOnce() -> R) -> R {
     result
 }
 
-/// Returns whether this library must handle `waitpid` and its variants itself. It must if the
-/// simulator runs threads one at a time, so that the caller waits for permission to continue, and
-/// if Quorate has started the program, so that a child's crash gets reported.
+/// Returns whether this library must wrap `waitpid` and its variants. There are two reasons to do
+/// so. If the simulator runs threads one at a time, the caller must afterwards wait for permission
+/// to continue. If Quorate has started the program, a child's crash must be reported.
 fn is_watched() -> bool {
     turns::are_enabled() || FIRST_PROCESS.get().is_some()
 }
