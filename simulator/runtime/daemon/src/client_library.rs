@@ -20,7 +20,8 @@ const MAX_CACHED: usize = 1000;
 pub struct ClientLibraries {
     /// The cluster's list of the programs that have used corosync's original libraries.
     originals: CorosyncLibraryUsers,
-    /// The vendor of each library file that was inspected, by path.
+    /// A cache of whether each shared library file, such as a libcpg.so, is Quorate's or
+    /// corosync's, by path. `None` if that could not be determined.
     by_file: BTreeMap<String, Option<Vendor>>,
     /// The vendor (Quorate or corosync) of the client library of each newly accepted client, by
     /// process id and service. An entry is made during the handshake, in the last poll of the
@@ -33,7 +34,8 @@ pub struct ClientLibraries {
 }
 
 impl ClientLibraries {
-    /// Creates an empty cache for the cluster that has the directory `cluster`.
+    /// Creates the detector of whose client library, Quorate's or corosync's, each process uses. It
+    /// knows no process yet. `cluster` is the simulated cluster's directory.
     #[must_use]
     pub fn new(cluster: &Path) -> Self {
         Self {

@@ -10,8 +10,9 @@ use quorate_scenario::client_event::NCSSDK;
 
 use crate::{Connection, SimDaemons};
 
-/// For how many of the latest cpg messages to a client the time of sending is kept. The times show
-/// which unread messages are too recent to blame the client for.
+/// How many send times of cpg messages are remembered for each connection. A run reports programs
+/// that leave events unread, and needs these times to leave out messages that have only just
+/// arrived.
 const RECENT_MESSAGES: usize = 4096;
 
 /// How one process has used one service of its node, over all its connections to that service. All
@@ -154,9 +155,9 @@ impl ClientProcesses {
 }
 
 impl Connection {
-    /// Returns the name under which this connection is listed in the record of its process:
-    /// libncssdk's name if that library has opened the connection for itself, and otherwise the
-    /// name of the corosync service.
+    /// Returns the name of the API that the program uses through this connection. That is the
+    /// corosync service, such as cpg, or libncssdk if that library has opened the connection for
+    /// itself.
     fn api_name(&self) -> &'static str {
         if self.is_internal {
             NCSSDK
@@ -165,9 +166,9 @@ impl Connection {
         }
     }
 
-    /// Returns how many of `events` events on this connection the program is expected to read: all
-    /// or none. It need not read those for libncssdk itself, nor cpg's events before it has joined
-    /// a group.
+    /// Returns `events` if the program is expected to read the events on this connection, and
+    /// otherwise 0. It need not read a connection that libncssdk has opened for itself, nor one to
+    /// cpg before it has joined a group.
     fn events_to_read(&self, events: usize) -> usize {
         if self.expects_events && !self.is_internal {
             events

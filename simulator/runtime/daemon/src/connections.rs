@@ -16,10 +16,10 @@ pub(crate) fn is_opened_by_ncssdk(client: &ClientInfo) -> bool {
     [MARKED_MESSAGE_SIZE, PROBE_MESSAGE_SIZE].contains(&client.requested_size)
 }
 
-/// Rewrites a request to join or leave the cpg group with which libncssdk tests that corosync's
-/// ring works, so that the group is named after the connection's number. The library chooses a
-/// random name, which would make the log of each run different. Returns `None` for any other
-/// request.
+/// Returns a copy of a cpg join or leave request with the group renamed to `quorate.probe.N`, where
+/// N is the connection's number. This applies only to the group with which libncssdk tests that
+/// corosync's ring works: its random name would make the log of each run different. Returns `None`
+/// for any other request.
 pub(crate) fn with_repeatable_probe_name(connection: &Connection, bytes: &[u8]) -> Option<Vec<u8>> {
     if !connection.is_probe {
         return None;

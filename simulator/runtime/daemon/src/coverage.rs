@@ -16,11 +16,12 @@ use quorate_scenario::{Behaviour, Counts, Coverage};
 use crate::coverage_feedback::Behaviours;
 use crate::{Connection, SimDaemons};
 
-/// The key, as library and event name, under which the counts of programs' events list libncssdk's
-/// callback for a new membership. That library calls a membership an epoch.
+/// The library and event name under which the coverage report counts libncssdk's callbacks for a
+/// new membership. That library calls a membership an epoch.
 const EPOCH: (&str, &str) = (NCSSDK, "epoch");
-/// The key, as library and event name, under which the counts of programs' events list libncssdk's
-/// callback with no members, which tells a program that it is out of the cluster.
+/// The library and event name under which the coverage report counts evictions. An eviction is a
+/// membership callback of libncssdk with no members, which tells a program that it is out of the
+/// cluster.
 const EVICTION: (&str, &str) = (NCSSDK, "epoch (Members == 0)");
 
 /// Counts the calls, errors and events of the programs on all nodes, to show what a run has
@@ -136,8 +137,9 @@ impl CallCounts {
 }
 
 impl SimDaemons {
-    /// Lets `count` update the coverage counts, unless the connection belongs to a scenario's check
-    /// or property.
+    /// Runs the closure `count` on the counters of the calls, errors and events that programs have
+    /// exercised. Does nothing if the connection's client is a command that checks the scenario's
+    /// expectations or properties, rather than a program under test.
     pub(crate) fn count(&mut self, connection: Connection, count: impl FnOnce(&mut CallCounts)) {
         if !connection.is_check {
             count(&mut self.counters);
@@ -151,7 +153,9 @@ impl SimDaemons {
         self.counters.is_check = Some(is_check);
     }
 
-    /// Starts to record the hashes that [`Self::behaviours`] returns.
+    /// Starts to record a hash for each short sequence of the programs' calls, errors and events.
+    /// `quorate search` reads them through `behaviours`, to tell whether a run has done something
+    /// new.
     pub fn record_behaviours(&mut self) {
         self.counters.behaviours.get_or_insert_default();
     }

@@ -84,10 +84,10 @@ impl Behaviours {
         }
     }
 
-    /// Adds a change of membership, quorum or event subscription to the hashes by which
-    /// `quorate search` recognizes new behaviour. A hash is new if this change follows other
-    /// changes than it did before, or if a clearly different number of messages has arrived since
-    /// the previous change.
+    /// Records that a node's programs have seen or made a change of membership, quorum or event
+    /// subscription. The change is hashed together with the changes before it, and with the rough
+    /// number of messages since the previous one. From a new hash, `quorate search` learns that the
+    /// run has done something new.
     pub(crate) fn add_change(&mut self, node: NodeId, what: impl Hash) {
         let what = hash(what);
         self.add(node, what);

@@ -27,9 +27,10 @@ use crate::{Connection, SimDaemons};
 /// read, so that a scenario can expect a callback to have run.
 #[derive(Debug, Default)]
 pub(crate) struct Deliveries {
-    /// All events that were sent to programs so far, and the services to which programs have
-    /// connected. Each service is stored as [`Usage::Closed`] here; [`SimDaemons::client_trace`]
-    /// returns a copy with the real state of the open connections, which is in `receivers`.
+    /// The record against which a scenario's expectations about callbacks are checked: all events
+    /// sent to programs so far, and the services to which programs have connected. Every service is
+    /// marked `Usage::Closed` here. `SimDaemons::client_trace` returns a copy with the state of the
+    /// open connections filled in from `receivers`.
     trace: ClientTrace,
     receivers: BTreeMap<ConnId, Receiver>,
 }
@@ -52,7 +53,8 @@ struct Receiver {
 
 #[derive(Debug)]
 struct UnreadEvent {
-    /// The event's index in [`ClientTrace::events`].
+    /// The index of this event in `ClientTrace::events`, the list of all events sent to programs.
+    /// That entry is updated when the client reads the event.
     position: usize,
     /// For an event of cmap, the number by which the client identifies the tracker that has caused
     /// the event.
@@ -171,7 +173,8 @@ impl Deliveries {
 }
 
 impl Receiver {
-    /// Marks all of the connection's events but the last `unread` as read in scenario step `step`.
+    /// Records in `trace` that the client has read its pending events during the scenario step with
+    /// the number `step`. The newest `unread` events are still waiting, and stay pending.
     fn mark_read(&mut self, trace: &mut ClientTrace, unread: usize, step: usize) {
         let count = self.unread.len().saturating_sub(unread);
         for read in self.unread.drain(..count) {
@@ -233,8 +236,9 @@ impl SimDaemons {
         }
     }
 
-    /// Returns the events that were sent since [`Self::trace_clients`], with the step in which each
-    /// was read, and how far each node's programs have subscribed to each service.
+    /// Returns the record of all events sent to programs since `trace_clients`, with the scenario
+    /// step in which each was read. For each node and service, it also says whether a program is
+    /// connected, has asked once for the state, or is subscribed.
     pub fn client_trace(&mut self) -> ClientTrace {
         self.handle_ncs_reports();
         self.note_read_events();

@@ -51,9 +51,10 @@ pub(crate) struct FaultInjector {
 struct DelayedRequest {
     conn: ConnId,
     bytes: Vec<u8>,
-    /// Whether the request is already past the check for a scenario's injected faults, because such
-    /// a fault has caused the delay. If false, the request is rate-limited or waits behind another
-    /// request, and is checked when it is due.
+    /// Whether the scenario's injected faults have already been applied to the request, so that it
+    /// goes straight to its service when it is due. That is so if a fault has caused the delay. If
+    /// false, the request is rate-limited or waits behind another request, and a fault can still
+    /// hit it then.
     is_fault_applied: bool,
 }
 
@@ -102,9 +103,9 @@ impl FaultInjector {
     }
 }
 
-/// Counts a client's call towards the scenario's faults, which may apply only to some calls. If a
-/// fault applies to this call, logs it under the connection number `client`, and returns the
-/// fault's index and its action.
+/// Returns the scenario's injected fault that hits this call of a client, if any, as its index and
+/// its action. Logs a hit under the connection number `client`. Each call is also counted, because
+/// a fault may apply only to certain calls in a series.
 fn find_fault(cluster: &mut Cluster, call: Call, client: Option<u64>) -> Option<(usize, Action)> {
     let (fault, action) = cluster.faults.apply(&call)?;
     let text = format!("{} {action}", call.function.name);
@@ -131,8 +132,9 @@ pub(crate) fn sdk_error(cluster: &mut Cluster, call: Call) -> Option<&'static st
 }
 
 impl SimDaemons {
-    /// Takes a request that has just arrived. Delays it if its client is in a busy loop or has an
-    /// earlier request delayed, and otherwise passes it on to the faults and its service.
+    /// Handles a client's request that has just arrived. Delays it if the client is in a busy loop,
+    /// or if an earlier request of the connection is still delayed. Otherwise applies any fault
+    /// that the scenario injects, and passes the request to its service, such as cpg.
     pub(crate) fn receive_request(
         &mut self,
         conn: ConnId,
@@ -181,8 +183,9 @@ impl SimDaemons {
         Some(*at)
     }
 
-    /// Carries out the fault that applies to a request, if any, and passes the request on unless
-    /// the fault fails, delays or drops it.
+    /// Injects the scenario's fault into a client's request, if one matches: for example an error
+    /// reply, a delay or a closed connection. Passes the request to its service, such as cpg,
+    /// unless the fault fails, delays or drops it.
     fn apply_fault(&mut self, conn: ConnId, bytes: &[u8]) -> Result<(), DaemonError> {
         let Some(connection) = self.connections.get(&conn).copied() else {
             return Ok(());
@@ -260,9 +263,10 @@ impl SimDaemons {
         }
     }
 
-    /// Reacts to faults that were switched on or off, closes the connections whose reply a fault
-    /// drops, and handles at most one delayed request that is due. Returns whether it has handled a
-    /// request; the caller must then call it again.
+    /// Does the pending work of the scenario's injected faults. Withholds or releases replies and
+    /// events for faults that were switched on or off, and closes the connections whose reply a
+    /// fault drops. Then handles at most one delayed request that is due. Returns whether it has
+    /// handled a request; the caller must then call it again.
     pub(crate) fn advance_faults(&mut self) -> Result<bool, DaemonError> {
         // If a fault was switched on or off since the last call, update whose events are withheld,
         // and send the replies that are no longer withheld.

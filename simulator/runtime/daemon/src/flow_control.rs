@@ -55,9 +55,13 @@ pub(crate) struct FlowControl {
     /// The connections that were open when flow control began, and whose requests wait until it
     /// ends.
     held: BTreeSet<ConnId>,
-    /// The connections to paused nodes, except those to votequorum.
+    /// The clients' connections to nodes whose corosync the scenario has paused. Their requests
+    /// wait in `queued`. Connections to votequorum are left out, because the cluster model queues
+    /// their requests itself.
     paused: BTreeSet<ConnId>,
-    /// The waiting requests, the oldest first. They were sent before flow control or a pause began.
+    /// The clients' requests that a node may not handle yet, each with its connection, the oldest
+    /// first. They were sent before flow control or a pause of the node began, and wait for its
+    /// end.
     queued: VecDeque<(ConnId, Vec<u8>)>,
 }
 
@@ -109,8 +113,8 @@ impl FlowControl {
         self.held.contains(&conn) || self.paused.contains(&conn)
     }
 
-    /// Sets whether a node is paused. During a pause, the node's requests that the server has
-    /// already read wait in the queue.
+    /// Records that a node's corosync is paused, as by SIGSTOP, or runs again. During a pause,
+    /// requests that were already read from the node's sockets are queued instead of being handled.
     pub(crate) fn pause(&mut self, node: NodeId, is_paused: bool) {
         // The model of votequorum queues the requests to a paused node itself.
         let connections = self.connections.get(&(node, Services::Others));

@@ -215,11 +215,12 @@ pub struct SimDaemons {
     /// Whether anything has happened since the last [`Self::take_activity`] that may have woken a
     /// client.
     activity: bool,
-    /// Whether the last poll of the sockets has refused a connection. The server reports no event
-    /// for a refusal, but the caller must learn that the log may have grown.
+    /// Whether a node has refused a client's connection during the last poll of the sockets. The
+    /// IPC server reports no event for that, so this flag tells the caller of `serve` that
+    /// something has happened and may have been logged.
     has_refused: bool,
-    /// Whether a node has refused the first connection after its start, and so accepts clients from
-    /// now on, since the last [`Self::take_readiness`].
+    /// Whether a node has begun to accept clients since the last `take_readiness`. This concerns
+    /// only a node that imitates a slowly starting corosync, by refusing the first connection.
     has_become_ready: bool,
     /// A message for the user about the last time that a node dropped multicasts because their
     /// sender had closed its connection.
@@ -328,7 +329,8 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Lets other users reach the sockets in a node's directory, but not list the directory.
+    /// Gives the directory of a node's sockets the mode 0711, so that programs of other users can
+    /// connect to the sockets, but cannot list them.
     fn make_traversable(&self, node: NodeId) -> Result<(), DaemonError> {
         let path = self.run_dir(node);
         let traversable = std::fs::Permissions::from_mode(0o711);

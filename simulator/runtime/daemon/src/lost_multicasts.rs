@@ -17,9 +17,10 @@ use crate::{DaemonError, SimDaemons};
 const LOSS_PERCENT: usize = 50;
 
 impl SimDaemons {
-    /// Removes from the `events` of one poll of the sockets the multicasts that are lost because
-    /// their sender has hung up. Only a seeded run loses any, and there the last requests of a
-    /// connection stand right before its disconnect.
+    /// Simulates that corosync may never read the last cpg multicasts of a client that hangs up.
+    /// Returns the `events` of one poll of the sockets, without the multicasts chosen to be lost.
+    /// Only a run that a seed makes repeatable loses any; there, a connection's last requests come
+    /// right before its disconnect.
     pub(crate) fn drop_lost_multicasts(&mut self, events: Vec<ServerEvent>) -> Vec<ServerEvent> {
         let mut kept = Vec::with_capacity(events.len());
         for event in events {

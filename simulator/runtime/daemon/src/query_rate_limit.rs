@@ -21,17 +21,19 @@ use quorate_ipc::Service;
 
 use quorate_cluster::Cluster;
 
-/// How long the queries on a new connection wait while messages between nodes are in flight, so
-/// that they see the result. This is about the real time in which a process starts and connects,
-/// and the ring's token rotates many times in it.
+/// The virtual time for which a node delays the queries (read-only requests) of a client that has
+/// connected while messages between nodes were in flight. The client then sees the effect of these
+/// messages, as on a real node: starting and connecting takes a process about this long, and the
+/// ring's token rotates many times meanwhile.
 const CONNECT_TIME: Duration = Duration::from_millis(2);
 
 /// The virtual time that the rate limit charges for one query. It is several times the real time of
 /// a query, so that busy loops on several nodes keep up with the clock.
 const QUERY_COST: Duration = Duration::from_micros(500);
 
-/// How much virtual time a node's queries may be charged before the rate limit delays any. At
-/// `QUERY_COST` each, this allows 10,000 queries in a row.
+/// The size of the burst of queries (read-only requests) that a node answers before its rate limit
+/// delays any. Each query uses up `QUERY_COST` of this virtual time, which allows 10,000 queries in
+/// a row.
 const BURST_ALLOWANCE: Duration = Duration::from_secs(5);
 
 /// The virtual time by which a node delays a query (a request that only reads state) once its

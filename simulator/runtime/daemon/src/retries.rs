@@ -36,13 +36,16 @@ pub(crate) struct Retries {
     refused: BTreeMap<ConnId, Refusals>,
 }
 
-/// An unbroken series of refused requests on one connection.
+/// Tracks one client's retry loop: a series of requests on one connection that the daemon has all
+/// refused with `CS_ERR_TRY_AGAIN` or `CS_ERR_BUSY`.
 #[derive(Debug, Default)]
 struct Refusals {
     /// The virtual time at which the connection's last request was refused; `None` once the next
     /// request has arrived. A request that arrives at this same time is a retry without a pause.
     at: Option<Duration>,
-    /// The number of requests in a row that have followed a refusal without a pause.
+    /// How many times in a row the client has sent its next request at the same virtual time at
+    /// which the previous one was refused. A high count reveals a busy loop, which the daemon then
+    /// slows down.
     retries: u32,
 }
 
@@ -56,8 +59,9 @@ impl Retries {
         self.refused.remove(&conn);
     }
 
-    /// Counts a request that arrives now, and returns its delay if it continues a long series of
-    /// retries. Any request that is not a retry ends the series.
+    /// Returns the virtual time by which to delay a request that arrives now, if its client keeps
+    /// retrying refused requests without a pause. Counts the request as one more retry, or resets
+    /// the count if it is not a retry.
     pub(crate) fn delay(&mut self, conn: ConnId, now: Duration) -> Option<Duration> {
         let Refusals { at, retries } = self.refused.get_mut(&conn)?;
         // `take` forgets the refusal, so the series continues only if this request is refused too.

@@ -38,17 +38,19 @@ pub(crate) struct SdkCalls {
     /// The programs that wait at the start of a call of libncssdk, to which the scenario's faults
     /// and `on_call` steps have not yet been applied, the oldest first.
     undecided: VecDeque<(Call, UnixStream)>,
-    /// The connection of the program whose call of libncssdk is answered in the next pass of the
-    /// event loop, and the name of the error that the call must return, if any.
+    /// A call of libncssdk (Novell's cluster library) whose outcome is decided, but not sent yet:
+    /// the socket on which the calling program waits, and the name of the error to inject, if any.
+    /// The next pass of the event loop sends the answer.
     decided: Option<(UnixStream, Option<&'static str>)>,
-    /// The id of the process that was last allowed to continue its call of libncssdk, until the
-    /// scheduler is told that it is running.
+    /// The pid of the program that the simulation last permitted to begin a call of libncssdk. The
+    /// permission wakes that program, so the scheduler takes this value and waits for it to block
+    /// again.
     pub(crate) woken: Option<u32>,
 }
 
-/// A function of libncssdk on one node that a scenario's fault or `on_call` step names. The library
-/// must ask the cluster before each such call, so more returns than questions reveal a library that
-/// does not ask.
+/// Counts the calls of one libncssdk function on one node, which a scenario's fault or `on_call`
+/// step names. The library must ask the simulation for permission before each such call. If more
+/// calls have returned than have asked, the program uses a library that does not ask.
 #[derive(Debug)]
 struct WatchedCall {
     call: Call,
@@ -70,7 +72,8 @@ impl SdkCalls {
         }
     }
 
-    /// Returns whether an accepted call of libncssdk still waits for its answer.
+    /// Returns whether any program is blocked at the start of a libncssdk call, waiting for the
+    /// simulation's permission to continue. Only connections that `accept` has picked up count.
     pub(crate) fn are_waiting(&self) -> bool {
         self.decided.is_some() || !self.undecided.is_empty()
     }
@@ -110,8 +113,9 @@ impl SimDaemons {
             .try_for_each(|node| self.listen_for_sdk_calls(node))
     }
 
-    /// Creates a socket in a node's directory for each function of libncssdk that the scenario
-    /// watches on that node.
+    /// Creates the sockets on which a node's programs ask for permission to begin a call of
+    /// libncssdk. The node's directory gets one socket for each function that a scenario's fault or
+    /// `on_call` step names on that node.
     pub(crate) fn listen_for_sdk_calls(&mut self, node: NodeId) -> Result<(), DaemonError> {
         let calls = self.sdk_calls.watched.iter().map(|watched| watched.call);
         for call in calls.filter(|call| call.node == node) {
@@ -124,8 +128,9 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Returns the watched calls that a libncssdk has made without first asking the cluster, as the
-    /// library of an earlier release does. Faults and steps have missed these calls.
+    /// Returns the libncssdk functions, each with its node, whose calls have bypassed the
+    /// scenario's faults and `on_call` steps. That happens if the library does not ask the
+    /// simulation for permission before a call, as the library of an earlier release does not.
     pub fn missed_sdk_calls(&self) -> impl Iterator<Item = Call> {
         let watched = self.sdk_calls.watched.iter();
         let missed = watched.filter(|watched| watched.returned > watched.asked);
@@ -175,7 +180,8 @@ impl SimDaemons {
     }
 }
 
-/// Creates a non-blocking socket in a node's directory, named after a function of libncssdk.
+/// Creates the non-blocking Unix socket `run_dir/function`. libncssdk connects to it to ask the
+/// simulation for permission to begin a call of that function.
 fn listen(run_dir: &Path, function: &str) -> io::Result<UnixListener> {
     // The path of a socket must be short, so reach the directory through a descriptor.
     let directory = File::open(run_dir)?;

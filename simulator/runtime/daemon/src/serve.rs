@@ -27,9 +27,9 @@ use quorate_cluster::Cluster;
 const EXIT_GRACE: Duration = Duration::from_millis(1);
 
 impl SimDaemons {
-    /// Blocks until a client needs to be [served](Self::serve), `limit` has passed, or a signal
-    /// arrives. Returns whether a descriptor is readable that the caller has asked the
-    /// IPC server to watch.
+    /// Sleeps until a client has sent something for `serve` to handle, `limit` has passed, or a
+    /// signal arrives. The caller can register descriptors of its own with the IPC server, which
+    /// also end the sleep. Returns whether one of those is readable.
     ///
     /// # Errors
     ///
@@ -49,8 +49,9 @@ impl SimDaemons {
         Ok(is_readable)
     }
 
-    /// Polls the sockets without blocking. Returns whether a client or a watched descriptor has to
-    /// be served before virtual time may advance.
+    /// Returns whether there is input to handle before virtual time may advance: from a client, or
+    /// on a descriptor that the caller has registered with the IPC server. Polls the sockets
+    /// without blocking.
     ///
     /// # Errors
     ///
@@ -129,7 +130,9 @@ impl SimDaemons {
         Ok(has_served)
     }
 
-    /// Handles a new connection or a request, or notes a disconnect for [`Self::reap_closed`].
+    /// Handles one event of the IPC server: a client has connected, sent a request or disconnected.
+    /// `on_call` runs the scenario steps that a client's call triggers. A disconnect is only
+    /// queued, for `reap_closed`.
     fn handle_server_event<E: From<DaemonError>>(
         &mut self,
         event: ServerEvent,
@@ -160,9 +163,9 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Returns whether a node has begun to accept clients since the last call, after refusing its
-    /// first connection as a corosync does that is [still starting](super::SlowStarts). Programs
-    /// must then be given time to react to that.
+    /// Returns whether a node has begun to accept clients since the last call, so that programs
+    /// must be given time to connect. This concerns only a node that imitates a slowly starting
+    /// corosync, by refusing the first connection.
     pub fn take_readiness(&mut self) -> bool {
         std::mem::take(&mut self.has_become_ready)
     }

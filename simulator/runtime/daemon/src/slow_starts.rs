@@ -28,7 +28,8 @@ pub struct SlowStarts {
 }
 
 impl SlowStarts {
-    /// Lets the seed choose, from now on, starts of corosync that refuse the first connection.
+    /// Turns on the imitation of a slowly starting corosync. From now on, some nodes refuse the
+    /// first connection after their start, and the run's seed chooses which.
     pub fn enable(&mut self) {
         self.is_enabled = true;
     }
@@ -48,8 +49,8 @@ impl SlowStarts {
         self.ends.get(&node).is_some_and(|end| now < *end)
     }
 
-    /// Makes a newly started node accept connections from now on, if it was chosen to refuse the
-    /// first one. Called when a client has tried to connect, or a program has waited for the node.
+    /// Ends a node's imitation of a slowly starting corosync, so that it accepts connections from
+    /// now on. Called when a client has tried to connect, or a program has waited for the node.
     pub fn end(&mut self, node: NodeId) {
         self.ends.remove(&node);
     }

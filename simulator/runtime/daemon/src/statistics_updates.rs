@@ -42,8 +42,9 @@ impl SimDaemons {
         self.start_date = date.checked_sub(self.cluster.now()).unwrap_or(date);
     }
 
-    /// Returns whether a client tracks a counter in cmap's map `stats` that rises even on an idle
-    /// ring. Such a client gets events as long as virtual time advances.
+    /// Returns whether a client has subscribed to a counter in cmap's map `stats` that rises with
+    /// time alone, such as the number of received tokens. Such a client keeps getting events as
+    /// long as virtual time advances.
     pub fn awaits_tick(&self) -> bool {
         let mut nodes = self.nodes.values();
         nodes.any(|services| services.cmap.tracks_passing_time())

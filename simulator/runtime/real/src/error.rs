@@ -48,7 +48,9 @@ impl From<Error> for io::Error {
 pub(crate) enum Stage {
     /// The creation of the namespaces.
     Create,
-    /// The first use of the privileges that a new user namespace should grant.
+    /// A step that needs the privileges of a new user namespace, such as mapping user ids, the
+    /// first mount or `chroot`. A policy of AppArmor or SELinux may allow the namespace, but deny
+    /// these.
     Privileges,
     /// Mounting a new `/proc`, which container runtimes prevent by masking parts of their own.
     Proc,

@@ -194,8 +194,8 @@ impl Calls {
         self.mount(source, path, c"", MS_BIND | MS_REC, c"")
     }
 
-    /// Plans a tmpfs at `path`. All users may write to it if they may write to the host's
-    /// directory.
+    /// Appends the system call that mounts an empty tmpfs at `path` on the node. The tmpfs is
+    /// world-writable if the host's directory at that path is.
     fn memory(&mut self, path: &Path) -> Result<(), Error> {
         let is_public = path.metadata().is_ok_and(|meta| meta.mode() & 0o002 != 0);
         let options = if is_public { c"mode=1777" } else { c"mode=755" };
@@ -216,8 +216,9 @@ impl Calls {
         Ok(())
     }
 
-    /// Plans to replace a directory with a tmpfs that has the same entries, so that mount points
-    /// can be added to it. A symbolic link is left out if a later mount in `mounted` takes its
+    /// Appends the system calls that cover a host's directory with a tmpfs on the node, and
+    /// bind-mount or link its entries back in. Mount points can then be created there without
+    /// changing the host. A symbolic link is left out if a later mount in `mounted` takes its
     /// place.
     fn rebuild(&mut self, directory: &Path, mounted: &[(PathBuf, &Mount)]) -> Result<(), Error> {
         self.memory(directory)?;

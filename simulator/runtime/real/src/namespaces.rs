@@ -156,8 +156,8 @@ impl Namespaces {
         asked.and_then(|()| control.read_exact(&mut [0])).is_err()
     }
 
-    /// Kills all processes in the namespaces, as dropping the value does. Returns whether one of
-    /// them had already called reboot(2) to restart the node.
+    /// Kills all processes of the node, as dropping this value does. Returns true if the node had
+    /// already ended because one of them asked reboot(2) for a restart.
     #[must_use]
     pub fn end(self) -> bool {
         let mut first = self.first.clone();

@@ -56,7 +56,8 @@ pub(crate) struct Node {
     is_qdevice_frozen: bool,
     /// Whether corosync-qdevice starts along with corosync, like an enabled service of systemd.
     is_qdevice_enabled: bool,
-    /// Whether corosync has begun to answer, and corosync-qdevice has not been started for it yet.
+    /// Whether corosync-qdevice still has to be started for the running corosync. This becomes true
+    /// when corosync first answers clients, because the device cannot connect before that.
     is_qdevice_due: bool,
     pub(crate) qnetd: Option<Child>,
 }
@@ -178,8 +179,9 @@ impl Node {
         Vec::from_iter(lines.iter().rev().map(text)).join("; ")
     }
 
-    /// Returns the states that the agent has reported since the last call. The first report shows
-    /// that corosync answers, so this function then starts corosync-qdevice.
+    /// Returns the states of this node's corosync (ring, members and votes) that its
+    /// `quorate agent` has reported since the last call. The first report shows that corosync
+    /// answers clients, so this function then starts corosync-qdevice.
     pub(crate) fn observe(&mut self) -> io::Result<Vec<Observation>> {
         let new = self
             .agent

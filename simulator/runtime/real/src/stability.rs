@@ -42,13 +42,14 @@ const ROUNDS: u32 = 5;
 /// allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RingState {
-    /// The rings cannot be compared yet, because a node is starting, stopping or synchronizing.
+    /// A node is starting, stopping or synchronizing, so it is too early to compare the nodes'
+    /// memberships with what the network allows.
     Changing,
     /// Nodes that reach each other are in different rings, a ring has nodes that cannot reach each
     /// other, or a quorum device has not cast the vote that it should.
     Mismatched,
-    /// Each ring consists of the nodes that reach each other, but the scenario blocks some
-    /// directions or drops packets at random. A node may therefore be forming the next ring without
+    /// The nodes' memberships match the network, but may not last, because the scenario blocks some
+    /// directions or drops packets at random. A node may already be forming the next ring without
     /// having reported anything yet.
     Lossy,
     /// Each ring consists of exactly the nodes that reach each other.
@@ -68,8 +69,8 @@ pub(crate) struct Stability {
     has_timeouts: bool,
     /// The time of the scenario's last step, or of the last new state of a node if that was later.
     changed_at: Duration,
-    /// Whether the nodes have been unchanged for long enough to count as idle, at some time since
-    /// the scenario's last step.
+    /// Whether the cluster has come to rest at least once since the scenario's last step, which
+    /// means that no node has reported a new state for long enough.
     was_quiet: bool,
 }
 
@@ -94,9 +95,9 @@ impl Stability {
         self.changed_at = now;
     }
 
-    /// Records that the cluster has come to rest, if no node has reported a new state for long
-    /// enough. If the nodes change again later, restarts the time limit for them to come to rest,
-    /// as a step of the scenario does.
+    /// Updates whether the cluster is at rest, which it is once no node has reported a new state
+    /// for long enough. If the nodes start to change again after a rest, they get a new time limit
+    /// to come to rest, as after a step of the scenario.
     pub(crate) fn observe(&mut self, now: Duration, rings: RingState, config: &ClusterConfig) {
         if self.is_quiet(now, rings, config) {
             self.was_quiet = true;

@@ -53,7 +53,8 @@ pub(crate) enum Call {
 }
 
 impl Call {
-    /// Makes the system call. It is no error if a file to be created already exists.
+    /// Makes this system call, such as a mount or mkdir, as one step of setting up a node's new
+    /// namespaces. It is no error if a file to be created already exists.
     fn make(&self) -> Result<(), Errno> {
         // SAFETY: every pointer is null where the call permits that, or points to a NUL-terminated
         // string that outlives the call. The calls only read these strings.
@@ -149,7 +150,9 @@ pub(crate) fn start_first_process(
     }
 }
 
-/// Runs the first process of new namespaces, whose protocol [`start_first_process`] describes.
+/// Runs as the init (pid 1) of a node's new namespaces. Makes the setup `calls`, reports the result
+/// on the socket `control`, and kills all the node's processes once that socket is closed.
+/// `start_first_process` describes the protocol.
 fn first_process(calls: &[Call], control: RawFd) -> ! {
     let _ = SigSet::all().thread_block();
     let mut byte = 0_u8;
@@ -225,9 +228,9 @@ pub(crate) fn enter(command: &mut Command, namespaces: Vec<Arc<File>>, directory
     unsafe { command.pre_exec(enter) };
 }
 
-/// Makes a command's process fork a sibling, which executes the program in its place. The process
-/// writes the sibling's id to `report`, and exits. This detour is needed because only new processes
-/// enter a PID namespace.
+/// Arranges for a command to run inside a PID namespace that its process has joined. Only new
+/// processes enter a PID namespace, so the process forks a sibling (`CLONE_PARENT`) that executes
+/// the program. It then writes the sibling's pid to `report`, and exits.
 pub(crate) fn execute_in_sibling(command: &mut Command, report: UnixStream) {
     let fork = move || -> io::Result<()> {
         // SAFETY: the sibling only runs the code between fork and exec that this process would have

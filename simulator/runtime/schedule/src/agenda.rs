@@ -25,7 +25,8 @@ pub enum Pace {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Agenda {
     pub now: Duration,
-    /// The time of the cluster's next event.
+    /// The virtual time of the cluster model's next event, such as the arrival of a message between
+    /// nodes or a timeout of corosync; `None` if none is scheduled.
     pub event: Option<Duration>,
     /// Whether virtual time should skip to the next event of the simulated cluster, such as a
     /// message's arrival or a timeout, even if nothing else is due. This is false if only periodic
@@ -77,17 +78,17 @@ pub enum TimeRequest {
 pub enum Next {
     /// Run the next event of the cluster model, such as the arrival of a message or a timeout.
     Event,
-    /// Advance to this virtual time, at which a delayed message of a daemon or an action on
-    /// programs is due.
+    /// Advance to this virtual time. At that time, a daemon's delayed reply or event is to be
+    /// delivered, or a program is to be started or signalled.
     Time(Duration),
     /// Begin the next step of the scenario.
     Step,
     /// Advance to this virtual time, at which a program's timeout or timer expires, and [end that
     /// wait](crate::Scheduler::wake).
     Deadline(Duration),
-    /// Run the next scenario step, and at once skip virtual time to when the step's expectations
-    /// can be checked, without stopping for the programs in between. This is chosen when time would
-    /// not get there otherwise, or no program would notice the skip.
+    /// Run the next scenario step, and jump straight to the virtual time at which its expectations
+    /// can be checked. Programs do not run in between. This is chosen if time follows the wall
+    /// clock (`Pace::Real`), or would otherwise stand still.
     WholeStep,
     /// Advance virtual time to `until` and no further. Ask the scheduler again after the real time
     /// `timeout`, if there is one.
@@ -98,7 +99,8 @@ pub enum Next {
 }
 
 impl Agenda {
-    /// Returns the virtual time at which the scheduler's decision `next` takes effect.
+    /// Returns the virtual time to which the clock moves when the event loop carries out `next`,
+    /// such as the time of the next cluster event or scenario step.
     #[must_use]
     pub fn time_of(&self, next: Next) -> Duration {
         match (next, self.step) {

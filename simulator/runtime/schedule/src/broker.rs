@@ -41,8 +41,10 @@ impl Message {
     }
 }
 
-/// Receives a connection that a program has passed over the socket `broker`, and makes it
-/// non-blocking. After an error other than `EAGAIN` or `EINTR`, the caller closes `broker`.
+/// Receives a new connection to the virtual clock, which a program has passed as a descriptor over
+/// the socket `broker`, and makes it non-blocking. Programs do this if they cannot reach the
+/// clock's socket by path, as after `chroot`. After an error other than `EAGAIN` or `EINTR`, the
+/// caller closes `broker`.
 pub(crate) fn receive(broker: &OwnedFd) -> Result<OwnedFd, Errno> {
     let connection = Message::receive(broker, &mut [0])?
         .descriptor

@@ -15,11 +15,14 @@ use rustix::io::Errno;
 
 use crate::ids::WaitId;
 
-/// The epoll instances that threads have passed to the simulation to watch for them.
+/// Watches the file descriptors on which blocked threads wait, so that the simulation rather than
+/// the kernel decides when to wake them. Each such thread passes in an epoll instance with its
+/// descriptors.
 #[derive(Debug)]
 pub(crate) struct Descriptors {
-    /// An epoll instance that contains the epoll instances of all threads. The event loop does not
-    /// add it to its own, because the kernel limits how deeply epoll instances nest.
+    /// An epoll instance that contains the epoll instance of each blocked thread, and so shows
+    /// which threads have a ready descriptor. It is polled separately from the event loop's epoll
+    /// instance, because the kernel limits how deeply they nest.
     all: OwnedFd,
     /// The epoll instance of each thread, by the thread's connection to the virtual clock.
     pollers: BTreeMap<WaitId, OwnedFd>,
@@ -28,7 +31,8 @@ pub(crate) struct Descriptors {
 /// A thread's wait that can end, because one of its descriptors has become ready.
 pub(crate) struct ReadyWait {
     pub(crate) id: WaitId,
-    /// The sequence number of the wait among the waits of its thread.
+    /// The sequence number of the blocking call that the ready descriptor ends. Each thread numbers
+    /// the blocking calls that it reports to the simulation.
     pub(crate) number: u64,
 }
 

@@ -21,7 +21,8 @@ impl DirtySet {
         self.processes.is_empty() && !self.includes_all && !self.threads_changed
     }
 
-    /// Adds everything that `other` marks as dirty to this set, and leaves `other` empty.
+    /// Merges `other` into this set of processes that may have run and must be examined again, and
+    /// leaves `other` empty.
     pub(crate) fn append(&mut self, other: &mut Self) {
         let other = std::mem::take(other);
         self.processes.extend(other.processes);

@@ -23,8 +23,8 @@ use crate::sys::after_each;
 use crate::threads::{Deadlines, WallClockProgram};
 use crate::timers::Timers;
 
-/// The longest virtual time between two scans for kernel timers in a process that has run in
-/// between.
+/// How much virtual time may pass before a process that has run is checked again for alarms and
+/// timers that the kernel runs in real time. Virtual time must not skip while such a timer is set.
 const LONGEST_GAP: Duration = Duration::from_secs(5);
 
 /// Tracks which processes have real kernel timers, and when to scan each process again.
@@ -44,12 +44,14 @@ pub(crate) struct KernelTimers {
 /// What the scans for real kernel timers have found out about one process.
 #[derive(Debug, Default)]
 struct ScannedProcess {
-    /// The process's executable; `None` if there is nothing to scan, as for a zombie, another
-    /// user's process or a helper of the simulator.
+    /// The device and inode of the process's executable. `None` if the process is not checked for
+    /// real-time timers: a zombie, another user's process, or a helper of the simulator.
     program: Option<ExecutableId>,
     is_preloaded: bool,
     can_set_alarm: bool,
-    /// How often the process has been seen to run since it began its current executable.
+    /// How often the process has been seen to run since it began its current executable. Each of
+    /// the first four runs, and then only the 8th, 16th and so on, triggers a check for timers that
+    /// the kernel runs in real time.
     runs: u32,
     scanned_at: Duration,
     /// A description for the user of the kernel timer that the last scan has found, if any.
@@ -144,7 +146,9 @@ impl ScannedProcess {
         self.program = program;
     }
 
-    /// Returns a description of a real kernel timer that the process has or may have.
+    /// Checks whether the process `id` has, or may have, an alarm or timer that the kernel runs in
+    /// real time. If so, returns words for the user's warning, such as `a timer`. `timers` are the
+    /// simulated timers, which do not count.
     fn scan(&self, id: u32, timers: &Timers) -> Option<&'static str> {
         self.program?;
         if let Some(timer) = descriptor_with_timer(id) {

@@ -31,17 +31,19 @@ use crate::turns::Seeded;
 use crate::virtual_clock::VirtualClock;
 use crate::waits::{Announced, Waits};
 
-/// The CPU time after which a thread is assumed to be spin-waiting for another thread of its
-/// process, which is then allowed to run concurrently. The first time, the thread may only be
-/// computing, so it gets nearly the full second after which virtual time stops waiting anyway.
+/// The CPU time that a thread may use without blocking before the other threads of its process are
+/// let run beside it, because it may be spin-waiting for them. This limit applies until the process
+/// is first caught. The thread may only be computing, so it gets nearly the full second after which
+/// virtual time stops waiting anyway.
 const FIRST_PATIENCE: Duration = Duration::from_millis(900);
 /// The least CPU time for which a thread may spin-wait before the other threads of its process are
 /// let run. The allowance shrinks to an eighth each time that the process is caught, down to this
 /// limit.
 const LEAST_PATIENCE: Duration = Duration::from_millis(2);
 
-/// The shortest sleep that counts as a pause in a computation. If shorter sleeps counted, a second
-/// of work interrupted by such sleeps would take hours.
+/// The shortest sleep that resets the count of CPU time by which a long computation is detected. If
+/// shorter sleeps reset it, virtual time would keep waiting for the program, and a second of work
+/// interrupted by such sleeps would take hours.
 const SHORTEST_PAUSE: Duration = Duration::from_micros(10);
 
 /// Gives the scheduler access to the threads of the Linux programs in a simulated cluster.
@@ -55,10 +57,13 @@ pub struct LinuxThreads {
     kernel_timers: KernelTimers,
     /// The virtual clock; `None` with [`Pace::Real`], where programs use the host's clocks.
     clock: Option<VirtualClock>,
-    /// The programs that were started on a node from outside the run. They are tracked only with
-    /// [`Pace::Manual`].
+    /// The pids of programs that use a node although the run has not started them, such as a user's
+    /// script. Virtual time waits for them and their descendants to block. They are tracked only if
+    /// a control client advances time (`Pace::Manual`).
     foreign: BTreeSet<u32>,
-    /// The real time at which a thread was last woken or last sent a message.
+    /// The real time at which a program's thread was last woken, or last sent a message to the
+    /// virtual clock. Shortly after that, the scheduler waits for the next message instead of
+    /// examining all threads.
     active_at: Instant,
     /// For each process that has been caught spin-waiting, the CPU time for which it may spin
     /// before its other threads are released again.
@@ -69,12 +74,13 @@ pub struct LinuxThreads {
     /// stopped waiting for it to block. Woken threads must then run beside it, rather than one at a
     /// time.
     is_one_running: bool,
-    /// Whether the event loop has just started a process. If so, the next `Influence::Acted` stands
-    /// for that start, which has woken no other process, so not all threads need to be examined
-    /// again. `end_turn` resets this flag.
+    /// Whether the event loop has just started a process. The event loop reports such a start a
+    /// second time, as `Influence::Acted`, which would normally make all threads be examined again.
+    /// This flag suppresses that, because a start wakes no other process. `end_turn` resets it.
     has_started: bool,
-    /// The progress of a check command that runs while all programs are blocked, so that they need
-    /// not be examined meanwhile; `None` if there is no such command.
+    /// The state of a command that checks a scenario's expectation, while it is the only process
+    /// that can run; otherwise `None`. The programs are known to stay blocked meanwhile, which
+    /// saves examining them in `/proc`.
     lone_check: Option<LoneCheck>,
 }
 
@@ -120,8 +126,9 @@ impl LinuxThreads {
         Some(&mut self.clock.as_mut()?.waits)
     }
 
-    /// Returns the sorted pids of the processes that, with their descendants, must be blocked
-    /// before time advances.
+    /// Returns the sorted pids of the processes that must be blocked, with all their descendants,
+    /// before virtual time advances. These are the processes that the run has started, that are
+    /// connected to corosync, or that have a wait or timer in virtual time.
     fn roots(&mut self, processes: &Processes) -> Vec<u32> {
         let counts = |process: &u32| !processes.ignored.contains(process);
         let waiting = self
@@ -219,8 +226,8 @@ impl LinuxThreads {
         }
     }
 
-    /// Returns whether the earliest wait of any thread ends within `SHORTEST_PAUSE` of virtual
-    /// time. Such a sleep does not reset the CPU time by which long computations are detected.
+    /// Returns whether some thread is due to wake in less than `SHORTEST_PAUSE` of virtual time. So
+    /// brief a sleep does not count as a break in a long computation.
     fn has_brief_sleep(&self) -> bool {
         self.clock.as_ref().is_some_and(|clock| {
             let soon = clock.page.now().saturating_add(nanoseconds(SHORTEST_PAUSE));

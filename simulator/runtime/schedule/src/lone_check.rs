@@ -19,17 +19,19 @@ use crate::waits::{Announced, Waits};
 pub(crate) enum LoneCheck {
     /// The check command was launched, but has not contacted the simulation yet.
     Launched,
-    /// The check command, with this pid, is waiting for permission to start running.
+    /// The command that checks a scenario's expectation has started with this pid, and is blocked
+    /// until the scheduler lets it run.
     Ready(u32),
-    /// The check command, with this pid, is running for the first time or has just exited.
+    /// The scheduler has let the command that checks a scenario's expectation, with this pid, begin
+    /// to run. The command has reported no wait since, so it is still running or has just exited.
     Released(u32),
 }
 
 impl LoneCheck {
-    /// Updates how far a command that checks the scenario's expectations has got, from the latest
-    /// messages of threads. Returns `None` if anything but that command may have run, or the
-    /// command takes too long; then all threads must be examined in `/proc`. `is_patient` says that
-    /// the last message or wake-up was so recent that it is worth waiting on.
+    /// Returns the new state of a command that checks the scenario's expectations, and that was the
+    /// only process able to run. Returns `None` if another process may have run, or the command
+    /// takes too long; the caller must then examine all threads in `/proc`. `is_patient` is false
+    /// once the command has been silent for too long.
     pub(crate) fn next(
         self,
         waits: &Waits,
@@ -68,9 +70,9 @@ impl LoneCheck {
         (self == Self::Ready(process)).then_some(Self::Released(process))
     }
 
-    /// Returns whether all threads are blocked, without reading `/proc`, while only a command that
-    /// checks the scenario's expectations can be running. They count as blocked only while that
-    /// command waits for permission to start.
+    /// Returns whether the programs count as blocked or running, judging only by the state of the
+    /// command that checks a scenario's expectation. Nothing else can be running, so `/proc` need
+    /// not be read. The result is `Blocked` only while that command waits for permission to start.
     pub(crate) fn examined(self) -> Examined {
         match self {
             Self::Ready(_) => Examined::Blocked,

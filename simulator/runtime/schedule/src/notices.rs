@@ -52,8 +52,9 @@ impl Notices {
         }
     }
 
-    /// Warns that a program resumed without the scheduler's permission. Only the first such program
-    /// is reported, because otherwise every client of a FUSE daemon would be.
+    /// Warns the user that the run may not be repeatable, because `program` has continued after a
+    /// wait without the scheduler's permission. Only the first such program is reported, because
+    /// otherwise every client of a FUSE daemon would be.
     pub(crate) fn add_out_of_turn(&mut self, program: &str) {
         if !self.has_out_of_turn {
             self.has_out_of_turn = true;
@@ -135,7 +136,9 @@ fn has_other_user(process: u32) -> bool {
     user.is_some_and(|user| user != rustix::process::geteuid().as_raw())
 }
 
-/// Returns the likely reason why the preload library does not intercept a process's wait.
+/// Returns words for a warning that explain why a process's timeout runs in real time, such as
+/// `it is statically linked`. They give the likely reason why the preload library has not
+/// intercepted the call.
 fn reason(process: u32) -> &'static str {
     match mappings(process) {
         Ok(maps)

@@ -19,8 +19,9 @@ use quorate_random::Rng;
 /// The longest delay in delivering a daemon's event to a client, whatever the token timeout is.
 const MAX_DELAY: Duration = Duration::from_millis(20);
 
-/// The choices for how late a node's events may reach its clients, in percent of the longest delay
-/// that the simulation allows. The run's seed picks one of them for each node.
+/// The possible speeds at which a node's daemon delivers events to its clients. Each value limits
+/// the random delay, in percent of the longest delay that the simulation allows. The run's seed
+/// picks one value for each node.
 const NODE_DELAYS: [u32; 4] = [0, 1, 10, 100];
 
 /// The possible probabilities, in percent, that a process receives all the events that daemons hold
@@ -32,7 +33,8 @@ const TOGETHER: [usize; 3] = [0, 25, 75];
 pub(crate) struct Outputs {
     seed: u64,
     rng: Rng,
-    /// The probability in percent that a process receives all its pending events in one batch.
+    /// The chance in percent that all the events which daemons hold back for a process are
+    /// delivered in one batch, rather than just one of them.
     together: usize,
     /// The held-back messages of each connection. A queue is removed as soon as it is empty.
     queues: BTreeMap<ConnId, Queue>,
@@ -78,8 +80,9 @@ impl Outputs {
         }
     }
 
-    /// Returns the longest delay with which a node's events reach its clients. `token` is the
-    /// node's token timeout, of which the delay is at most a hundredth.
+    /// Returns the upper limit of the random delay before a client gets an event from this node's
+    /// daemon. The run's seed chooses the limit for each node. It is at most a hundredth of
+    /// `token`, the node's token timeout.
     fn delay_of(&self, node: u32, token: Duration) -> Duration {
         let percent = Rng::new(self.seed ^ u64::from(node)).pick(&NODE_DELAYS);
         (token / 100).min(MAX_DELAY) * percent / 100
@@ -121,18 +124,19 @@ impl Outputs {
         self.choose(|queue| queue.reply().is_some(), |_| true)
     }
 
-    /// Dequeues a random message that is due, either alone or with the other events held back for
-    /// the same process.
+    /// Picks at random a held-back daemon message whose delay is over, and removes it from its
+    /// queue for delivery. By chance, the batch also has the other events held back for the same
+    /// process. Returns `None` if no message is due.
     pub(crate) fn choose_events(&mut self, now: Duration) -> Option<Release> {
         let is_due = |queue: &Queue| queue.outputs.front().is_some_and(|first| first.0 <= now);
         let together = self.together;
         self.choose(is_due, |rng| rng.chance(together))
     }
 
-    /// Chooses at random a connection that `is_ready` accepts, and dequeues its first held-back
-    /// message for delivery. If `with_all` returns true, or that message is a disconnect, the batch
-    /// begins with all messages that precede the first reply on each connection of the same
-    /// process.
+    /// Picks the next batch of held-back daemon messages to deliver, and removes them from their
+    /// queues. The batch has the oldest message of a random connection that `is_ready` accepts. If
+    /// `with_all` returns true, or that message is a disconnect, the batch first drains all
+    /// connections of the same process, each up to its first reply.
     fn choose(
         &mut self,
         is_ready: impl Fn(&Queue) -> bool,

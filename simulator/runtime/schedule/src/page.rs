@@ -15,7 +15,8 @@ use rustix::time::{ClockId, clock_gettime};
 use crate::Pace;
 use crate::sys::MappedPage;
 
-/// The value of `CLOCK_MONOTONIC` at the start of a seeded run.
+/// The value of `CLOCK_MONOTONIC` that programs read at virtual time 0, in a run that a seed makes
+/// repeatable. It is fixed, so that the host's uptime cannot affect the run.
 const SEEDED_UPTIME: Duration = Duration::from_secs(1000);
 
 /// The upper bound of the simulated load average, in hundredths. The bound is low enough that
@@ -31,7 +32,8 @@ const HIGHEST_LOAD: u64 = 50;
 pub(crate) struct Page {
     mapped: MappedPage,
     now: u64,
-    /// The nanoseconds by which the programs' clock is ahead of the cluster's clock.
+    /// The nanoseconds by which the time that programs read is ahead of the simulated cluster's
+    /// time. This lets a woken thread see a time after its deadline, as on a real kernel.
     lead: u64,
     /// A counter that rises whenever a thread is let run or has finished running, in a run whose
     /// threads run one at a time. A thread is given the number when it may run. If it finds a later
@@ -108,10 +110,10 @@ impl Page {
         self.mapped.time.store(self.shown(), Release);
     }
 
-    /// Returns the cluster's virtual time at which to end a wait that has this deadline on the
-    /// programs' clock. That clock is a few nanoseconds ahead: with 3 ns, a deadline of 1 s + 3 ns
-    /// is due at 1 s. The result is rounded up, so that the offset does not show in whole
-    /// microseconds.
+    /// Converts the deadline of a program's wait to the cluster's virtual time at which that wait
+    /// must end. The clock that programs read is a few nanoseconds ahead: with 3 ns, a deadline of
+    /// 1 s + 3 ns is due at 1 s. The result is rounded up to a microsecond, but not beyond the
+    /// deadline itself, so that the offset does not show in whole microseconds.
     pub(crate) fn due(&self, deadline: u64) -> u64 {
         let due = deadline
             .saturating_sub(self.lead)
@@ -119,9 +121,9 @@ impl Page {
         due.map_or(deadline, |due| due.min(deadline)).max(self.now)
     }
 
-    /// Moves the programs' clock just past a deadline that is [due](Self::due), without advancing
-    /// the cluster's time. The woken thread then reads a time after its deadline, as it would on a
-    /// real kernel.
+    /// Makes the time that programs read later than `deadline`, without advancing the cluster's
+    /// time. Call this when a wait times out, so that the woken thread reads a time after its
+    /// deadline, as it would on a real kernel.
     pub(crate) fn pass(&mut self, deadline: u64) {
         self.lead = self
             .lead
@@ -129,7 +131,9 @@ impl Page {
         self.set(self.now);
     }
 
-    /// Returns the shared record of a node's date offset and disk errors, allocating it if needed.
+    /// Returns a node's slot in the memory shared with programs, which tells them the node's date
+    /// offset and injected disk errors. Claims a free slot if the node has none, and fails if none
+    /// is left.
     pub(crate) fn machine(&self, node: u32) -> io::Result<&NodePage> {
         let too_many = || io::Error::other("too many nodes have dates or disk errors of their own");
         let machine = self.mapped.machine(node).ok_or_else(too_many)?;

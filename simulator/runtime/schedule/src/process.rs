@@ -60,8 +60,9 @@ pub fn disown_children() {
     INHERITED.get_or_init(|| children(std::process::id()));
 }
 
-/// Makes this process the parent of its orphaned descendants, so that it can end them. It adopts
-/// none if it has [disowned](disown_children) a child, whose orphans would look like its own.
+/// Makes this process a subreaper, which inherits its orphaned descendants and so can kill them. It
+/// does not become one if `disown_children` has found children from before its `exec`, because
+/// their orphans could not be told from its own.
 pub fn adopt_orphans() -> io::Result<()> {
     let adopts = INHERITED.get().is_none_or(Vec::is_empty);
     Ok(set_child_subreaper(adopts.then(getpid))?)
@@ -299,9 +300,9 @@ pub fn ancestors_in_run(process: u32) -> Vec<u32> {
     all.collect()
 }
 
-/// Returns the top process of the program to which a process belongs, such as the script that has
-/// run a command. That is its oldest ancestor in an unbroken line of processes on nodes of the
-/// cluster whose directory is `cluster`. The line also ends before any process in `except`.
+/// Returns the pid of the program to which a process belongs, such as the script that has run a
+/// command. Walks up through the parents while they run on a node of the cluster whose directory is
+/// `cluster` and are not in `except`, and returns the last such process.
 pub(crate) fn program_of(process: u32, cluster: &Path, except: &[u32]) -> u32 {
     let is_part = |process: &u32| {
         !except.contains(process)

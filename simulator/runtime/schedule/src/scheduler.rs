@@ -64,9 +64,9 @@ pub enum ProgramsState {
     /// At least one program computes for long or waits in real time, so virtual time follows the
     /// wall clock instead of skipping.
     WallClock,
-    /// A program may be running, but virtual time does not wait for it to block, for example
-    /// because time follows the wall clock anyway. The programs do not count as having finished
-    /// reacting to the last change.
+    /// It is unknown whether the programs are blocked, or one of them keeps computing, and virtual
+    /// time does not wait for them. That is so, for example, if time follows the wall clock anyway.
+    /// A scenario step that waits for the programs to finish reacting cannot run in this state.
     Busy,
 }
 
@@ -88,21 +88,23 @@ pub struct Scheduler {
     /// The replies and events that the daemons are holding back, until the run's seed chooses them
     /// for delivery; `None` if the daemons send them at once.
     outputs: Option<Outputs>,
-    /// Whether a program currently makes virtual time follow the wall clock.
+    /// Whether virtual time currently advances with the wall clock instead of skipping, because a
+    /// program computes for long or has a timeout in real time.
     is_following: bool,
     /// The moment from which virtual time has followed the wall clock; `None` while it does not.
     anchor: Option<Anchor>,
     /// The result of the last examination of whether the programs' threads are blocked.
     examined: Examined,
-    /// The real time until the next poll of whether running programs have blocked.
+    /// How long to sleep, in real time, before checking again whether the running programs have
+    /// blocked. The interval doubles with each check, up to a limit.
     poll: Duration,
     /// Warnings for the user about programs that run in real time, or whose threads do not run one
     /// at a time in the order that the run's seed dictates.
     pub notices: Notices,
 }
 
-/// Stands in for programs whose threads the scheduler cannot observe, such as the clients of real
-/// corosync daemons.
+/// An implementation of `Threads` that does nothing. It is used if the scheduler cannot observe the
+/// programs' threads, as with the clients of real corosync daemons.
 #[derive(Debug)]
 struct Unobserved;
 
@@ -196,9 +198,9 @@ impl Scheduler {
         outputs.add(held, sent_at, sender);
     }
 
-    /// Chooses the process that receives one of the replies or events that the daemons hold back in
-    /// a seeded run, and dequeues what it receives. The caller then delivers that. Returns `None`
-    /// if no output of the given kind is due.
+    /// Picks the next batch of held-back daemon replies or events to deliver, all to one process,
+    /// and removes it from the queues. The run's seed decides the choice, and the caller sends the
+    /// batch. Returns `None` if no message of the given `kind` is due.
     pub fn release(&mut self, kind: Output, now: Duration) -> Option<Release> {
         let outputs = self.outputs.as_mut()?;
         match kind {
@@ -217,9 +219,9 @@ impl Scheduler {
         })
     }
 
-    /// Returns the virtual time until which a scenario step or check command that is due at `due`
-    /// may be postponed, so that it sees the programs' complete reaction. That is a second later
-    /// while woken threads are still waiting to run, and otherwise `due` itself.
+    /// Returns the latest virtual time at which to run a scenario step or a checking command that
+    /// is planned for `due`. While woken threads are still waiting to run, that is a second after
+    /// `due`, so that the step sees their complete reaction. Otherwise it is `due` itself.
     #[must_use]
     pub fn after_turns(&self, due: Duration) -> Duration {
         if self.threads.has_ready() {
@@ -248,8 +250,9 @@ impl Scheduler {
         self.threads.next_deadline().is_some()
     }
 
-    /// Returns whether all programs were blocked when last examined, with no deadline or pending
-    /// message that would wake them.
+    /// Returns whether the programs will stay blocked until something new happens to them. All were
+    /// blocked when last examined, none has a timeout or timer, and no held-back message or wake-up
+    /// is pending.
     #[must_use]
     pub fn is_blocked_for_good(&self) -> bool {
         self.examined == Examined::Blocked && !self.has_deadline() && !self.has_traffic()
@@ -267,7 +270,8 @@ impl Scheduler {
         self.outputs.as_ref()?.next()
     }
 
-    /// Returns whether a daemon's reply or event is held back, or a woken thread is waiting to run.
+    /// Returns whether some program is about to continue: a daemon's reply or event is held back
+    /// for later delivery, or a woken thread is waiting for the scheduler to let it run.
     #[must_use]
     pub fn has_traffic(&self) -> bool {
         self.next_output().is_some() || self.threads.has_ready()
@@ -329,7 +333,8 @@ impl Scheduler {
         Ok(has_changed)
     }
 
-    /// Resets the polling interval to its minimum, because a program is active and is likely to
+    /// Makes the scheduler check very soon whether the programs have blocked, by resetting the
+    /// interval of these checks to its minimum. Call this when a program is active and likely to
     /// block soon.
     pub fn expect_activity(&mut self) {
         self.poll = FIRST_POLL;
@@ -442,9 +447,10 @@ impl Scheduler {
         ProgramsState::Blocked
     }
 
-    /// Returns whether virtual time has to follow the wall clock instead of skipping, given that a
-    /// program computes for long or waits in real time. It need not if a control client, such as
-    /// `quorate ctl`, advances time and all programs were started outside the run.
+    /// Returns whether a program that computes for long or waits in real time makes virtual time
+    /// follow the wall clock. That requires that time would otherwise skip. If a control client
+    /// such as `quorate ctl` advances time, it also requires a running program that the run or such
+    /// a client has started.
     fn must_follow(&self, agenda: &Agenda) -> bool {
         self.is_skipping(agenda) && (self.pace == Pace::Idle || agenda.has_programs)
     }

@@ -49,7 +49,8 @@ static HAS_WCHAN: AtomicBool = AtomicBool::new(false);
 /// trace the process.
 const START_CODE: usize = 26;
 
-/// Whether a thread is blocked, and whether it has run since it was last examined.
+/// The result of examining one thread in `/proc`: it is running, has blocked again after running,
+/// or has stayed blocked since the previous examination.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum ThreadState {
     /// The thread is running, or waits for a CPU, a disk, a debugger or the reader of Quorate's
@@ -93,7 +94,8 @@ pub(crate) struct Thread {
     last: String,
     /// The real time at which the thread was last woken, or last found to have run.
     since: Instant,
-    /// Whether the thread has been seen in state S with a `wchan` since it last ran.
+    /// Whether the thread is known to be truly asleep: since it last ran, `/proc` has shown state S
+    /// and the kernel function in which it sleeps (`wchan`). Its state then need not be read again.
     sleeps: bool,
     /// The thread's state letter in `stat`; `None` if the thread is gone. A zombie that its
     /// debugger has yet to reap counts as stopped by the debugger (`t`).

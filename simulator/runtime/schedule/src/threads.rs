@@ -62,8 +62,8 @@ pub trait Threads: Findings + Debug {
         false
     }
 
-    /// Returns the span of virtual time for which the start of a child process was last delayed
-    /// (`slow_children`).
+    /// Returns from when until when, in virtual time, the scheduler last held back a newly started
+    /// child process. The scenario's setting `slow_children` injects such delays.
     fn slow_start(&self) -> Range<Duration> {
         Range::default()
     }
@@ -137,25 +137,27 @@ pub trait Threads: Findings + Debug {
     }
 }
 
-/// An effect of the event loop or its caller on the programs' threads, which the scheduler did not
-/// decide and must be told about.
+/// A notice to the scheduler that the event loop or its caller has done something to the programs,
+/// such as starting, signalling or answering one. The scheduler needs it to know which threads may
+/// no longer be blocked.
 #[derive(Clone, Copy, Debug)]
 pub enum Influence {
     /// The event loop has woken the process with this pid, or is about to.
     Woke(u32),
     /// The event loop may have woken any thread, for example by sending a signal.
     Disturbed,
-    /// The event loop has done something to the programs, such as starting or signalling one, which
-    /// may have woken any thread. If this follows `Starts`, it is assumed to have woken no process
-    /// but the new one.
+    /// The event loop has started or signalled a program, or acted on one in another way. All
+    /// threads must be examined again, because any may have been woken. Directly after `Starts`, it
+    /// stands for that start, and only the new process is assumed to run.
     Acted,
-    /// The event loop is starting a process.
+    /// The event loop is starting a process. The `Origin` seeds the random scheduling delays of the
+    /// new process, and says whether it is a command that checks the scenario's expectations.
     Starts(Origin),
     /// All running commands that check the scenario's expectations or properties have finished.
     ChecksEnded,
-    /// The event loop has stood still while it waited for a debugger. The real time and CPU time
-    /// spent meanwhile must not make the programs look as if they compute for long or wait in real
-    /// time.
+    /// The event loop continues after it has waited for a debugger. The scheduler restarts its
+    /// measurements of real time and CPU time, so that the wait does not make programs look as if
+    /// they compute for long or wait in real time.
     Held,
 }
 
@@ -167,7 +169,9 @@ pub struct Processes {
     pub connected: Vec<u32>,
     /// The processes that the run or a control client has started.
     pub started: Vec<u32>,
-    /// The started processes that only wait for their descendants, such as `quorate launch`.
+    /// The pids of wrapper processes, such as `quorate launch`, that the run has started and that
+    /// do nothing but wait for their descendants. They need examining only when a process begins or
+    /// ends.
     pub supervisors: Vec<u32>,
     /// The processes whose calls corosync refuses until time has passed. Such a process counts as
     /// blocked if it retries in a busy loop.
@@ -182,8 +186,9 @@ pub struct Processes {
 pub enum Examined {
     /// All threads are blocked.
     Blocked,
-    /// All threads are blocked, except for a thread that retries a refused corosync call in a busy
-    /// loop, and so may notice any change.
+    /// One thread retries a refused corosync call in a busy loop, and all others are blocked.
+    /// Virtual time may advance, but that thread can notice any change of the cluster without being
+    /// woken.
     Spinning,
     /// A thread is running.
     Running,
@@ -203,7 +208,8 @@ pub enum WallClockProgram {
     },
     /// A thread has used a second of CPU time while virtual time stood still.
     Computes {
-        /// The pid of the process that keeps computing.
+        /// The pid of the process whose thread uses the CPU without blocking, so that virtual time
+        /// has stopped waiting for it.
         process: u32,
     },
 }
@@ -214,10 +220,11 @@ pub enum Deadlines {
     /// Each blocked thread has told the simulation when its wait times out, or has no timeout. So
     /// virtual time may skip.
     Known,
-    /// It is too early to tell, and the scheduler must ask again shortly: a thread is about to tell
-    /// the simulation when its wait times out, or to notice that its wait is over.
+    /// Some thread's timeout is not known yet, so the scheduler must ask again shortly. The thread
+    /// may be about to report its timeout to the simulation, or to notice that its wait is over.
     Awaited,
-    /// A thread waits in real time. If the wait is newly detected, the instant says when it was
-    /// first seen.
+    /// A thread has a timeout that runs in real time, so virtual time must follow the wall clock
+    /// instead of skipping. The fields are the responsible process and, for a newly detected wait,
+    /// the real time at which it was first seen.
     WallClock(WallClockProgram, Option<Instant>),
 }

@@ -29,7 +29,8 @@ enum Timeout {
     Milliseconds,
     /// The timeout is passed by pointer, and null means no timeout.
     Pointer,
-    /// The arguments do not show the timeout: any io_uring request being awaited may be one.
+    /// The system call's arguments do not show whether it has a timeout. This applies to io_uring,
+    /// where any of the requests that a thread waits for may be a timeout.
     Hidden,
 }
 

@@ -22,8 +22,9 @@ const SECOND: u64 = 1_000_000_000;
 /// The longest virtual delay between waking a thread and letting it run, in microseconds.
 const LONGEST_DELAY: u64 = 50;
 
-/// The longest delay of a thread that keeps yielding. The delay doubles up to this limit, so that a
-/// loop around `sched_yield` lets virtual time pass.
+/// The longest virtual time for which a thread that keeps yielding, as in a loop around
+/// `sched_yield`, is held back before it runs again. The delay doubles up to this limit, so that
+/// such a loop lets virtual time pass.
 const LONGEST_YIELD: u64 = 1000 * MICROSECOND;
 
 /// The simulated CPU time charged each time a thread is scheduled, in microseconds.
@@ -59,15 +60,17 @@ const SLOW_START_DOUBLINGS: u32 = 4;
 /// programs.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Origin {
-    /// A number that identifies the run's action, the timer or the thread that starts a new thread.
-    /// It seeds the random generator from which the new thread's delays and pauses are drawn.
+    /// The seed for the random delays and pauses that the scheduler gives a new thread. It
+    /// identifies whatever has started the thread: an action of the run, a timer, or another
+    /// thread.
     pub key: u64,
     /// Whether the new thread belongs to a command that checks the scenario's expectations or
     /// properties. Such commands take no virtual time.
     pub is_check: bool,
 }
 
-/// The settings of a seeded schedule, in which threads run one at a time in a deterministic order.
+/// The settings for running the programs' threads one at a time, in a random order that `seed`
+/// makes repeatable.
 #[derive(Clone, Copy, Debug)]
 pub struct Seeded {
     pub seed: u64,
@@ -77,8 +80,9 @@ pub struct Seeded {
     pub has_slow_children: bool,
 }
 
-/// A thread's random number stream, and the choices drawn for the thread's current wait. Times are
-/// virtual nanoseconds.
+/// One thread's random generator, and the scheduler's choices drawn from it: how late the thread
+/// runs after its current wait, and for how long it is paused in its work. Times are virtual
+/// nanoseconds.
 #[derive(Debug)]
 pub(crate) struct Stream {
     rng: Rng,
@@ -88,27 +92,30 @@ pub(crate) struct Stream {
     /// The sequence number of the thread's last wait for which a random delay was drawn, so that
     /// none is drawn twice for one wait.
     number: u64,
-    /// The virtual time from the end of the thread's wait until the thread runs.
+    /// The random scheduling latency of the thread: the virtual nanoseconds between the end of its
+    /// blocking call and the moment at which it may run.
     pub(crate) delay: u64,
     /// A random number, drawn anew for each wait, that orders the threads which are due at the same
     /// virtual time. It also seeds the choice of where and how long this thread is paused when it
     /// next runs.
     pub(crate) key: u64,
-    /// The microseconds to add, when the thread next runs, to the simulated CPU time that its
-    /// process sees.
+    /// The simulated CPU time, in microseconds, that the thread has been charged but not yet told
+    /// of. When the thread next runs, this is added to the CPU time that its process sees.
     cost: u32,
     /// The length of the pause to inject if the thread reaches the call, such as taking a lock, at
     /// which the schedule has planned to pause it.
     stall: u64,
     /// How often the thread has yielded in a row, without another wait in between.
     yields: u32,
-    /// The extra delay before the thread first runs, if its process was chosen to start late.
+    /// The virtual nanoseconds for which the thread is held back before it first runs. This is 0
+    /// unless the scenario's `slow_children` has chosen its process to start late.
     slow_start: u64,
 }
 
 impl Stream {
-    /// Returns whether the thread has yielded so often in a row that it may be waiting for time to
-    /// pass.
+    /// Returns whether the thread has yielded the CPU more than 1000 times in a row, as by
+    /// `sched_yield` or on a spin lock. It is then probably polling for something that needs
+    /// virtual time to pass.
     pub(crate) fn keeps_yielding(&self) -> bool {
         self.yields > 1000
     }
@@ -154,12 +161,12 @@ pub(crate) struct TurnPlan {
 #[derive(Debug)]
 pub(crate) struct Turns {
     seeded: Seeded,
-    /// Whoever starts the threads that appear next: the run, a timer, or the running thread. Their
-    /// random generators are seeded from it.
+    /// The creator of any thread that appears from now on: the run itself, a timer, or the running
+    /// thread. The new thread's random delays and pauses are seeded from it.
     origin: Origin,
-    /// Whether the threads that appear next are started by a program under test, rather than by the
-    /// run itself, a timer, or a command that checks the scenario's expectations. Only a program's
-    /// child processes may be made to start late.
+    /// Whether a process that appears now is the child of a program under test. Only such children
+    /// may be made to start late (`slow_children`). It is false for those started by the run
+    /// itself, a timer, or a command that checks the scenario's expectations.
     is_origin_a_program: bool,
     /// The span of virtual time for which the start of a child process was last delayed.
     pub(crate) slow_start: Range<u64>,
@@ -213,9 +220,10 @@ impl Turns {
         stream.is_check || self.checked_at == Some(now)
     }
 
-    /// Draws the delay with which a new process starts, usually 0. After a delayed child has
-    /// started, no child is delayed for an equally long time. So a script of many commands is
-    /// delayed once, and programs run at their own speed at least half of the time.
+    /// Chooses at random by how many virtual nanoseconds a new child process starts late
+    /// (`slow_children`), usually 0. Each delay is followed by an equally long time in which no
+    /// child is delayed. So a script of many commands is delayed once, and programs run at their
+    /// own speed at least half of the time.
     fn draw_slow_start(&mut self, now: u64) -> u64 {
         let Range { start, end } = self.slow_start;
         let is_due =
@@ -292,9 +300,9 @@ impl Turns {
         }
     }
 
-    /// Pauses a thread that has reached the call at which it was chosen to be paused, by setting
-    /// its delay to the length chosen for that pause. Does nothing if the pauses of its process
-    /// `id` would exceed their limit per second.
+    /// Injects a pause into a thread of the process `id`, as if the kernel had preempted it. The
+    /// thread has reached the call chosen for this, and now runs again only after the virtual time
+    /// `stream.stall`. Does nothing if the process's pauses would exceed their limit per second.
     fn begin_stall(&mut self, id: u32, stream: &mut Stream, now: u64) {
         let Some(process) = self.processes.get_mut(&id) else {
             return;
@@ -308,9 +316,9 @@ impl Turns {
         }
     }
 
-    /// Plans the run of a thread that is about to continue: chooses at random at which call, if
-    /// any, it will be paused, and for how long. Also records that this thread starts any threads
-    /// that appear next. Returns what the thread must be told.
+    /// Prepares a thread's next time to run, and returns the instructions to send it. Chooses at
+    /// random at which call, if any, the thread will be paused, and for how long. Also makes it the
+    /// origin of any new threads, whose random choices then derive from this thread's.
     pub(crate) fn begin(&mut self, process: u32, stream: &mut Stream, now: u64) -> TurnPlan {
         let mut rng = Rng::new(stream.key);
         // Threads that are created during this turn derive their streams from this thread.

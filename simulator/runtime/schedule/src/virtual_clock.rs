@@ -51,8 +51,9 @@ enum Decoded {
     Disk(DiskRequest),
     /// A thread begins or ends a wait.
     Wait(WaitRequest),
-    /// From now on, the connection only passes further connections of its process to the clock. A
-    /// process needs that once `chroot` or `setuid` has put the clock's socket out of reach.
+    /// A process asks to use this connection only for handing new sockets to the virtual clock, as
+    /// passed descriptors. It needs that once `chroot` or `setuid` keeps it from connecting to the
+    /// clock's socket by path.
     Broker,
     /// A process creates, sets or reads a timer. Each such request has a connection of its own.
     Timer(TimerRequest),
@@ -91,11 +92,14 @@ pub(crate) struct VirtualClock {
     pub(crate) timers: Timers,
     pub(crate) disks: Disks,
     listener: OwnedFd,
-    /// Polls the listener, the timers and all connections.
+    /// The epoll instance that watches the clock's listening socket, the programs' connections to
+    /// it, and the descriptors that show when a program's timers have ended.
     poller: OwnedFd,
-    /// The connections whose messages have not yet shown what they are for.
+    /// The newly accepted connections of programs, by id. Each stays here until a message shows
+    /// whether it serves a thread's waits, a timer, or the passing of further sockets.
     new: BTreeMap<WaitId, NewConnection>,
-    /// The connections over which programs pass further connections, as after `chroot`.
+    /// The sockets over which programs hand new connections to the clock, as passed descriptors. A
+    /// program needs one when it can no longer reach the clock's socket by path, as after `chroot`.
     brokers: BTreeMap<WaitId, OwnedFd>,
     /// The id that was given to the most recent connection.
     last: WaitId,
@@ -104,8 +108,9 @@ pub(crate) struct VirtualClock {
 }
 
 impl VirtualClock {
-    /// Creates the clock's socket and shared page in the cluster's directory, whose mode decides
-    /// who has access. `date` is what programs see at virtual time 0.
+    /// Creates the virtual clock: the socket on which programs report their waits and timers, and
+    /// the shared memory file from which they read the time. Both are in the cluster's `directory`,
+    /// whose mode decides who has access. `date` is what programs see at virtual time 0.
     pub(crate) fn create(
         directory: &Path,
         pace: Pace,
@@ -205,7 +210,9 @@ impl VirtualClock {
         self.receive(id)
     }
 
-    /// Reads one message from a connection, or its end, and passes it to whoever handles it.
+    /// Reads one message that a program's preload library has sent on the connection `id`, and
+    /// passes it to the simulated disks, waits or timers. Drops the connection if the program has
+    /// closed it.
     fn receive(&mut self, id: WaitId) -> io::Result<()> {
         let Some(fd) = self.waits.fd(id).or_else(|| Some(&self.new.get(&id)?.fd)) else {
             return Ok(());
@@ -279,9 +286,10 @@ impl VirtualClock {
         Ok(())
     }
 
-    /// Removes a program's connection to the clock, because it has ended or has turned out to serve
-    /// something else, such as a timer. Returns the connection if it was still new. If a thread has
-    /// been using it to report its waits, forgets that thread and closes the connection.
+    /// Forgets a program's connection to the clock, because it has ended or is about to be used for
+    /// something else, such as a timer. Returns the socket if its purpose was still unknown. If a
+    /// thread has been reporting its waits on it, forgets that thread, closes the socket and
+    /// returns `None`.
     fn take_connection(&mut self, id: WaitId) -> Option<NewConnection> {
         let connection = self.new.remove(&id);
         if connection.is_none() {

@@ -59,8 +59,9 @@ pub struct RealCluster {
     network: Network,
     /// The real time from the start of the cluster to the last poll.
     now: Duration,
-    /// The times of the last step and of the last change of a node, which decide whether the
-    /// cluster is idle.
+    /// Decides whether the daemons have stopped changing, so that the scenario may continue. It
+    /// judges by the time since the scenario's last step, and since a node last reported a new
+    /// state.
     stability: Stability,
     /// The ids of the rings (memberships) that have been logged, so that each ring is logged once,
     /// although all its members report it.
@@ -70,8 +71,8 @@ pub struct RealCluster {
     /// A message for each split brain that has lasted: two partitions were still quorate when the
     /// nodes had stopped changing.
     violations: Vec<String>,
-    /// Whether two partitions were quorate when the cluster was last idle. This keeps one split
-    /// brain from being reported at every poll.
+    /// Whether a split brain (two quorate partitions) was found when the nodes had last stopped
+    /// changing. This flag keeps the same split brain from being reported again at every poll.
     is_violating: bool,
     /// A message for each passing split brain: a period in which two partitions were quorate, and
     /// which ended before the nodes had stopped changing.

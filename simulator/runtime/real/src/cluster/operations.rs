@@ -109,9 +109,9 @@ impl RealCluster {
         Ok(())
     }
 
-    /// Carries out the steps `qnetd_down` and `qnetd_up`. Kills corosync-qnetd in either case. If
-    /// `is_up` is true, then starts it again, together with each corosync-qdevice that a running
-    /// node has yet to start.
+    /// Stops corosync-qnetd, the server of the quorum devices, for the scenario step `qnetd_down`,
+    /// or restarts it for `qnetd_up` (`is_up`). A restart also starts each corosync-qdevice that a
+    /// running node has yet to start.
     fn switch_server(&mut self, is_up: bool) -> io::Result<()> {
         let host = self
             .server_host()

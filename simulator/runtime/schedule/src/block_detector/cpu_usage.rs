@@ -30,8 +30,9 @@ struct ProcessUsage {
 }
 
 impl CpuUsage {
-    /// Returns one of the given processes that, with its threads and reaped children, has used more
-    /// CPU time than [`COMPUTING_LIMIT`] without a pause.
+    /// Returns the pid of one of `processes` that has used more CPU time than `COMPUTING_LIMIT`
+    /// since all programs were last blocked. Virtual time stops waiting for such a process. The
+    /// time of its threads and reaped children counts too.
     pub(super) fn computing(
         &mut self,
         mut processes: impl Iterator<Item = u32> + Clone,

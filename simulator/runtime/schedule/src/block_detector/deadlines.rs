@@ -20,8 +20,9 @@ use crate::waits::{Announced, Waits};
 /// virtual time must follow the wall clock.
 const UNREGISTERED_GRACE: Duration = Duration::from_millis(50);
 
-/// How long a thread that waits in a series of short real timeouts may take to notice that the
-/// simulation has ended its wait.
+/// The real time that a woken thread gets to notice that the simulation has ended its wait. This
+/// concerns a thread that repeats its blocking call with short real timeouts (slices), and looks
+/// for the simulation's reply only in between.
 const SLICE_LIMIT: Duration = Duration::from_nanos(2 * LONGEST_SLICE_NS);
 
 impl BlockDetector {

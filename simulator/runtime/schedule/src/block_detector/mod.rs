@@ -55,7 +55,8 @@ const SPINNING_AGAIN: Duration = Duration::from_millis(5);
 /// running, in real time. That is much cheaper than examining all threads again.
 const QUICK_POLL_PERIOD: Duration = Duration::from_millis(8);
 
-/// The moment at which a thread was first found running, by its own CPU time and by the wall clock.
+/// A thread's CPU time and the real time, both taken when the thread was first found running. They
+/// are the baseline for measuring how long it has run without blocking.
 #[derive(Clone, Copy, Debug)]
 struct RunningSince {
     cpu_time: Duration,
@@ -72,10 +73,11 @@ pub(crate) struct BlockDetector {
     /// The text of `ns_last_pid` when the list of processes was last known to be complete. While
     /// the file has this text, no thread or process has been created, and no new scan is needed.
     complete_at: Option<String>,
-    /// The roots of the process trees that were last scanned.
+    /// The pids from which the last scan of `/proc` started. These processes and all their
+    /// descendants must be blocked before virtual time advances.
     roots: Vec<u32>,
-    /// The processes that only wait for their descendants, such as `quorate launch`. They are
-    /// examined when a process has begun or ended.
+    /// The pids of wrapper processes, such as `quorate launch`, that do nothing but wait for their
+    /// descendants. They are examined only when some process has begun or ended.
     pub(crate) supervisors: BTreeSet<u32>,
     pub(crate) dirty: DirtySet,
     /// The blocked threads whose system calls must be inspected before virtual time skips, because
@@ -93,10 +95,12 @@ pub(crate) struct BlockDetector {
     /// the real time when it was first found running.
     computing: BTreeMap<ThreadId, RunningSince>,
     cpu_usage: CpuUsage,
-    /// Whether the last examination counted a thread in a busy retry loop as blocked.
+    /// Whether the last check of all threads has found one that retries a refused corosync call in
+    /// a busy loop. Such a thread counts as blocked, so that virtual time can pass.
     has_spinning: bool,
-    /// The real time since which all threads have been blocked while some thread's deadline is
-    /// unknown.
+    /// The real time at which a blocked thread was first seen with a timeout that it has not
+    /// reported to the simulation; `None` if no report is awaited. After a grace period, that
+    /// timeout is taken to run in real time.
     unknown_since: Option<Instant>,
     /// Whether any watched process is the daemon of a FUSE file system.
     has_fuse: bool,
@@ -109,8 +113,9 @@ pub(crate) struct BlockDetector {
     pub(crate) shortage: Option<Shortage>,
 }
 
-/// What the simulation knows about the threads in addition to what `/proc` shows: whose calls
-/// corosync refuses, and which waits were announced. It helps to decide which threads are blocked.
+/// Knowledge beyond `/proc` that helps to decide whether a thread is blocked: which processes may
+/// be retrying calls that corosync refuses, and which threads have told the simulation that they
+/// wait.
 #[derive(Clone, Copy)]
 struct Hints<'a> {
     /// The processes whose calls corosync refuses until time has passed. Such a process counts as
@@ -222,8 +227,9 @@ impl BlockDetector {
         })
     }
 
-    /// Returns whether the thread last found running is still runnable. Returns false once all
-    /// threads are due to be examined again.
+    /// Returns whether the thread that was last found running is still in state R. That is a cheap
+    /// proof that not all threads are blocked. Always returns false once `QUICK_POLL_PERIOD` has
+    /// passed since all threads were examined, to force a new examination.
     pub(crate) fn is_still_running(&self) -> bool {
         self.examined_at.elapsed() < QUICK_POLL_PERIOD
             && self
@@ -294,16 +300,17 @@ impl BlockDetector {
         }
     }
 
-    /// Returns the pid of the thread last found running, and the CPU time that the thread has used
-    /// since all threads were blocked.
+    /// Returns the pid of the process whose thread was last found running, and the CPU time that
+    /// this thread has used since all threads were last blocked.
     pub(crate) fn running(&self) -> Option<(u32, Duration)> {
         let (id, thread) = self.running_thread()?;
         let before = self.computing.get(&id)?.cpu_time;
         Some((id.process, thread.cpu_time().saturating_sub(before)))
     }
 
-    /// Returns the pid of the debugger, if any, that has stopped the thread on which virtual time
-    /// is waiting.
+    /// Returns the pid of a debugger that keeps virtual time from advancing, because it has stopped
+    /// the thread that was last found running. Returns `None` if no debugger has stopped that
+    /// thread.
     pub(crate) fn tracer(&self) -> Option<u32> {
         let (ThreadId { process, thread }, _) = self
             .running_thread()
@@ -456,8 +463,9 @@ struct WatchedProcess {
     children: Vec<u32>,
 }
 
-/// A thread that must be blocked before virtual time advances, with whether it has been seen in a
-/// busy retry loop or waiting in real time.
+/// One thread of a program under test, which must be blocked before virtual time advances. Besides
+/// its files in `/proc`, this keeps what is needed to recognize a busy retry loop or a timeout in
+/// real time.
 #[derive(Debug)]
 struct WatchedThread {
     thread: Thread,

@@ -16,8 +16,9 @@ use crate::ids::ThreadId;
 use crate::process::threads;
 use crate::thread_state::{Thread, ThreadState, read_from};
 
-/// The number of threads from which it pays to test whether a new pid on the host belongs to the
-/// programs. With fewer, all threads are simply examined again whenever any process starts.
+/// The number of program threads from which each new pid on the host is checked for belonging to
+/// the programs, to avoid a needless rescan of `/proc`. With fewer threads, all are simply examined
+/// again whenever any process starts.
 const MANY_THREADS: usize = 100;
 
 impl BlockDetector {
@@ -39,9 +40,10 @@ impl BlockDetector {
         self.complete_at.is_some() && self.complete_at == self.last_pid.as_ref().and_then(read_from)
     }
 
-    /// Marks the cached lists of the programs' threads as up to date, if all pids that the kernel
-    /// has assigned since belong to unrelated processes. That is worth testing only with many
-    /// threads. Returns `None` if the lists must be read again.
+    /// Avoids a rescan of the programs' threads when only unrelated processes have started on the
+    /// host. Tests each pid assigned since the last scan, and marks the cached lists of threads as
+    /// current if none belongs to the programs. Returns `None` if a rescan is needed, or if there
+    /// are so few threads that the test does not pay.
     pub(super) fn skip_foreign_ids(&mut self) -> Option<()> {
         let threads: usize = self.processes.values().map(|it| it.threads.len()).sum();
         if threads < MANY_THREADS {

@@ -44,15 +44,17 @@ pub struct Disks {
     /// The effects of disk faults that the caller has yet to take and log, each with its virtual
     /// time in nanoseconds and its node id.
     pub events: Vec<(u64, u32, Event)>,
-    /// The node id for each sync, such as `fsync`, that a program has begun, until the caller takes
-    /// the list.
+    /// One node id for each sync call, such as `fsync`, that a program has begun on that node. The
+    /// event loop empties this list, and counts each entry as an `fsync` event of the scenario.
     pub syncs: Vec<u32>,
     /// Whether any node had a regular file when it lost its power; `None` before the first power
     /// cut.
     pub had_files: Option<bool>,
     /// What is durable on each node's disk, by node id; `None` while power cuts lose no writes.
     tracked: Option<BTreeMap<u32, Disk>>,
-    /// The requested syncs that wait for [`Self::begin_syncs`], each with the pid of its process.
+    /// The sync calls, such as `fsync`, that programs have reported and that have not been
+    /// simulated yet, each with the caller's pid. `begin_syncs` starts them once all earlier writes
+    /// are known.
     deferred: Vec<(u32, DiskRequest)>,
     now: u64,
     /// The number of power cuts of each node so far, which gives each cut a seed of its own.
@@ -134,7 +136,8 @@ impl Disks {
         }
     }
 
-    /// Passes a process's report to the disk of its node, if power cuts lose writes.
+    /// Updates a node's simulated disk with a write, sync or other file operation that the preload
+    /// library in `process` has reported. Does nothing unless power cuts lose unsynced writes.
     fn apply(&mut self, process: u32, DiskRequest { node, action }: DiskRequest) {
         self.with_disk(node, |disk| {
             match action {
@@ -233,8 +236,8 @@ impl Disks {
         }
     }
 
-    /// Decides on a write or sync that a program is about to make while its node's disk fails.
-    /// `device` and the inode `numbers` identify the file. Returns [`UNAFFECTED`] if the call may
+    /// Decides the outcome of a program's write or sync during an injected disk error on its node.
+    /// `device` and the inode `numbers` identify the file. Returns `UNAFFECTED` if the call may
     /// proceed, 0 if the call fails, or the number of bytes of a short write.
     fn reply_while_failing(
         &mut self,

@@ -29,7 +29,8 @@ pub(crate) struct FailingDisk {
 pub(crate) struct FailedCall {
     /// The path of the file below the node's directory, or `.` for that directory itself.
     pub(crate) path: PathBuf,
-    /// Whether this is the first call for the file that fails during the present disk error.
+    /// Whether the current injected disk error has not yet failed any other call on this file. Only
+    /// such a first failure is logged, and may be a short write.
     pub(crate) is_first: bool,
 }
 

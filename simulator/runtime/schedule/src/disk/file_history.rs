@@ -35,11 +35,13 @@ pub(crate) struct Flush {
 /// still lose.
 #[derive(Debug, Default)]
 pub(crate) struct FileHistory {
-    /// The file's content at the start of each flush, oldest first. The first snapshot is on the
-    /// disk. The list is empty while nothing is known about the content.
+    /// The versions of the file's content that a power cut can bring back, oldest first. Each was
+    /// taken when a flush (a sync or periodic writeback) began. The first is safely on the
+    /// simulated disk. The list is empty while nothing is known about the content.
     snapshots: Vec<(Flush, Snapshot)>,
-    /// The reported changes that are not on the disk yet, oldest first, each with the serial number
-    /// of the next [`Flush`] at that time.
+    /// The program's writes and resizes of the file that are not on the simulated disk yet, oldest
+    /// first. Each has the serial number that the next flush (sync or periodic writeback) was to
+    /// get when the change was made.
     changes: Vec<(u64, Change)>,
     /// Which changes of the file may reach the disk without a sync that the preload library
     /// reports, as with `O_SYNC` or `aio_fsync`. A power cut must not undo them. `None` if all
@@ -53,8 +55,9 @@ impl FileHistory {
         self.snapshots.first().map(|(_, snapshot)| snapshot)
     }
 
-    /// Returns the reported changes of the file that are not on the disk yet, each with the serial
-    /// number of the next [`Flush`] at that time.
+    /// Returns the program's writes and resizes of the file that are not on the simulated disk yet.
+    /// Each has the serial number that the next flush (sync or periodic writeback) was to get when
+    /// the change was made.
     pub(crate) fn changes(&self) -> &[(u64, Change)] {
         &self.changes
     }
@@ -115,8 +118,9 @@ impl FileHistory {
             .try_for_each(|(_, snapshot)| snapshot.save(file, range.clone()))
     }
 
-    /// Returns whether the file has a change that may have been synced without a report, as with
-    /// `O_SYNC` or `aio_fsync`. A power cut must then keep the file's content.
+    /// Returns whether a program may have made a change of the file durable in a way that the
+    /// preload library cannot see, such as `O_SYNC` or `aio_fsync`. A simulated power cut must then
+    /// keep the file's content.
     pub(crate) fn may_be_synced(&self, file: &File) -> io::Result<bool> {
         let (Some(hidden), Some(old)) = (self.hidden_syncs, self.durable()) else {
             return Ok(false);

@@ -36,7 +36,8 @@ pub enum Loss {
     Missing,
     /// The path exists again after the power cut, because its removal or rename is lost.
     Reappeared,
-    /// The path refers to its earlier file again, because the replacement of that file is lost.
+    /// A program had replaced the file at this path, as by `rename`, and the power cut has undone
+    /// that. The path refers to the earlier file again.
     Replaced,
     /// The file has lost its end in the power cut.
     Short {
@@ -84,14 +85,15 @@ pub(crate) struct SurvivingContent {
 /// disk only in part.
 #[derive(Debug, Default)]
 struct TornLengths {
-    /// How many bytes at the start of the file's old, synced content no later truncation has cut
-    /// off. If a power cut keeps only a part of the new data, only these old bytes can follow it.
+    /// The length of the file's synced content that no later truncation has cut off. If a power cut
+    /// keeps only the start of the newly written data, old bytes can follow it up to this offset,
+    /// and zeros beyond.
     unfreed: u64,
-    /// The least length that the file can have after a power cut that keeps only a part of its
-    /// unsynced changes.
+    /// The smallest size in bytes with which a power cut can leave the file, if only a part of its
+    /// unsynced writes and resizes has reached the disk.
     shortest: u64,
-    /// The lengths that the file has had since it was last shortened, apart from its present
-    /// length. The file can be torn at each of them.
+    /// The earlier sizes through which the file has grown since it was last shortened. A power cut
+    /// that keeps only a part of the unsynced writes can leave the file with any of these sizes.
     intermediate: Vec<u64>,
     /// The ranges of lengths that the file has skipped by growing in one step, as with `ftruncate`.
     /// A torn file cannot have such a length.
@@ -103,10 +105,11 @@ struct TornLengths {
 }
 
 impl TornLengths {
-    /// Derives the lengths that a file can have if a power cut keeps only a part of its changes.
-    /// `old` is its length on the disk, `new` its present length, and `changes` lead from one to
-    /// the other, each with the number of the flush that writes it. Resizes up to the number
-    /// `committed` are on the disk. Returns `None` if a change is of an unknown kind.
+    /// Computes which sizes a power cut can leave a file with, if only a part of its unsynced
+    /// `changes` (writes and resizes) survives. `old` is the size on the disk, and `new` the
+    /// present size. Each change has the number of the flush (sync or writeback) that writes it,
+    /// and resizes up to the number `committed` are on the disk. Returns `None` if a change is of
+    /// an unknown kind.
     fn of(old: u64, new: u64, changes: &[(u64, Change)], committed: u64) -> Option<Self> {
         let mut lengths = Self {
             unfreed: old.min(new),
@@ -142,9 +145,9 @@ impl TornLengths {
         Some(lengths)
     }
 
-    /// Returns the length that the file has after a power cut that keeps its new data only up to
-    /// the offset `end`. That can be more than `end`, for example because growth by `ftruncate` is
-    /// kept whole or not at all.
+    /// Returns the size of a file whose unsynced data has reached the disk only up to the offset
+    /// `end` when the power is cut. The size can exceed `end`, for example because growth by
+    /// `ftruncate` is kept whole or not at all.
     fn with_data_until(&self, end: u64) -> u64 {
         let gap = self.skipped.iter().find(|gap| gap.contains(&end));
         gap.map_or(end, |gap| gap.end).max(self.shortest)

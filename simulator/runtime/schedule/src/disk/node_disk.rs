@@ -52,13 +52,14 @@ const EXPIRY: u64 = 30_000_000_000;
 /// s can be lost.
 pub(crate) const WRITEBACK_INTERVAL: u64 = 5_000_000_000;
 
-/// The virtual time between two periodic snapshots once a disk has had more than [`MANY_FILES`]
-/// names. The interval is longer because each snapshot reads its file.
+/// The virtual time between two simulated periodic writebacks, once a disk has had more than
+/// `MANY_FILES` directory entries. It is longer than usual, because each writeback reads every file
+/// to record its content.
 const LONG_WRITEBACK_INTERVAL: u64 = 4 * WRITEBACK_INTERVAL;
 const MANY_FILES: usize = 256;
 
-/// The disk of one node while power cuts lose writes: which names and contents are durable, and
-/// which are still being written.
+/// The simulated disk of one node, which lets a power cut lose unsynced writes. It tracks which
+/// directory entries and file contents are durable, and which are still being written.
 #[derive(Debug)]
 pub(crate) struct Disk {
     tree: Tree,
@@ -73,10 +74,12 @@ pub(crate) struct Disk {
     /// The serial number that the next flush (sync or periodic writeback) will get. New changes are
     /// marked with it, to show which flush writes them.
     next_serial: u64,
-    /// What programs have reported about files that the last scan has not found in the node's
-    /// directory. Such a file may be new, or not on this disk at all.
+    /// The recorded writes and syncs of files for which no path in the node's directory is known
+    /// yet, by device and inode. Such a file was created after the last scan of the directory, or
+    /// is not on this disk at all.
     unnamed: BTreeMap<FileId, FileHistory>,
-    /// The number of bytes of [`COPYING_BUDGET`] that snapshots have used.
+    /// How many bytes have been spent on copying whole files into memory, to keep their synced
+    /// content for a power cut. `COPYING_BUDGET` limits this number.
     copied: u64,
     /// The virtual time between two periodic writebacks of all files.
     interval: u64,
@@ -122,7 +125,9 @@ impl Disk {
         }
     }
 
-    /// Records that a file may get synced without a report, as with `O_SYNC` or `aio_fsync`.
+    /// Records that a program can make a file's data durable in a way that the preload library
+    /// cannot see, such as `O_SYNC` or `aio_fsync`. A simulated power cut then keeps such changes.
+    /// `hidden` says which changes this concerns.
     pub(crate) fn hide_syncs(&mut self, id: FileId, hidden: HiddenSyncs) -> io::Result<()> {
         let hide = |history: &mut FileHistory| {
             history.hidden_syncs = history.hidden_syncs.max(Some(hidden))
@@ -284,8 +289,8 @@ impl Disk {
         names
     }
 
-    /// Returns the files with changes that may have been synced without a report, and so must
-    /// survive a power cut.
+    /// Returns the files that a simulated power cut must leave as they are. A program may have
+    /// synced their changes in a way that the preload library cannot see, such as `O_SYNC`.
     fn possibly_synced(&self) -> io::Result<BTreeSet<FileId>> {
         let mut ids = BTreeSet::new();
         for file in self.tree.inodes() {
@@ -297,10 +302,10 @@ impl Disk {
         Ok(ids)
     }
 
-    /// Chooses how much of the journal of creations, renames and removals survives a power cut, and
-    /// returns the last surviving serial number. In two of five cases, the whole journal survives.
-    /// In one case, it survives up to a flush in progress, if there is any. Otherwise only the part
-    /// survives that completed flushes have written.
+    /// Chooses at random which unsynced creations, renames and removals survive a power cut.
+    /// Returns a serial number of a flush (sync or writeback): the changes marked with at most that
+    /// number survive. With a chance of 2 in 5 all survive, and with 1 in 5 those up to a flush in
+    /// progress, if there is one. Otherwise only those survive that completed flushes have written.
     fn choose_journal_end(&self, seed: u64) -> u64 {
         let mut rng = Rng::new(seed);
         match rng.below(5_u32) {

@@ -65,8 +65,9 @@ pub(crate) fn restore(
     Ok(())
 }
 
-/// Calls `act` with an equivalent of `path` that leads through the open descriptor of its parent
-/// directory in `present`, so that the kernel looks up only the last component by name.
+/// Runs the file operation `act` on `path`, reaching the parent directory through its open
+/// descriptor instead of by name. `present` maps the existing paths to their open inodes. The
+/// kernel thus looks up only the last component of `path`.
 fn in_directory<R>(
     present: &Paths,
     path: &Path,
@@ -125,8 +126,9 @@ fn create(name: &Path, inode: &Inode, surviving: Option<&SurvivingContent>) -> i
     fs::set_permissions(new.path(), metadata.permissions())
 }
 
-/// Copies a file's data into an empty file, changed to the `surviving` content if that is given.
-/// Holes stay holes, and reserved space stays reserved.
+/// Copies the data of the file `old` into the empty file `new`. With `surviving`, the copy gets the
+/// length and the earlier sectors that a simulated power cut leaves. Holes stay holes, and reserved
+/// space stays reserved.
 fn copy_content(
     mut old: &File,
     mut new: &File,

@@ -36,8 +36,9 @@ pub(crate) struct Snapshot {
     pub(crate) len: u64,
     /// The saved pages of the file, by page number. Equal snapshots share this map.
     pages: Rc<BTreeMap<u64, Vec<u8>>>,
-    /// The number of the first page from which on the snapshot needs nothing from the file itself:
-    /// each such page has been copied into the snapshot, or was a hole.
+    /// The page number at which the snapshot's fully saved tail begins. Each page from there on has
+    /// been copied into the snapshot or was a hole, so later writes to it need no copy. Earlier
+    /// pages may exist only in the file itself.
     complete_from: u64,
 }
 
@@ -58,7 +59,9 @@ impl Difference {
 }
 
 impl Snapshot {
-    /// Takes a snapshot of a file, without copying any page yet.
+    /// Begins a copy-on-write record of a file's present content, for a simulated power cut to
+    /// restore. Only the length is stored now; `save` copies pages before a program overwrites
+    /// them.
     pub(crate) fn of(file: &File) -> io::Result<Self> {
         let len = file.metadata()?.len();
         Ok(Self {
@@ -96,9 +99,9 @@ impl Snapshot {
         offset >= self.len.min(self.complete_from * PAGE)
     }
 
-    /// Returns the sectors in which the snapshot differs from the file within the first `len`
-    /// bytes, each with the old bytes that a power cut can bring back. Only the first `own_len`
-    /// bytes of the snapshot count, and zeros follow them, as after a truncation.
+    /// Compares the first `len` bytes of the file with this snapshot of its earlier content.
+    /// Returns the old bytes of each sector that differs, which a power cut can bring back. The
+    /// snapshot is read as if it were truncated to `own_len` bytes and then padded with zeros.
     pub(crate) fn differences(
         &self,
         own_len: u64,

@@ -33,7 +33,9 @@ pub(crate) struct Tree {
     volatile: Vec<PathBuf>,
     /// The paths below the node's directory at which the scans have found mount points.
     pub(crate) mounts: Vec<PathBuf>,
-    /// The inodes that have a name in the directory, or that the disk's journal still refers to.
+    /// The inodes that scans of the node's directory have found, by device and inode number. The
+    /// references are weak: an inode lives while it has a name, or while a power cut could still
+    /// bring one back.
     known: BTreeMap<FileId, Weak<Inode>>,
     /// The device numbers of the inodes that the scans have found. An overlay file system has
     /// several.
@@ -54,7 +56,8 @@ pub(crate) struct TreeChanges {
     pub(crate) new_files: Vec<Rc<Inode>>,
 }
 
-/// A directory entry that was created, removed or replaced, with what is needed to undo that.
+/// A record that a file name was created, removed or pointed to another inode. It keeps the
+/// previous inode, so that a simulated power cut can undo the change.
 #[derive(Debug)]
 pub(crate) struct EntryChange {
     pub(crate) name: EntryName,
@@ -112,10 +115,9 @@ impl Tree {
         self.read(first, self.names.all().cloned().collect())
     }
 
-    /// Updates the tree from the real directory, and returns what has changed. Looks up the
-    /// directory entries `names`, and all entries of any new directory among them. `unconfirmed`
-    /// lists entries from earlier scans; each that this scan does not come across is recorded as
-    /// removed.
+    /// Scans the directory entries `names` in the node's real directory, updates this cached tree,
+    /// and returns what has changed. New directories among them are scanned recursively. Each entry
+    /// in `unconfirmed` that the scan does not come across is recorded as removed.
     fn read(
         &mut self,
         mut names: Vec<EntryName>,

@@ -36,7 +36,8 @@ pub(crate) struct Timers {
     /// The descriptors that show when to remove timers, keyed by a serial number that is never
     /// reused.
     watched: BTreeMap<u64, Watched>,
-    /// The last serial number that was given to a watched descriptor or a timer.
+    /// The counter from which new timers, and new entries of `watched`, get their unique serial
+    /// numbers. It holds the last number given out.
     last: u64,
     /// The pidfds of the processes that have created an alarm or a POSIX timer.
     processes: BTreeMap<u32, Arc<OwnedFd>>,
@@ -55,11 +56,14 @@ struct Watched {
 /// a program's timers: a timerfd was closed, or the process has called `exec` or exited.
 #[derive(Clone, Copy, Debug)]
 enum Role {
-    /// The program has closed this timerfd.
+    /// The watched socket stands in for this timerfd. End of file on it means that the program has
+    /// closed the timerfd, so the timer is deleted.
     Descriptor(TimerKey),
-    /// The program's `exec` has succeeded, which deletes its POSIX timers, or has failed.
+    /// The watched socket belongs to a process that is calling `exec`. End of file means success,
+    /// which deletes the process's POSIX timers. A message means that the `exec` has failed.
     Exec,
-    /// The process that owns the timers has exited.
+    /// The watched descriptor is a pidfd. It becomes readable when the process exits, and the
+    /// process's alarm and POSIX timers are then deleted.
     Process,
 }
 
@@ -183,9 +187,8 @@ impl Timers {
         Ok(())
     }
 
-    /// Removes the timers that have ended because a program has closed a timerfd, called `exec` or
-    /// exited. `serial` is the key in `watched` of the descriptor that has shown this by becoming
-    /// readable.
+    /// Deletes a program's timers after it has closed a timerfd, called `exec` or exited. Each of
+    /// these makes a descriptor in `watched` readable, and `serial` is that descriptor's key.
     fn handle(&mut self, serial: u64) {
         let Some(Watched { fd, process, role }) = self.watched.get(&serial).cloned() else {
             return;

@@ -18,8 +18,9 @@ pub(super) fn key(process: u32, id: TimerId) -> TimerKey {
     }
 }
 
-/// Orders timers by their deadlines. The other fields break ties, independently of the order in
-/// which processes ran.
+/// An entry in the index of timers by deadline. Timers with equal deadlines sort by the age of
+/// their process and then by their creation, so that the order in which processes ran does not
+/// matter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct TimerSortKey {
     deadline: u64,
@@ -88,7 +89,8 @@ impl Table {
         self.timers.range(keys).map(|(key, _)| *key)
     }
 
-    /// Removes a process's timers with ids from `first` on, excluding timerfds.
+    /// Deletes a process's POSIX timers if `first` is `TimerId::Posix(0)`, and also its alarm if
+    /// `first` is `TimerId::Alarm`. `first` is the lowest id to delete. Timerfds are kept.
     pub(super) fn remove_of(&mut self, process: u32, first: TimerId) {
         for key in Vec::from_iter(self.of(process, first)) {
             self.remove(key);

@@ -28,7 +28,8 @@ use crate::sys::{TimerInfo, has_unread};
 /// a process sends.
 const FIRST_QUEUED_SIGNAL: u32 = 32;
 
-/// Ties a timer that is set to an absolute date to the node whose clock it follows.
+/// Marks a timer as set to an absolute time of `CLOCK_REALTIME` on one node. A scenario can make
+/// that node's date jump, and the timer's deadline must then move too.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Date {
     pub(super) node: u32,
@@ -45,7 +46,8 @@ pub(super) struct Receiver {
     signal: u32,
 }
 
-/// A timer expiration whose signal is not sent yet, because that signal is already pending.
+/// A signal that an expired timer still has to send. It is held back while an earlier signal with
+/// the same number is pending for the same receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct UnsentSignal {
     pub(super) receiver: Receiver,
@@ -75,15 +77,17 @@ pub(super) struct Timer {
     /// The virtual time of the timer's next expiration, or of the expiration that the program has
     /// not received yet.
     deadline: u64,
-    /// How far the timer's deadline lies before virtual time 0, if a jump of the date has moved it
-    /// there.
+    /// The nanoseconds by which the deadline is negative, and usually 0. `deadline` is unsigned,
+    /// but a jump of the node's date can move a deadline to before virtual time 0.
     before_start: u64,
     interval: u64,
     /// Whether the timer has expired at its current deadline, and has not been rearmed yet.
     has_expired: bool,
-    /// Whether an expiration of the timer was sent that the program has not received yet.
+    /// Whether the timer has sent its signal, or made its timerfd readable, and the program has not
+    /// yet taken that signal or read the timerfd.
     is_queued: bool,
-    /// The number of further periods that passed before the program received the last expiration.
+    /// The overrun count, as of timer_getoverrun(2): how many more times a periodic timer would
+    /// have expired before the program took its signal or read its timerfd.
     overrun: u64,
 }
 
@@ -129,7 +133,8 @@ impl Timer {
         self.has_expired || self.is_queued
     }
 
-    /// Returns the timer's expiration if its notification could not be sent yet.
+    /// Returns the signal that this timer still has to send, with its receiver. That is the case if
+    /// the timer has expired while an earlier signal was still pending. Otherwise returns `None`.
     pub(super) fn unsent(&self) -> Option<UnsentSignal> {
         let Notification { signal, thread, .. } = self.notification;
         (self.has_expired && !self.is_queued).then_some(UnsentSignal {
@@ -208,9 +213,9 @@ impl Timer {
         self.send();
     }
 
-    /// Continues an expired timer. If the program has taken the signal or read the timerfd, a
-    /// periodic timer starts its next period. If the signal could not be sent, tries again. Returns
-    /// whether anything changed.
+    /// Checks whether the program has taken this expired timer's signal or read its timerfd, and if
+    /// so starts a periodic timer's next period. If the signal could not be sent earlier, tries to
+    /// send it again. Returns whether anything changed.
     pub(super) fn refresh(&mut self, now: u64) -> bool {
         if !self.is_queued {
             return self.has_expired && self.send();

@@ -43,10 +43,11 @@ use crate::turns::{Origin, Seeded, Stream, TurnPlan, Turns};
 /// virtual millisecond of sleep imposed on a thread that polls in a loop.
 const BUSY_WAITS: u32 = 1000;
 
-/// The sort key that decides which wait ends first.
+/// An entry in the queue of blocked threads that are to be woken at a virtual time. Entries sort by
+/// that time, so the first is the next thread to wake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct WaitSortKey {
-    /// The virtual time at which the wait ends, in nanoseconds.
+    /// The virtual time at which to wake the blocked thread, in nanoseconds.
     due: u64,
     /// Orders waits that end at the same time, independently of the order in which their messages
     /// arrived.
@@ -54,9 +55,9 @@ struct WaitSortKey {
     id: WaitId,
 }
 
-/// Identifies a thread that has just blocked or been woken, in a run whose threads run one at a
-/// time, until the scheduler chooses when it continues. Older threads sort first, so that the order
-/// does not depend on when their messages arrived.
+/// An entry in the set of threads that have just blocked or been woken, and still need a virtual
+/// time at which to continue. It is used only if threads run one at a time. Older threads sort
+/// first, so that the order does not depend on when their messages arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct ChangedWait {
     start_order: u32,
@@ -121,9 +122,9 @@ struct Waiter {
     stream: Option<Stream>,
     /// The last reply sent to the thread, kept in case the thread asks for it again.
     reply: WaitReply,
-    /// The sequence number of the thread's last wait for which one of its file descriptors became
-    /// ready. The simulation may see that before the thread's message about the wait arrives, and
-    /// then ends the wait at once.
+    /// The sequence number of the thread's latest blocking call for which a file descriptor has
+    /// become ready. The simulation may see the descriptor before the thread's report of that call
+    /// arrives. It then recognizes the call by this number, and wakes the thread at once.
     ready_for: u64,
     /// Whether the thread has ever stopped running without telling the simulation that it blocks.
     /// If so, the scheduler cannot count on such a message, and polls `/proc` more often.
@@ -156,13 +157,15 @@ pub(crate) struct Waits {
     retrying: BTreeMap<WaitId, bool>,
     /// The thread that currently has permission to run, in a run whose threads run one at a time.
     holder: Option<ThreadId>,
-    /// The waiting threads that poll their descriptors themselves, so that the kernel may wake
-    /// them.
+    /// The threads that are blocked in a real call such as `poll`, by their connection to the
+    /// virtual clock. The kernel can wake them without the simulation, so their state must be read
+    /// from `/proc`.
     polling: BTreeMap<WaitId, ThreadId>,
     pub(crate) descriptors: Descriptors,
     /// The processes that may have run since the threads were last examined.
     pub(crate) dirty: DirtySet,
-    /// How often each process was made to sleep because it polled in a busy loop.
+    /// For each pid, how often the preload library has put a thread to sleep for a virtual
+    /// millisecond because it polled in a busy loop. A high count causes a warning.
     busy_waits: BTreeMap<u32, u32>,
     /// The processes in which two threads have sent on one libcpg handle at once. The value is the
     /// process's node and name, or `None` once reported.
@@ -382,7 +385,8 @@ impl Waits {
         }
     }
 
-    /// Sets a thread's scheduling state, and removes the thread from all queues.
+    /// Records whether a thread is running, blocked or ready to continue. Also removes it from all
+    /// queues of threads to wake, which cancels any wake-up planned for it.
     fn set_phase(&mut self, id: WaitId, phase: Phase) {
         if let Some(waiter) = self.waiters.get_mut(&id) {
             waiter.phase = phase;
@@ -406,9 +410,10 @@ impl Waits {
         }
     }
 
-    /// Sends a blocked thread the reply that lets it continue. If threads run one at a time, `turn`
-    /// numbers this permission to run; it is `NO_TURNS` if the thread gets no such permission.
-    /// `plan` says how much simulated CPU time to add, and at which call to pause.
+    /// Wakes a blocked thread, by replying to its report that it waits. If threads run one at a
+    /// time, `turn` is the serial number of this thread's time to run; otherwise, and for a mere
+    /// retry of a call, it is `NO_TURNS`. `plan` tells the thread how much simulated CPU time to
+    /// add, and at which call to pause.
     fn send_reply(&mut self, id: WaitId, turn: u64, plan: TurnPlan) {
         let is_in_slice = self
             .waiters
@@ -431,9 +436,9 @@ impl Waits {
         }
     }
 
-    /// Marks all threads as due for another attempt that can learn the end of their wait only by
-    /// [retrying](WaitKind::Retrying) a call, as on a shared semaphore. Called whenever the state
-    /// of the programs may have changed.
+    /// Lets each thread that is blocked on something the simulation cannot watch, such as a shared
+    /// semaphore, retry its call at the next opportunity. Only a retry shows whether such a wait is
+    /// over. Called whenever the state of the programs may have changed.
     fn something_happened(&mut self) {
         self.retrying.values_mut().for_each(|is_due| *is_due = true);
     }
@@ -496,9 +501,9 @@ impl Waits {
         self.holder
     }
 
-    /// Returns whether the thread that has permission to run is still running, and has so far told
-    /// the simulation each time that it blocked. It will then most likely do so again, so that
-    /// `/proc` need not be polled often.
+    /// Returns whether the one thread that may run now is running, and can be expected to send a
+    /// message when it blocks, because it has always done so. If so, `/proc` need not be polled
+    /// often.
     pub(crate) fn holder_announces(&self) -> bool {
         let holder = self.holder.and_then(|holder| self.waiter_of(holder));
         holder.is_some_and(|holder| holder.phase == Phase::Running && !holder.was_silent)
@@ -512,8 +517,8 @@ impl Waits {
             && process::threads(process).len() == 1
     }
 
-    /// Returns the waiting threads that poll their descriptors themselves, so that the kernel may
-    /// wake them.
+    /// Returns the threads that are blocked in a real call such as `poll`. The kernel can wake them
+    /// without the simulation, so their state must be read from `/proc`.
     pub(crate) fn polling(&self) -> impl Iterator<Item = ThreadId> {
         self.polling.values().copied()
     }
@@ -575,8 +580,8 @@ impl Waits {
             .map(|waiter| waiter.id.process)
     }
 
-    /// Takes the pid of a process that has busy-polled for a second of virtual time, and resets
-    /// that process's count.
+    /// Returns the pid of a process that has polled in a busy loop for a second of virtual time, so
+    /// that the user can be warned. Counting then starts again for that process.
     pub(crate) fn take_busy_process(&mut self) -> Option<u32> {
         let mut busy = self.busy_waits.iter();
         let (&process, _) = busy.find(|(_, count)| **count >= BUSY_WAITS)?;

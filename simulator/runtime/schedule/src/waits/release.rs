@@ -61,9 +61,10 @@ impl Waits {
         }
     }
 
-    /// Queues a thread that has just blocked or been woken for the virtual time at which it may
-    /// run: a random delay after now if it was woken, and otherwise after its deadline, if it has
-    /// one. Does nothing unless threads run one at a time.
+    /// Plans when a thread that has just blocked or been woken runs next, and queues it for that
+    /// virtual time. A woken thread runs after a random delay. A blocked thread runs a random delay
+    /// after its deadline, and is not queued if it has none. Does nothing unless threads run one at
+    /// a time.
     fn admit(&mut self, id: WaitId, page: &Page) {
         let (Some(turns), Some(waiter), now) =
             (&mut self.turns, self.waiters.get_mut(&id), page.now())
@@ -114,10 +115,10 @@ impl Waits {
         self.release(id, page)
     }
 
-    /// Lets one thread run before virtual time advances, and returns it. That is a woken thread
-    /// that is exempt from delays, as in a command that checks the scenario's expectations. If
-    /// there is none, it is a thread that is due to retry a call to learn whether its wait is over,
-    /// as on a shared semaphore.
+    /// Wakes one thread that must run before virtual time advances, and returns it, or `None` if
+    /// there is none. Threads that get no scheduling delay come first, such as those of a command
+    /// that checks the scenario's expectations. Next come threads that must retry a call to learn
+    /// whether their wait is over, as on a shared semaphore.
     pub(crate) fn release_urgent(&mut self, page: &mut Page) -> Option<ThreadId> {
         if let Some(id) = self.urgent.pop_front() {
             return self.release(id, page);

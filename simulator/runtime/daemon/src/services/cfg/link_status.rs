@@ -136,7 +136,9 @@ impl CfgContext<'_> {
         Some(links)
     }
 
-    /// Adds to `status` each knet link that both the local node and the node `entry` have.
+    /// Fills in the links of a reply to `corosync_cfg_node_status_get`, for the transport knet.
+    /// Each link that both the local node and the queried node `entry` have gets its addresses, its
+    /// MTU and whether it is connected.
     fn fill_knet(&self, status: &mut NodeStatus, entry: &NodeConfig) {
         let Some(own) = self.config().node(self.local) else {
             return;

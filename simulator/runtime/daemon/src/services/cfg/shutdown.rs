@@ -42,7 +42,8 @@ pub(super) enum Effect<K> {
 struct Voter {
     /// Whether the client has called `corosync_cfg_trackstart`, and so is asked to vote.
     tracking: bool,
-    /// The client's latest vote, which is true if it allows the shutdown.
+    /// The client's latest answer to the question whether the node's corosync may shut down: true
+    /// for yes, and `None` if it has not answered since it was asked.
     vote: Option<bool>,
     /// Whether the client has ever requested a shutdown. Only such clients are notified when a vote
     /// times out.
@@ -63,7 +64,8 @@ struct ShutdownRequest<K> {
     stopping: bool,
 }
 
-/// The cfg clients of a node, and the shutdown request that they vote on.
+/// The vote by which the clients of a node's cfg service allow or veto a shutdown of corosync,
+/// which `corosync_cfg_try_shutdown` has requested. `K` identifies a client's connection.
 #[derive(Debug)]
 pub(super) struct Shutdown<K> {
     clients: BTreeMap<K, Voter>,
@@ -80,7 +82,8 @@ impl<K> Default for Shutdown<K> {
 }
 
 impl<K: Copy + Ord> Shutdown<K> {
-    /// Returns whether a request for a shutdown is in progress.
+    /// Returns whether a client has called `corosync_cfg_try_shutdown`, and the other clients are
+    /// still voting on that request or the node is already stopping.
     pub(super) fn is_pending(&self) -> bool {
         self.request.is_some()
     }
@@ -131,7 +134,9 @@ impl<K: Copy + Ord> Shutdown<K> {
         self.conclude()
     }
 
-    /// Forgets a client that has disconnected, with the effects of [`untrack`](Self::untrack).
+    /// Forgets a client that has disconnected from cfg, and returns the replies or other actions
+    /// that this causes. As in `untrack`, a voter counts as agreeing to a pending shutdown, and the
+    /// client's own request for a shutdown is cancelled.
     pub(super) fn remove(&mut self, key: K) -> Vec<Effect<K>> {
         let effects = self.untrack(key);
         self.clients.remove(&key);
@@ -199,7 +204,9 @@ impl<K: Copy + Ord> Shutdown<K> {
         (CS_OK, self.conclude())
     }
 
-    /// Ends a vote that has timed out, counting the missing votes as no.
+    /// Ends the clients' vote on a shutdown of corosync because its time is up, and counts the
+    /// missing votes as no. Returns what the cfg service must do now, such as replying to the
+    /// requester.
     pub(super) fn on_timeout(&mut self) -> Vec<Effect<K>> {
         let Some(request) = &mut self.request else {
             return Vec::new();
@@ -218,7 +225,8 @@ impl<K: Copy + Ord> Shutdown<K> {
         effects
     }
 
-    /// Ends the vote if all expected votes are in: replies to the requester, and stops the node
+    /// Ends the clients' vote on a shutdown of corosync, if all expected votes are in. Returns what
+    /// the cfg service must do: reply to the client that requested the shutdown, and stop the node
     /// unless the shutdown was vetoed.
     fn conclude(&mut self) -> Vec<Effect<K>> {
         let is_complete = |request: &ShutdownRequest<K>| {

@@ -38,8 +38,9 @@ pub(crate) struct Map {
     bytes: usize,
     /// The clients' trackers, by handle.
     pub(crate) trackers: BTreeMap<u64, Tracker>,
-    /// Whether an event carries the same value as both old and new, as in corosync's map `stats`.
-    /// That value is the current one, or the last one of a deleted key.
+    /// Whether a change notification to a client carries one value as both the old and the new
+    /// value, as in corosync's map `stats`. That is the key's current value, or the last value of a
+    /// deleted key.
     repeats_value: bool,
 }
 

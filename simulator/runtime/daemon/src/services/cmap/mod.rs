@@ -58,7 +58,8 @@ struct CmapClient {
     uses_statistics: bool,
     /// The client's open iterators, by handle.
     iterators: BTreeMap<u64, KeyIterator>,
-    /// The number of the client's trackers. The selected map stores the trackers themselves.
+    /// How many subscriptions to changes of keys (`cmap_track_add`) the client has, for enforcing
+    /// `MAX_HANDLES`. The subscriptions themselves are stored in the map that they watch.
     trackers: usize,
 }
 
@@ -78,8 +79,8 @@ pub(crate) struct KeyChange {
     pub(crate) key: String,
     /// The key's new value, or `None` to delete the key.
     pub(crate) value: Option<Value>,
-    /// The message id of the reply to the client, which is sent after the notifications of
-    /// trackers.
+    /// The message id to put in the header of the reply to this request to set or delete a key. The
+    /// reply is sent after the clients that track the key have been notified.
     pub(crate) reply_id: i32,
 }
 

@@ -19,7 +19,8 @@ use crate::services::cmap::map::fixed_size;
 /// The keys and values of a node's map `stats`.
 pub(crate) type Statistics = BTreeMap<Vec<u8>, Value>;
 
-/// A cmap value type, and the names of the keys that have this type, without their common prefix.
+/// A group of keys in cmap's map `stats` that have the same value type: the type's number, such as
+/// `kind::U32`, and the keys' names without their common prefix.
 type KeyGroup = (u8, &'static [&'static str]);
 
 /// The keys of totem, corosync's ring protocol, below `stats`.
@@ -194,7 +195,8 @@ fn set(keys: &mut Statistics, name: String, value: Value) {
     keys.insert(name.into_bytes(), value);
 }
 
-/// Adds the named keys below `prefix`, each with the value 0 in its own type.
+/// Adds the key `PREFIX.NAME` to `keys` for each name in `names`. Its value is 0, in the numeric
+/// type of the name's group.
 fn add_zeros(keys: &mut Statistics, prefix: &str, names: &[KeyGroup]) {
     for (kind, names) in names {
         let size = fixed_size(*kind).unwrap_or(8);
@@ -208,8 +210,9 @@ fn add_zeros(keys: &mut Statistics, prefix: &str, names: &[KeyGroup]) {
 /// What the map `stats` reports about totem, the ring protocol, on one node.
 pub(crate) struct TotemStatistics {
     pub(crate) counters: Counters,
-    /// The number of tokens that the node has received on an idle ring, which the cluster model
-    /// does not count.
+    /// How often the ring's token has passed this node while the ring had nothing to send. The
+    /// cluster model does not count these rotations, so they are added to its count for
+    /// `orf_token_rx`.
     pub(crate) idle_tokens: u64,
     /// The number of messages by which the ring's representative, the node in its ring id, has
     /// looked for other rings to merge with.
@@ -321,7 +324,8 @@ pub(crate) fn add_scheduling_misses(
 /// remembers its value, which is subtracted from then on.
 #[derive(Debug, Default)]
 pub(crate) struct Cleared {
-    /// The prefixes of the keys that the next update of the map will clear.
+    /// The key prefixes of the counters that clients have asked to reset by setting
+    /// `stats.clear.*`. The next update of cmap's map `stats` resets them.
     requested: Vec<&'static str>,
     /// The value that each cleared counter had when it was last cleared, by key.
     counts: BTreeMap<Vec<u8>, u64>,
