@@ -29,8 +29,9 @@ pub const SOCKET: &str = "control";
 /// name.
 pub(crate) const PREFIX: &str = "quorate-";
 
-/// Separates a cluster's name from the process id that is appended to its directory's name if
-/// another user owns the usual directory. A cluster's name cannot contain this character.
+/// The character between the name and the process id in a directory name such as
+/// `quorate-served-1000-default,4711`. The id is appended only if another user owns the cluster's
+/// usual directory. A cluster's name cannot contain this character.
 const SEPARATOR: char = ',';
 
 /// The name by which clients find a running cluster. It is unique among the clusters of one user.
@@ -76,9 +77,9 @@ impl ClusterName {
         name.split(SEPARATOR).next()?.parse().ok()
     }
 
-    /// Returns the name that a new IPC server needs in order to create this cluster's directory:
-    /// the directory's file name without `quorate-`. If another user has taken that path, this
-    /// process's id is appended.
+    /// Returns the file name for this cluster's new directory, without the prefix `quorate-`. The
+    /// server for corosync's IPC takes this name, adds the prefix, and creates the directory. If
+    /// another user owns the usual path, a comma and this process's id are appended.
     #[doc(hidden)]
     #[must_use]
     pub fn server_name(&self) -> String {

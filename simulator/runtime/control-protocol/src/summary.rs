@@ -56,8 +56,9 @@ pub struct Note {
     /// The program's exit status as a shell shows it (128 plus the number of a fatal signal), if
     /// the status has been collected.
     pub status: Option<i32>,
-    /// Whether the child's exit status was collected only as a side effect, for example of cleanup,
-    /// so that the test's code has never seen it. A crash then deserves a warning.
+    /// Whether the test's child process was reaped without the test's code looking at its exit
+    /// status, for example during cleanup. If the child has crashed, the server then warns of it,
+    /// because the test cannot have noticed.
     pub is_unseen: bool,
     /// Whether the test has sent its child a signal, which excuses an error status.
     pub is_signalled: bool,

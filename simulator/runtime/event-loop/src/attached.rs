@@ -39,7 +39,8 @@ pub(crate) struct Attached {
     /// The process ids of the tests that have attached a program, and of their ancestors. A
     /// simulated power cut must never kill these processes.
     clients: BTreeSet<u32>,
-    /// The processes that the last search for daemons has seen, which the next search skips.
+    /// The children of init, and of other processes that adopt orphans, as of the last scan of
+    /// `/proc` for daemons that tests' programs have forked. The next scan skips these ids.
     examined: BTreeSet<u32>,
     /// Whether the attached programs have been sent SIGTERM, because the cluster is stopping.
     pub(crate) is_stopping: bool,
@@ -55,8 +56,9 @@ pub(crate) struct Spawned {
     pub(crate) node: NodeId,
     /// The process id of the test, which is the parent of the program's first process.
     pub(crate) parent: u32,
-    /// The exit status of the program's first process, if the cluster has read the status from the
-    /// zombie before the test reaped it.
+    /// The exit status of the process that the test has started, as read from `/proc` while that
+    /// process was a zombie. It is `None` while the process runs, or if the test has reaped it
+    /// first.
     pub(crate) status: Option<i32>,
     /// What the test has told the cluster about the program, such as its name and its exit status.
     pub(crate) note: Note,
@@ -159,9 +161,10 @@ impl Attached {
         }
     }
 
-    /// Begins to track an orphaned process as a daemon of a test, if it runs on one of the nodes.
-    /// `private_node` is the node whose own init has adopted the process. Without it, the orphan's
-    /// environment says which node that is.
+    /// Adds the orphan `process` to the tracked processes if it runs on a node of this cluster, and
+    /// so is a daemon that a test's program has forked. Pass its node as `private_node` if it was
+    /// adopted by the init of that node's own PID namespace. Otherwise the node is read from the
+    /// process's environment.
     fn follow(&mut self, process: u32, private_node: Option<NodeId>) {
         if self.clients.contains(&process) || self.running.contains_key(&process) {
             return;
@@ -199,17 +202,17 @@ impl Attached {
         self.processes().for_each(terminate);
     }
 
-    /// Returns whether a process whose parent had the id `parent` is an orphan, and so a daemon
-    /// that a test's program has forked. That is so if `parent` adopts orphans, as init does. A
-    /// daemon can crash just before its parent exits, so a parent that has exited since counts too.
+    /// Returns whether a process on `node`, whose parent had the id `parent`, is an orphan, and so
+    /// counts as a daemon. That is so if `parent` adopts orphans, as init does. It is also so if
+    /// `parent` has exited since, because a daemon can crash just before its parent exits.
     pub(crate) fn is_orphaned(&self, node: NodeId, parent: u32) -> bool {
         let has_exited = |run_dir: &PathBuf| !NodeProcesses::of(run_dir).is_alive(parent);
         self.is_adopter(node, parent) || self.run_dirs.get(&node).is_some_and(has_exited)
     }
 
-    /// Returns whether `process` becomes the parent of the daemons that tests' programs leave
-    /// behind on `node`. That is true of init, and of the tests and their ancestors unless the node
-    /// has its own PID namespace.
+    /// Returns whether `process` adopts the orphans on `node`, such as the daemons that tests'
+    /// programs fork. Init always does. A test or one of its ancestors may do so as a subreaper,
+    /// unless the node has its own PID namespace.
     pub(crate) fn is_adopter(&self, node: NodeId, process: u32) -> bool {
         self.run_dirs.get(&node).is_some_and(|run_dir| {
             let is_shared = NodeProcesses::of(run_dir).init.is_none();

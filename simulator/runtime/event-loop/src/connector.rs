@@ -30,15 +30,18 @@ use quorate_schedule::process::{ancestors, run_dir_of};
 /// The size of `sun_path`, the field for the name in the address of a Unix socket.
 const MAX_ADDRESS_LEN: usize = 108;
 
-/// The longest time that an exiting process takes from losing its environment in `/proc` to closing
-/// its sockets.
+/// How long to wait for a new connection to close if its listening process cannot be identified.
+/// That process may be exiting: its environment vanishes from `/proc` up to this long before its
+/// sockets close. If the connection stays open, it is refused as leading outside the cluster.
 const EXIT_TIME: Timespec = Timespec {
     tv_sec: 0,
     tv_nsec: 500_000_000,
 };
 
-/// Starts a thread that connects abstract sockets on behalf of confined programs, and that listens
-/// for their requests in the directory `cluster`. The thread lasts as long as the process.
+/// Starts a thread that connects programs to each other's abstract Unix sockets. They cannot do
+/// that themselves, because the confinement that keeps them from the machine's own corosync blocks
+/// those sockets too. So a program passes its socket to this thread, which listens in the directory
+/// `cluster` and lasts as long as the process.
 ///
 /// # Errors
 ///

@@ -31,7 +31,8 @@ use crate::{advance, judge, lockstep, program_state};
 /// The most cluster events that run in a row before programs and control clients are served again.
 const BATCH: usize = 1000;
 
-/// While time follows the wall clock, the preload library's reports are read at least this often.
+/// The longest sleep of the event loop while virtual time follows the wall clock. The preload
+/// library reports events such as crashes by appending to a file, which the loop has to poll.
 const REPORT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The real time for which the event loop may sleep before its next iteration. With `None`, it
@@ -43,7 +44,8 @@ const AT_ONCE: Timeout = Some(Duration::ZERO);
 /// The reason for which the event loop has returned. The caller may run the loop again.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Stop {
-    /// The caller's programs have ended, or the scenario has.
+    /// The code that manages the programs (the `Programs` given to `EventLoop::run`) has asked the
+    /// loop to return, for example because the programs or the scenario have ended.
     Ended,
     /// A control client, a signal or the exit of the cluster's owner has asked the cluster to stop.
     Requested,
@@ -90,9 +92,9 @@ pub trait Programs {
         false
     }
 
-    /// Announces that virtual time is about to reach `at`. Returning true makes the event loop run
-    /// another iteration first, for example so that a debugger can attach. Doing so must not change
-    /// what happens in the run.
+    /// Lets the implementer act before virtual time advances to `at`. If this returns true, time
+    /// does not advance yet, and the event loop runs another iteration first, for example so that a
+    /// debugger can attach. The extra iteration must not change what happens in the run.
     fn intervenes(&mut self, _at: Duration) -> bool {
         false
     }
@@ -148,7 +150,8 @@ impl<'a> EventLoop<'a> {
         self.testbed.observed.owner = owner;
     }
 
-    /// Makes a served cluster stop as if a control client had asked for that.
+    /// Begins the orderly stop of a cluster that `quorate serve` keeps running, as if a control
+    /// client had sent `stop`. The stop proceeds while the event loop runs.
     pub fn begin_stop(&mut self) {
         self.control.begin_stop(&mut self.testbed, 0);
     }
@@ -282,9 +285,10 @@ impl<'a> EventLoop<'a> {
         self.advance(programs, state)
     }
 
-    /// Runs the cluster's events, the scenario's steps and the caller's actions in the order of
-    /// virtual time, until one of them may have woken a program. `state` says whether the programs
-    /// were found blocked. Returns the real time after which the loop has to continue.
+    /// Moves the simulation forward until a program may have been woken. It runs what is due in the
+    /// order of virtual time: events of the cluster, steps of the scenario, and actions of
+    /// `programs` such as a restart. `state` says whether all programs were found asleep. Returns
+    /// the real time for which the event loop may then sleep.
     fn advance(&mut self, programs: &mut dyn Programs, state: ProgramsState) -> Result<Timeout> {
         advance::take_activity(&mut self.testbed);
         // A thread that takes no virtual time, such as that of a check, runs first.

@@ -128,9 +128,9 @@ pub fn client_processes(testbed: &mut Testbed<'_>) -> Option<Vec<ClientProcess>>
     Some(testbed.backend.daemons()?.client_processes(since))
 }
 
-/// Turns on the recording that `quorate search` needs to derive further scenarios: the calls and
-/// events at which it could inject a failure, and hashes of what the programs have gone through,
-/// which show whether a run has reached something new. Does nothing with real daemons.
+/// Makes the simulated cluster record two things for `quorate search`. One is the calls and events
+/// at which a later run could inject a failure. The other is hashes of what the programs have gone
+/// through, which show whether this run has reached something new. Does nothing with real daemons.
 pub fn begin_observations(testbed: &mut Testbed<'_>) {
     if let Some(daemons) = testbed.backend.daemons() {
         daemons.record_behaviours();

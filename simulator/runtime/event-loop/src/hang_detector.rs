@@ -49,9 +49,10 @@ pub struct HangDetector {
 }
 
 impl HangDetector {
-    /// Calls `report` with a warning if the run may never end, at most once for each step.
-    /// `is_bounded` says that the caller has a time limit for the present wait, as it has for a
-    /// property. Returns the real time after which to call this function again.
+    /// Checks whether the run is stuck at a step of its scenario, and if so calls `report` with the
+    /// warning that it may never end, once for each step. Pass true as `is_bounded` while the run
+    /// waits for something with a time limit, such as a `progress` command; such a wait causes no
+    /// warning. Returns the real time after which to call this function again.
     pub fn observe(
         &mut self,
         testbed: &Testbed<'_>,
@@ -97,8 +98,10 @@ impl HangDetector {
         Some(rest)
     }
 
-    /// Returns whether the run seems stuck: nothing is left that could end its wait, or minutes of
-    /// virtual time have not ended the wait. Real time alone only shows that a run is slow.
+    /// Returns whether the run seems stuck at its present step of the scenario. That is so if all
+    /// programs are asleep for good in an inactive cluster, or if the step has lasted for a minute
+    /// or more of virtual time (`LONGEST_STEP` or `LONGEST_REAL_STEP`). Real time alone is no
+    /// evidence, because the machine may just be slow.
     fn looks_endless(&self, testbed: &Testbed<'_>) -> bool {
         let scheduler = testbed.scheduler();
         let agenda = advance::agenda(testbed, Agenda::default());

@@ -32,7 +32,8 @@ pub(crate) struct HardwareFaults {
     /// Statistics of the disk errors and the lost writes that have hit programs, from which
     /// `quorate search` reports what it has tried.
     pub(crate) coverage: Coverage,
-    /// The last error in injecting a fault, until [`Self::validate`] returns it.
+    /// The last error that has kept a disk fault or a change of a node's date from being simulated.
+    /// It is stored until [`Self::validate`] returns it.
     error: Option<io::Error>,
 }
 
@@ -100,8 +101,9 @@ impl HardwareFaults {
         records
     }
 
-    /// Applies one operation to a disk or a date. Returns the node and the text to log, if there is
-    /// any.
+    /// Carries out `operation` if it affects a node's disk or date (`lose_writes`, `power_off`,
+    /// `disk_error` or `clock_step`), and ignores it otherwise. Returns the node and a text for the
+    /// event log, such as `the disk works again`, if there is something to log.
     fn operate(
         &mut self,
         operation: &Operation,

@@ -18,14 +18,17 @@ pub struct NodeProgram {
     pub process: Option<u32>,
 }
 
-/// The programs on the nodes, and the signals and starts that the loop's caller has yet to carry
-/// out.
+/// The event loop's list of the programs on the nodes, with a queue of the signals, starts and
+/// power cuts that were requested for them. The loop only queues these actions. The code that owns
+/// the processes, such as `quorate run`, carries them out.
 #[derive(Debug, Default)]
 pub struct NodePrograms {
     /// Every program on the nodes, whether it is running or not. The caller of the event loop keeps
     /// this list up to date.
     pub all: Vec<NodeProgram>,
-    /// The signals, starts and power cuts that the loop's caller has yet to carry out.
+    /// The signals, starts and power cuts that the scenario or a control client has requested, each
+    /// with the programs to which it applies. They wait here until the code that owns the
+    /// processes, such as `quorate run`, takes them and carries them out.
     pub(crate) actions: Vec<(Target, ProgramAction)>,
     /// The nodes on which no program has been started since they lost power.
     pub(crate) powered_off: BTreeSet<NodeId>,

@@ -110,9 +110,10 @@ pub(crate) fn count_stalls(testbed: &mut Testbed<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Records whether messages are in flight, and whether the scheduler is delaying a new child
-/// process. Both postpone the moment at which the programs count as having finished reacting. Call
-/// this only while all programs are blocked.
+/// Tells `testbed.state.settling`, which decides when the programs have finished reacting to a
+/// change of the cluster, of two reasons to wait longer: messages are in flight, or the scheduler
+/// is delaying the start of a child process. Call this only while all programs are blocked (asleep
+/// in the kernel).
 pub(crate) fn observe_traffic(testbed: &mut Testbed<'_>) {
     let slow_start = testbed.scheduler().slow_start();
     testbed.state.settling.excuse(slow_start);

@@ -21,21 +21,22 @@ pub struct RunState<'a> {
     pub player: ScenarioPlayer<'a>,
     pub(crate) scheduler: Scheduler,
     pub(crate) settling: Settling,
-    /// Whether the programs get extra time to react, enough to fence a node, even though the
-    /// cluster has not split. [`Self::await_fencing`] sets this.
+    /// Whether the run waits longer than usual for the programs to react, so that one of them can
+    /// fence (power off) another node. That normally happens only after the cluster has split;
+    /// [`Self::await_fencing`] sets this flag to get the longer wait without a split.
     pub is_fencing_awaited: bool,
     pub programs: NodePrograms,
     pub(crate) hardware_faults: HardwareFaults,
     pub(crate) limits: Limits,
     pub log: Log<'a>,
-    /// The virtual time at which a program was last started. If a step of the scenario is due at
-    /// exactly this time, the new program runs first and the step afterwards. While such a step is
-    /// waiting, the start of further programs does not change the value.
+    /// The virtual time at which a program was last started. It is kept so that a step of the
+    /// scenario that is due at the same instant waits until the new program has run. While such a
+    /// step is waiting, further starts do not change the value.
     pub(crate) program_started_at: Option<Duration>,
     /// Whether the user has been told that a program's queue of events has overflowed.
     pub(crate) is_overflow_reported: bool,
-    /// How many of the run's results so far (`player.checks()`) have been passed to the log, so
-    /// that none is logged twice.
+    /// How many entries of `player.checks()`, the list of the run's passed and failed expectations,
+    /// have been handed to the event log. Logging resumes at this index, so none is logged twice.
     checks_logged: usize,
 }
 
@@ -62,14 +63,15 @@ impl<'a> RunState<'a> {
         }
     }
 
-    /// Returns whether the scenario's next step is due at exactly the virtual time at which a
-    /// program was last started. The step is then postponed until the programs' runnable threads
-    /// have run, and that delay is not reported as a failure.
+    /// Returns whether the scenario's next step is due at the same virtual instant at which a
+    /// program was last started. If so, the programs' runnable threads run first. That makes the
+    /// step late, which is not reported as a failure.
     pub(crate) fn is_step_due_at_program_start(&self) -> bool {
         self.program_started_at.map(Due::At) == Some(self.player.due())
     }
 
-    /// Reacts to a change of the nodes: halts the programs that lose power, writes the log, and
+    /// Brings the rest of the simulator up to date after the state of the cluster's nodes has
+    /// changed. It halts the programs on nodes that lose power, logs the nodes' new events, and
     /// updates the clocks and disks that programs see.
     pub(crate) fn after_change(&mut self, nodes: &mut dyn Nodes) {
         self.programs.queue(nodes.take_program_actions());
@@ -92,8 +94,9 @@ impl<'a> RunState<'a> {
         }
     }
 
-    /// From now on, gives the programs enough time to fence a node before they count as having
-    /// finished reacting, even if the cluster has not split.
+    /// Lengthens the virtual time that programs get to react to a change of the cluster, so that
+    /// one of them can fence (power off) another node. This lasts for the rest of the run. Without
+    /// this call, programs get that extra time only after the cluster has split.
     pub fn await_fencing(&mut self) {
         self.is_fencing_awaited = true;
         self.update_settling();

@@ -21,31 +21,35 @@
 use std::ops::Range;
 use std::time::Duration;
 
-/// The least virtual time for which a run waits for the programs to stop sending messages, before
-/// it takes them to have finished reacting to a change anyway. The wait is the programs' time to
-/// react (normally the scenario's `settle`), but at least this and at most `LONGEST_TRAFFIC`.
+/// The least virtual time for which continuous messages between programs make a run wait for a
+/// pause. After that wait, the programs count as having finished reacting to a change of the
+/// cluster. The wait normally equals the scenario's `settle`, clamped between this value and
+/// `LONGEST_TRAFFIC`.
 const SHORTEST_TRAFFIC: Duration = Duration::from_millis(50);
-/// The upper bound of the virtual time for which a run waits for the programs' messages to pause.
-/// It is needed because many daemons never stop sending.
+/// The most virtual time for which continuous messages between programs make a run wait for a
+/// pause, before it takes the programs to have finished reacting to a change of the cluster. The
+/// limit is needed because many daemons never stop sending.
 const LONGEST_TRAFFIC: Duration = Duration::from_secs(1);
 
 /// Tracks the virtual time that programs get to react to the last change of the cluster.
 #[derive(Debug)]
 pub(crate) struct Settling {
-    /// The time that programs get to react: the scenario's `settle`, or more if they have to fence.
+    /// The virtual time that programs get to react to a change of the cluster, such as a partition.
+    /// It is the scenario's `settle`, or more while they may have to fence a node.
     pub(crate) time: Duration,
     changed_at: Duration,
     /// The total time for which the scheduler has delayed the start of child processes
     /// (`slow_children`) since the cluster's last change. It is added to the programs' time to
     /// react.
     held_for: Duration,
-    /// The virtual time at which the scheduler's latest delay of a child process's start
-    /// (`slow_children`) ends. It keeps one delay from being added twice to the programs' time to
-    /// react.
+    /// The virtual time up to which delays have been added to `held_for`. These are the delays that
+    /// the scheduler puts before the start of a child process (`slow_children`). Remembering the
+    /// end of the latest one keeps it from being counted twice.
     held_until: Duration,
     /// The time since which messages have been in flight without a pause.
     traffic_since: Option<Duration>,
-    /// The time at which the last request that a fault delays will be served.
+    /// The virtual time by which corosync will have served all requests of programs that an
+    /// injected fault is delaying. The programs cannot have finished reacting before then.
     delayed_until: Duration,
 }
 
@@ -98,18 +102,20 @@ impl Settling {
         }
     }
 
-    /// Returns the virtual time at which the programs count as having finished reacting even if
-    /// they keep sending messages, or `None` if no message is in flight.
+    /// Returns the virtual time at which the run gives up waiting for the programs to stop sending
+    /// messages, and takes them to have finished reacting to the last change of the cluster.
+    /// Returns `None` if no message is in flight.
     fn traffic_end(&self) -> Option<Duration> {
         let awaited = self.time.clamp(SHORTEST_TRAFFIC, LONGEST_TRAFFIC);
         Some(self.end().max(self.traffic_since? + awaited))
     }
 
-    /// Returns whether the programs have finished reacting to the last change, provided that they
-    /// are blocked and the cluster is stable. `has_traffic` says that messages are in flight, which
-    /// are awaited for a limited time. `deadline` is when the first program will wake up. If that
-    /// is soon after the change, the program may still be reacting, as a daemon that sleeps before
-    /// it reconnects.
+    /// Returns whether the programs have finished reacting to the last change of the cluster. The
+    /// caller must check that they are asleep, and that the cluster has stopped changing.
+    ///
+    /// If messages are in flight (`has_traffic`), the programs count as finished once a time limit
+    /// has passed. Otherwise they have finished unless `deadline`, the earliest wake-up of a
+    /// program, is soon after the change, as when a daemon sleeps before it reconnects.
     pub(crate) fn is_over(
         &self,
         now: Duration,

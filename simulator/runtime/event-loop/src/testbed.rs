@@ -180,9 +180,9 @@ impl<'a> Testbed<'a> {
         }
     }
 
-    /// Processes the new lines that the preload library has written from inside the programs. Logs
-    /// the calls that have failed in a client library, and records what programs have needed that
-    /// the simulation cannot do, and which processes have failed.
+    /// Reads and handles what the preload library has reported from inside the programs since the
+    /// last call. Failed calls of a client library go to the event log. Crashes, and anything that
+    /// the simulation cannot model, are stored for the verdict.
     pub(crate) fn read_reports(&mut self) -> Result<()> {
         let lines = self.state.limits.read_reports()?;
         let mut refusals = Vec::new();
@@ -201,10 +201,10 @@ impl<'a> Testbed<'a> {
         Ok(())
     }
 
-    /// Returns an error if a disk fault or a jump of a node's date (`clock_step`) could not be
-    /// simulated. `is_end` says that the event loop is about to return. Then it is also an error if
-    /// power cuts are to lose unsynced writes, but a program has run whose calls of fsync the
-    /// preload library cannot see.
+    /// Fails if a disk fault or a jump of a node's date (`clock_step`) that the scenario asks for
+    /// could not be simulated. Pass true as `is_end` when the event loop is about to return. That
+    /// adds one test: a power cut can lose unsynced writes only if the preload library has been
+    /// able to see every program's calls of fsync.
     pub(crate) fn validate_hardware(&mut self, is_end: bool) -> Result<()> {
         let scheduler = &mut self.state.scheduler;
         if is_end {
@@ -224,8 +224,9 @@ impl<'a> Testbed<'a> {
         std::mem::take(&mut self.state.programs.actions)
     }
 
-    /// Tells the scheduler that the event loop's caller has started or woken a process, or has
-    /// waited for a debugger. The scheduler needs this to know which threads may be running.
+    /// Tells the scheduler of something done outside it that may have set threads running: a
+    /// process was started or woken, or the run has waited for a debugger. The scheduler must know
+    /// which threads may be running before it lets virtual time advance.
     pub fn note(&mut self, influence: Influence) {
         let is_start = matches!(influence, Influence::Starts(origin) if !origin.is_check);
         if is_start && !self.state.is_step_due_at_program_start() {
@@ -234,10 +235,10 @@ impl<'a> Testbed<'a> {
         self.state.scheduler.note(influence);
     }
 
-    /// Records that a program on `node` has exited with `status`, and logs the last calls that have
-    /// failed in its client libraries. The status also decides two warnings: a child's crash that
-    /// it passes on is not reported twice, and a port that was in use is reported only if the
-    /// program has failed.
+    /// Tells the cluster that a program on `node` has exited with `status`. This logs the program's
+    /// last failed calls of the client libraries, and updates two warnings. A child's crash is not
+    /// reported separately if `status` already shows its signal. A port that the program found in
+    /// use is reported if the program has failed.
     pub fn program_ended(&mut self, node: NodeId, status: i32) {
         // An error can be ignored here, because the next pass of the event loop meets it again.
         let _ = self.read_reports();

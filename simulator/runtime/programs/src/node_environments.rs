@@ -38,8 +38,8 @@ pub(crate) const DEBUGGER_SOCKET: &str = "debug";
 pub(crate) struct NodeEnvironments {
     /// The directory that contains the shared directory and the directory of each node.
     files: PathBuf,
-    /// The files that tell each node's programs whether the run is at its steps, at `progress` or
-    /// at `eventually`.
+    /// Writes each node's `QUORATE_PHASE_FILE`. From that file, programs learn whether the run is
+    /// still at the scenario's steps, or is trying its `progress` or `eventually` commands.
     pub(crate) phases: PhaseFiles,
     /// Whether each node's programs see the node's name as their host name. That is so in a
     /// deterministic run (a seeded schedule).
@@ -47,9 +47,9 @@ pub(crate) struct NodeEnvironments {
     /// The seed from which each process gets a seed for repeatable random numbers, in
     /// `QUORATE_RANDOM_SEED`. It is `None` unless the scenario asks for such numbers.
     seed: Option<u64>,
-    /// Whether each program is separately cut off from a real corosync on this machine, by
-    /// `quorate launch --confine`. That is needed if this process is not cut off itself, so that
-    /// programs do not inherit the restriction.
+    /// Whether programs are started with `quorate launch --confine`, which keeps each from
+    /// connecting to a real corosync on this machine. `quorate serve` needs this. It must reach the
+    /// sockets of all programs, so it cannot confine itself and let the programs inherit that.
     pub(crate) confines: bool,
     pub(crate) has_real_daemons: bool,
     variables: BTreeMap<NodeId, Vec<Variable>>,
@@ -97,14 +97,16 @@ pub(crate) enum Role {
     /// A program from a `[[program]]` table of the scenario, which runs in the background like a
     /// service. It need not use corosync.
     Service,
-    /// The command of a check or a property.
+    /// A shell command that tests the state of the programs: the `check` of a scenario's step, or
+    /// an `invariant`, `progress` or `eventually` command.
     Check,
 }
 
 impl NodeEnvironments {
-    /// Creates the nodes' directories in `keep`. Without `keep`, they are created in the cluster's
-    /// directory, and so are removed with the cluster. With `corosync`, every node gets namespaces
-    /// for real daemons.
+    /// Creates the directory for the nodes' files, and a disk for each node that has its own Linux
+    /// namespaces. The files go to `keep`, the directory of `--keep`, if that is given. Otherwise
+    /// they go to the directory `cluster`, and are removed with it. `corosync` is the real daemon
+    /// for `--real`; if it is given, every node gets its own namespaces.
     pub(crate) fn new(
         scenario: &Scenario,
         cluster: &Path,
@@ -208,8 +210,9 @@ impl NodeEnvironments {
             .find_map(|directory| Shortage::of_space(directory))
     }
 
-    /// Tells the scheduler that a process is about to start, and returns the environment variables
-    /// to start it with, which include the seed of its random numbers.
+    /// Returns the environment variables for the process that `start` describes: those of its node,
+    /// its own, and the seed of its random numbers. Also tells the scheduler that the process is
+    /// about to start.
     fn announce(
         &mut self,
         testbed: &mut Testbed<'_>,
@@ -343,8 +346,9 @@ impl NodeEnvironments {
         Ok(())
     }
 
-    /// Returns the environment variables of a node's programs. The first call for a node also
-    /// creates the node's directory and its syslog socket.
+    /// Returns the environment variables that connect a program to `node`, such as
+    /// `QUORATE_RUN_DIR`. The first call for a node also creates its directory and its syslog
+    /// socket.
     fn variables(&mut self, testbed: &Testbed<'_>, node: NodeId) -> io::Result<&Vec<Variable>> {
         self.capture_syslog(testbed, node)?;
         let directory = self.node_dir(node);
@@ -372,9 +376,10 @@ impl NodeEnvironments {
     }
 }
 
-/// Refuses a directory for `--keep` in which the run would change existing files. Quorate changes
-/// the shared directory and the directories of private nodes; only programs write to the
-/// directories of other nodes.
+/// Fails if `directory`, in which `--keep` is to save the nodes' files, has files that the run
+/// would change. That is so if it already has the directory that all nodes share, or a non-empty
+/// directory of a node with its own Linux namespaces. The directories of other nodes may exist,
+/// because only programs write to them.
 pub fn validate_keep(directory: &Path, scenario: &Scenario, is_real: bool) -> anyhow::Result<()> {
     let is_private =
         |node: &NodeId| is_real || Private::of_node(&scenario.programs, *node).is_some();

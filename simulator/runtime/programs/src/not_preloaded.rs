@@ -24,20 +24,24 @@ use crate::output::Console;
 #[derive(Debug)]
 pub struct NotPreloaded {
     file: PathBuf,
-    /// The offset of the first entry to report. The entries before it belong to earlier commands.
+    /// The byte offset in `file`, the list of programs that lack the preload library, from which
+    /// entries are shown to the user. Earlier entries were written before this value was created,
+    /// and belong to earlier commands.
     start: usize,
 }
 
 impl NotPreloaded {
-    /// Opens the cluster's list of programs, and skips the entries that it already contains.
+    /// Prepares to warn of the programs into which the preload library cannot be loaded. They are
+    /// listed in a file in the directory `cluster`. Only entries added after this call are
+    /// reported.
     pub fn from_now(cluster: &Path) -> Self {
         let file = cluster.join(NOT_PRELOADED);
         let start = file.metadata().map_or(0, |meta| meta.len() as usize);
         Self { file, start }
     }
 
-    /// Adds a program to the list if the preload library cannot be loaded into it, as when it is
-    /// linked statically.
+    /// Examines the executable `program`, and records it for a later warning if the preload library
+    /// cannot be loaded into it, as when it is linked statically.
     pub(crate) fn add_if_affected(&self, program: &Path) -> io::Result<()> {
         let meta = program.metadata()?;
         let mut head = Vec::with_capacity(HEAD_LEN);

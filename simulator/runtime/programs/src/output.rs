@@ -142,8 +142,9 @@ impl ProgramOutput {
         Ok(Some([output, error]))
     }
 
-    /// Forwards the programs' pending output, in the modes that pass it on unchanged. Call this
-    /// before printing anything else, so that the order is the same as without pipes.
+    /// Copies what programs have written to their pipes to quorate's own standard output and
+    /// standard error. It does so only in the modes `Forwarded` and `Logged`. Call this before
+    /// printing anything else, so that the order is the same as without pipes.
     pub(crate) fn forward(&mut self) {
         if matches!(self.mode, Mode::Forwarded | Mode::Logged) {
             self.read();
@@ -241,8 +242,9 @@ impl ProgramOutput {
 }
 
 impl Pipe {
-    /// Reads and forwards what is in a program's pipe. Fails if the program or the reader of the
-    /// output has closed its end.
+    /// Reads what a program has written to this pipe, and stores it in `printed`. Unless `mode` is
+    /// `Labelled`, it also prints the bytes unchanged on `console`. Fails if the program has closed
+    /// the pipe, or if the reader of quorate's own output has gone.
     fn read(&mut self, printed: &mut Printed, mode: Mode, console: &dyn Console) -> io::Result<()> {
         let mut buffer = [0; 8192];
         while printed.unlabelled.len() <= MAX_UNLABELLED {

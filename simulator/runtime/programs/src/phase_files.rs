@@ -36,7 +36,9 @@ impl PhaseFiles {
         self.update(testbed)
     }
 
-    /// Creates the phase file of a node and returns its path, unless the cluster has no phases.
+    /// Creates the file that tells a node's programs whether the run is at its `steps`, at
+    /// `progress` or at `eventually`, and returns the path for `QUORATE_PHASE_FILE`. Returns `None`
+    /// under `quorate serve`, which has no such phases.
     pub(crate) fn add(
         &mut self,
         testbed: &Testbed<'_>,

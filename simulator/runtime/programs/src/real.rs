@@ -8,8 +8,9 @@ use std::path::{Path, PathBuf};
 
 use quorate_spawn::environment::{RUN_DIR, Variable};
 
-/// The variable that names a real node's directory. It replaces [`RUN_DIR`], which would redirect
-/// programs away from the node's real corosync.
+/// The environment variable that tells a program its node's directory if the node runs a real
+/// corosync (`--real`). It is set in place of [`RUN_DIR`], which would make the program look for a
+/// simulated corosync.
 const REAL_DIR: &str = "QUORATE_REAL_DIR";
 
 /// The name of an empty file in a cluster's directory, which exists if the cluster's daemons are

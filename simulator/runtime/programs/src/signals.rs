@@ -29,7 +29,8 @@ pub fn termination() -> SigSet {
     signals.into_iter().filter(|it| !is_ignored(*it)).collect()
 }
 
-/// Returns the signals that ask the command to terminate, together with SIGCHLD.
+/// Returns the set of SIGCHLD and the signals that ask `quorate` to exit: SIGINT, SIGTERM and
+/// SIGHUP, unless they are ignored.
 pub fn termination_and_children() -> SigSet {
     let mut signals = termination();
     signals.add(Signal::SIGCHLD);
@@ -52,12 +53,12 @@ fn descriptor(signals: &SigSet) -> nix::Result<SignalFd> {
     SignalFd::with_flags(signals, SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC)
 }
 
-/// Whether the command is ending because of a signal, and so must no longer wait for the readers of
-/// its output.
+/// Whether `quorate` is about to exit, as after SIGINT or SIGTERM. While this is set, a write to a
+/// full standard output or standard error fails instead of blocking.
 static TERMINATING: AtomicBool = AtomicBool::new(false);
 
-/// Returns the signal in a record that was read from a signalfd. If the signal asks the command to
-/// terminate, the command from now on no longer waits for the readers of its output.
+/// Converts a record that was read from a signalfd to its signal. For SIGINT, SIGTERM or SIGHUP it
+/// also calls `begin_termination`, so that a full output pipe cannot keep `quorate` from exiting.
 pub(crate) fn note(info: &siginfo) -> Option<Signal> {
     let signal = Signal::try_from(info.ssi_signo as i32).ok()?;
     if signal != Signal::SIGCHLD && termination().contains(signal) {
@@ -101,8 +102,8 @@ pub fn wait_writable(file: BorrowedFd<'_>) -> io::Result<()> {
 /// The number of bytes that a writable pipe accepts at once and without blocking; see pipe(7).
 pub(crate) const PIPE_BUF: usize = 4096;
 
-/// Writes bytes to a standard stream. Fails if its reader does not read after a signal to
-/// terminate.
+/// Writes all bytes to standard output or standard error, and waits while that stream is full. Once
+/// `quorate` has received a signal to terminate, a full stream makes the call fail instead.
 pub fn write_all(mut stream: impl Write + AsFd, bytes: &[u8]) -> io::Result<()> {
     for part in bytes.chunks(PIPE_BUF) {
         wait_writable(stream.as_fd())?;

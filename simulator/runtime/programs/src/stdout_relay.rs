@@ -35,7 +35,8 @@ const MAX_DISCARDED: usize = 4096;
 /// SIGPIPE.
 const MAX_DISCARD_TIME: Duration = Duration::from_secs(10);
 
-/// The interval in milliseconds at which the relay checks whether [`MAX_DISCARD_TIME`] is over.
+/// The poll timeout, in milliseconds, while output is being discarded because the reader of
+/// standard output has exited. After each timeout, the clock is compared with [`MAX_DISCARD_TIME`].
 const CLOCK_CHECK_MS: u16 = 1000;
 
 /// After a signal or a timeout, the command drops its remaining output if the reader has read
@@ -92,12 +93,14 @@ impl Relay {
         Ok(dup2_stdout(file)?)
     }
 
-    /// Passes the remaining bytes on, and restores the standard streams. Does not wait for the end
-    /// of the pipe, which a process that cannot be killed may keep open.
+    /// Stops the thread that copies the output, restores the original standard output and standard
+    /// error, and writes the output that is still buffered. It does not wait for end of file on the
+    /// relay's pipe, which a process that cannot be killed may keep open.
     ///
     /// # Errors
     ///
-    /// If a reader that is still there has lost bytes, because the command had to end.
+    /// If `quorate` has to exit, as after a signal, and drops output because its reader does not
+    /// read.
     pub fn finish(&mut self) -> io::Result<()> {
         let backlog = self.thread.take().and_then(|(thread, stopper)| {
             drop(stopper);
@@ -162,8 +165,8 @@ struct Backlog {
 }
 
 impl Backlog {
-    /// Reads all the bytes that are in the relay's pipe, so that a program's short write is never
-    /// split.
+    /// Appends all that is in the pipe `source` to `bytes`, and returns the number of bytes read.
+    /// Emptying the pipe ensures that a program's short write is never split.
     fn fill(&mut self) -> io::Result<usize> {
         let len = ioctl_fionread(&self.source)?;
         (&self.source).take(len).read_to_end(&mut self.bytes)
@@ -223,9 +226,10 @@ fn pass_on(source: File, destination: &File, stop: &OwnedFd) -> Option<Backlog> 
     }
 }
 
-/// Keeps the relay's pipe open for a while after the reader of standard output has gone. The time
-/// limit applies even without any output, because `tail -f` ends as soon as it sees that its pipe
-/// has no reader.
+/// Reads and drops the programs' output for a while after the reader of standard output has exited,
+/// so that they do not get SIGPIPE at once. Returns after `MAX_DISCARDED` bytes, after
+/// `MAX_DISCARD_TIME`, or when `stop` is closed. The time limit applies even without any output,
+/// because `tail -f` ends only when it sees that its pipe has no reader.
 fn discard(mut backlog: Backlog, stop: &OwnedFd) {
     let end = real_time() + MAX_DISCARD_TIME;
     while backlog.bytes.len() <= MAX_DISCARDED && real_time() < end {

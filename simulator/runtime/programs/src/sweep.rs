@@ -14,8 +14,8 @@ use quorate_ipc::server::remove_abandoned;
 use crate::launch::SELF;
 use crate::signals;
 
-/// How many times the directories are removed. Once is not enough, because programs may write to a
-/// directory until they have been ended.
+/// How many times the cleanup process tries to remove the directories that a killed `quorate` has
+/// left behind. Once is not enough, because programs may write to them until they have been ended.
 const ATTEMPTS: u32 = 10;
 const INTERVAL: Duration = Duration::from_millis(100);
 

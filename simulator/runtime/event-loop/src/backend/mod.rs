@@ -65,12 +65,14 @@ pub trait Backend {
     /// Returns the state of the nodes, against which a scenario checks its expectations.
     fn nodes(&self) -> &dyn Nodes;
 
-    /// Returns the IPC server, which owns the cluster's directory and the descriptors that the
-    /// event loop waits for.
+    /// Returns the server for corosync's IPC, at whose sockets programs connect to simulated nodes.
+    /// It also owns the cluster's directory and the descriptors that the event loop waits for, so
+    /// it exists with real daemons too.
     fn server(&self) -> &Server;
 
-    /// Blocks until a descriptor of the IPC server is ready or the timeout expires. Returns whether
-    /// a descriptor that the caller has added is readable.
+    /// Sleeps until there is input for the event loop, such as a program's request to corosync, or
+    /// until `timeout` expires. Returns whether one of the extra descriptors that the caller has
+    /// registered with `Testbed::watch_fd` is readable.
     fn wait(&mut self, timeout: Option<Duration>) -> Result<bool>;
 
     /// Creates the scheduler for the programs on these nodes. Real daemons ignore the pace, and
@@ -102,8 +104,9 @@ pub trait Backend {
     /// from connecting to the machine's own corosync.
     fn shares_network(&self) -> bool;
 
-    /// Ends the Linux namespaces of a node that has lost power, and with them its processes, unless
-    /// the backend has already ended them. `machine` holds the node's disk and namespaces.
+    /// Completes the power cut of a node that has its own Linux namespaces: ends the namespaces in
+    /// `machine`, which kills the processes inside. The backend for real daemons does nothing,
+    /// because it ends the namespaces together with the daemons.
     fn follow_power_off(&self, machine: &mut Machine) -> io::Result<()>;
 
     /// Returns the logs of real daemons, under names such as `node1-corosync.log`.
@@ -131,8 +134,9 @@ pub trait Backend {
         Processes::default()
     }
 
-    /// Collects what programs have sent to the simulated daemons, without answering yet. Returns
-    /// whether a program or a watched descriptor has to be served before virtual time advances.
+    /// Reads the requests that programs have sent to the simulated corosync daemons, without
+    /// answering them yet. Returns true if the event loop has input to handle before virtual time
+    /// may advance, from a program or on another descriptor that it watches.
     fn receive_input(&mut self) -> Result<bool> {
         Ok(false)
     }
@@ -142,8 +146,9 @@ pub trait Backend {
         Ok(false)
     }
 
-    /// Records that a program on a node has called fsync, or that the scheduler has paused one of
-    /// its threads (a *stall*). A step of the scenario may be waiting for such an event.
+    /// Tells the scenario of an event in a program on a node, so that a step that waits for the
+    /// event (`on_event`) can run. The event is a call of fsync, or a *stall*: a pause that the
+    /// scheduler inserts into a thread.
     fn count_program_event(
         &mut self,
         _run: &mut RunState<'_>,
@@ -153,9 +158,9 @@ pub trait Backend {
         Ok(())
     }
 
-    /// Returns the id of a process that the IPC server has woken although the scheduler had not
-    /// chosen it, for example by completing a handshake. A deterministic run lets only one process
-    /// run at a time, and so must wait until that process sleeps again.
+    /// Returns, once, the id of a process that a simulated daemon has woken as a side effect, for
+    /// example by accepting its connection. A deterministic run lets only one process run at a
+    /// time, so it must wait until that process sleeps again before it wakes another.
     fn take_woken(&mut self) -> Option<u32> {
         None
     }

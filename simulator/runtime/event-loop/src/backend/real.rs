@@ -221,8 +221,9 @@ impl Backend for Real {
         false
     }
 
-    /// Does nothing, because a real node's namespaces end with its daemons, and the node may have
-    /// booted again.
+    /// Does nothing after a power cut. The Linux namespaces of a node with a real corosync have
+    /// already ended together with its daemons. Ending them again could hit a node that has
+    /// rebooted since.
     fn follow_power_off(&self, _: &mut Machine) -> io::Result<()> {
         Ok(())
     }

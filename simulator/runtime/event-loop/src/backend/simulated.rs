@@ -74,9 +74,9 @@ impl Simulated {
         Ok(result)
     }
 
-    /// Calls `change` on the simulated cluster, for a change that comes from outside, such as a
-    /// step of the scenario. Beyond what `apply` does, this restarts the time that programs get to
-    /// react, and tells the scheduler that any thread may have been woken.
+    /// Changes the simulated cluster from outside, as for a step of the scenario, by calling
+    /// `change` through `apply`. It then restarts the time that programs get to react, and tells
+    /// the scheduler that any thread may have been woken.
     fn disturb<'a, R>(
         &mut self,
         run: &mut RunState<'a>,

@@ -25,7 +25,8 @@ use waits::{ClientWait, Polled};
 #[derive(Debug)]
 pub(crate) struct ControlServer {
     socket: ControlSocket,
-    /// The name of a served cluster. The cluster of `quorate run` has no name.
+    /// The name by which tests and `quorate ctl` find the cluster, as with `quorate serve`. It is
+    /// `None` for the cluster of `quorate run`.
     name: Option<ClusterName>,
     /// The requests whose reply has to wait for virtual time or for programs, by the client's
     /// connection.
@@ -79,8 +80,8 @@ impl ControlServer {
             .collect()
     }
 
-    /// Adds to the scheduler's agenda how far the waiting control clients want virtual time to
-    /// advance.
+    /// Writes to `requested`, the scheduler's list of what is due, how far virtual time has to
+    /// advance so that the pending requests of control clients can be answered.
     pub(crate) fn add_time_requests(&self, testbed: &Testbed<'_>, requested: &mut Agenda) {
         waits::add_time_requests(self.waits.values(), testbed, requested);
     }

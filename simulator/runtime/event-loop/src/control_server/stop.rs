@@ -14,9 +14,9 @@ use super::{ControlServer, done};
 use crate::judge;
 use crate::testbed::Testbed;
 
-/// A made-up connection id, under which a stopping cluster stores its own wait for the programs
-/// among the waits of the control clients. No connection has this id, so the stop continues even if
-/// the client that has asked for it disconnects.
+/// The key in `ControlServer::waits` under which a stopping cluster waits for its programs to go to
+/// sleep or to exit. The other keys there are the ids of control connections. No connection has
+/// this id, so the stop continues even if the client that has asked for it disconnects.
 pub(super) const STOP: ConnectionId = 0;
 
 /// Says how far a cluster has come on its way from a request to stop, through ending the tests'
@@ -26,12 +26,13 @@ pub(super) enum StopStage {
     /// Nobody has asked the cluster to stop.
     #[default]
     Serving,
-    /// A stop has been requested. If a program seems not to reconnect or not to read its events,
-    /// the cluster first waits until all programs are asleep, because the program may be about to
-    /// do so.
+    /// The cluster has been asked to stop, but has not sent SIGTERM yet. If a program has not
+    /// reconnected to corosync or has unread events, the cluster stays here until all programs are
+    /// asleep. That lets the program catch up before it is warned about.
     AwaitingBlocked,
-    /// The programs that tests have started have been sent SIGTERM. `has_time` says whether virtual
-    /// time may advance while they exit.
+    /// The cluster has sent SIGTERM to the programs that tests have started, and waits for them to
+    /// exit. `has_time` is false if virtual time must stand still meanwhile, for example because it
+    /// would otherwise run a step of the scenario that the test has not reached.
     Terminating { has_time: bool },
     /// The programs that tests have started have exited, or their time to exit is over. The event
     /// loop has returned, and its caller computes the verdict.

@@ -29,9 +29,9 @@ const BLOCKING_LIMIT: Duration = Duration::from_secs(5);
 /// time. `quorate run` gives its programs the same time by default.
 pub(super) const TIME_TO_STOP: Duration = Duration::from_secs(10);
 
-/// The most real time that one iteration of the event loop can count towards [`BLOCKING_LIMIT`],
-/// the timeout of a control client's wait for the programs to go to sleep. A longer iteration is
-/// due to a busy machine, and must not end the wait early.
+/// A cap on the real time that one iteration of the event loop is charged against
+/// [`BLOCKING_LIMIT`], the time for which a reply waits for the programs to go to sleep. Without
+/// the cap, one slow iteration on a busy machine could use up that time.
 const LONGEST_PASS: Duration = POLL.saturating_mul(2);
 
 /// The interval at which virtual time catches up while a client has asked it to follow the wall
@@ -43,11 +43,12 @@ const TICK: Duration = Duration::from_millis(5);
 #[derive(Debug)]
 pub(super) struct ClientWait {
     until: Until,
-    /// The requesting process and its ancestors.
+    /// The process ids of the control client that waits for the reply, and of its ancestors.
+    /// Virtual time may advance without waiting for these processes to go to sleep.
     clients: Vec<u32>,
-    /// The real time from which the wait's timeout is measured: when the request arrived, or its
-    /// condition last changed. While the condition is [`Until::Blocked`], this is when the
-    /// condition was last checked.
+    /// The real time from which this request's timeout is measured. It starts as the request's
+    /// arrival, and is reset when the wait moves on to [`Until::Blocked`]. From then on it is the
+    /// time of the last poll, so that each poll can subtract the elapsed time from `time_left`.
     since: Instant,
     /// The real time for which the request will still wait for all programs to go to sleep. At
     /// zero, the client gets its reply although some program is awake.
@@ -59,8 +60,8 @@ pub(super) struct ClientWait {
 pub(super) enum Until {
     /// Wait until virtual time has reached this value.
     Time(Duration),
-    /// Wait until programs have this many connections to the node, and then until they have
-    /// settled.
+    /// Wait until programs have `count` connections to the corosync of `node`, and then until they
+    /// have settled (finished reacting).
     Connected {
         node: NodeId,
         count: usize,
@@ -69,8 +70,8 @@ pub(super) enum Until {
     /// Wait until the cluster has finished changing, and the programs have finished reacting to
     /// that.
     Settled { limit: Duration },
-    /// Wait until this virtual time or the exit of this attached process, and then until the
-    /// programs are blocked.
+    /// Wait until virtual time reaches `time`, or until `process`, a program that a test has
+    /// started, exits. Then also wait until all programs are blocked (asleep in the kernel).
     Exit {
         time: Duration,
         process: Option<u32>,
@@ -80,14 +81,15 @@ pub(super) enum Until {
     /// Wait until all programs that tests have started have exited, but at most until this virtual
     /// time.
     Stopped(Duration),
-    /// Let virtual time follow the wall clock until the client disconnects. The value is the
-    /// virtual time to reach next.
+    /// Never reply, and keep virtual time in step with the wall clock until the control client
+    /// disconnects. The value is the virtual time to advance to next.
     Never(Duration),
 }
 
 /// Says whether a control client's wait has ended after a pass of the event loop.
 pub(super) enum Polled {
-    /// The wait continues, and has to be polled again after this real time.
+    /// The control client's request cannot be answered yet. The value is the real time after which
+    /// to check it again, or `None` if no timer is needed.
     Pending(Option<Duration>),
     Over(Reply),
 }
@@ -263,10 +265,10 @@ impl ClientWait {
         Polled::Pending(Some(POLL))
     }
 
-    /// Subtracts the real time since the last poll from `time_left`, the time for which this
-    /// request still waits for programs to block. Nothing is subtracted while a thread is
-    /// computing. The scheduler limits computing by CPU time, so that a test behaves alike on a
-    /// busy and on a quiet machine.
+    /// Counts down `time_left`, the real time for which the reply to this request still waits for
+    /// all programs to go to sleep. The countdown pauses while a program's thread is computing. The
+    /// scheduler limits that by CPU time instead, so a busy machine does not change a test's
+    /// result.
     fn count_down(&mut self, testbed: &Testbed<'_>) {
         let passed = std::mem::replace(&mut self.since, Instant::now()).elapsed();
         if !testbed.scheduler().findings().has_working_thread() {

@@ -34,7 +34,8 @@ use crate::testbed::Testbed;
 /// Says whether a test has collected the exit status of a process, and so knows how it has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Collection {
-    /// The test has not collected the status: the process still runs, is a zombie, or is an orphan.
+    /// The test has not called wait(2) for the process, so it does not know the exit status. The
+    /// process still runs, is a zombie, or is an orphan.
     Uncollected,
     /// The status was collected as a side effect, for example by Python's `terminate` or by a
     /// shell, so the test's code has not seen it.
@@ -61,8 +62,9 @@ struct Subject {
     /// One line of a sanitizer's report about the process, if there is a report: its summary, or
     /// else its first line that is known.
     report: Option<String>,
-    /// Whether an error status of the process causes a warning. That is so for a client of
-    /// corosync, unless it has an excuse such as having lost its corosync.
+    /// Whether the user gets a warning if this process exits with an error status that the test
+    /// never collects. It is true for a client of corosync, unless the client has an excuse such as
+    /// having lost its corosync.
     must_succeed: bool,
 }
 
@@ -76,10 +78,11 @@ enum Severity {
 }
 
 impl Subject {
-    /// Returns how the process has failed (a crash, a sanitizer's report or an error status), and
-    /// whether that fails the test or is a warning. That depends on whether the test has seen the
-    /// exit status; see the table at the top of this file. Returns `None` if there is nothing to
-    /// report.
+    /// Decides whether this process's crash, sanitizer report or error status fails the test or
+    /// only causes a warning. Returns how the process has ended, with that decision, or `None` if
+    /// there is nothing to report. A test that has asked for the exit status may have provoked the
+    /// exit on purpose, and is judged more leniently; the table at the top of this file has the
+    /// rules.
     fn judge(&self) -> Option<(ProgramEnd, Severity)> {
         use Collection::{Asked, Uncollected, Unseen};
         let warning = Severity::Warning(Allowed::WorkerCrash);
@@ -107,9 +110,9 @@ impl Subject {
     }
 }
 
-/// Adds to a verdict the crashes, sanitizer reports and error statuses of the programs that a test
-/// or a shell has started. It adds all warnings, but only those failures that have not yet been
-/// reported to a test.
+/// Adds the bad exits of the programs that a test or a shell has started to a verdict: crashes,
+/// sanitizer reports and error statuses. Each becomes a failure or a warning. A failure is added
+/// only by the first call that finds it, whereas a warning is added by every call.
 pub(super) fn add_new(verdict: &mut Verdict, testbed: &mut Testbed<'_>) {
     // An error can be ignored here, because the verdict has a separate check for unreadable
     // reports.
@@ -165,7 +168,8 @@ pub(super) fn add_new(verdict: &mut Verdict, testbed: &mut Testbed<'_>) {
     }
 }
 
-/// Records in the verdict that the program `name` has crashed or has a sanitizer's report.
+/// Adds a failure to the verdict for the program `name`, which has crashed or has a sanitizer's
+/// report, as `end` says. `message` is the text for the user, and `at` the virtual time.
 fn fail(verdict: &mut Verdict, message: String, at: Duration, name: String, end: ProgramEnd) {
     verdict.checks.push(Check {
         is_of_exit: true,
@@ -190,9 +194,9 @@ fn evidence(testbed: &Testbed<'_>, node: NodeId, process: u32, end: &ProgramEnd)
     format!("the crash on node {node}: {core_file}\n{backtrace}")
 }
 
-/// Lists the processes whose exits are to be judged: the programs that tests have started, the
-/// other processes that have reported a failure, and the test's children that have connected to
-/// corosync and are now zombies.
+/// Lists the processes whose exits could fail a test, each with what is known about its exit. These
+/// are the programs that tests have started, any other process that has reported a failure through
+/// the preload library, and the test's zombie children that had connected to corosync.
 fn subjects(testbed: &mut Testbed<'_>) -> Vec<Subject> {
     let lost = clients_without_corosync(testbed);
     let testbed = &*testbed;
@@ -365,7 +369,8 @@ fn collection_of(testbed: &Testbed<'_>, end: &ReportedEnd, is_attached: bool) ->
     }
 }
 
-/// Returns the processes that have not connected again since their corosync was last gone.
+/// Returns the ids of the processes that have lost their corosync, as when it was killed, and have
+/// not connected to it again. That excuses an error status of such a process.
 fn clients_without_corosync(testbed: &mut Testbed<'_>) -> Vec<u32> {
     let all = findings::client_processes(testbed).unwrap_or_default();
     let lost = all.iter().filter(|it| it.lost >= Some(it.connected));

@@ -28,15 +28,16 @@ use rustix::process::Signal;
 /// stops.
 #[derive(Debug)]
 pub(crate) struct Observations {
-    /// Whether the cluster runs under a name, as with `quorate serve`, so that tests and shells can
-    /// start processes on it. Only then are their failures recorded here: `quorate run` starts all
-    /// its programs itself, and gets their exit statuses.
+    /// Whether this is a named cluster, as of `quorate serve`, on which tests and shells start
+    /// their own processes. The failures of processes are recorded in this struct only if so.
+    /// `quorate run` does not need that, because it starts all programs itself and gets their exit
+    /// statuses.
     pub(crate) is_served: bool,
     /// The process that has started the cluster, if the cluster ends with that process.
     pub(crate) owner: Option<u32>,
-    /// The process ids of the test and of its ancestors, or nothing if no test is known. The
-    /// process that has started the cluster counts as a test if it asks for the verdict itself,
-    /// which a shell cannot do.
+    /// The ids of the test's process and of its ancestors, or empty until the test is identified.
+    /// The test is recognized when the process that has started the cluster also asks for the
+    /// verdict. A shell never qualifies, because it would ask through a child process.
     pub(super) test_lineage: Vec<u32>,
     /// The virtual time at which the nodes had formed a cluster.
     began_at: Duration,
@@ -61,11 +62,13 @@ pub(crate) struct Observations {
 #[derive(Debug)]
 pub(super) struct ObservedClient {
     pub(super) name: String,
-    /// The processes that may take over this client's connections. It is `None` if the client is
-    /// the test itself, which is not started on a node but selects one while it runs.
+    /// The group of processes that counts as one client of corosync with this one, such as a daemon
+    /// and the parent that has forked it. It is `None` for the test's own process, which is not
+    /// started on a node but selects one while it runs.
     pub(super) family: Option<Family>,
     pub(super) node: NodeId,
-    /// Whether the process lacks virtual time, as the children of a plain test in C do.
+    /// Whether the process's sleeps and timeouts run in real time, because it lacks the preload
+    /// library's virtual clock. An example is the child of a C test that runs without `LD_PRELOAD`.
     pub(super) waits_in_real_time: bool,
 }
 
@@ -133,9 +136,9 @@ impl Observations {
             .is_some_and(|it| it.family.is_none())
     }
 
-    /// Identifies the test: if `process`, which has just asked the cluster for its failures or to
-    /// stop, has also started the cluster, stores it and its ancestors in `test_lineage`. Otherwise
-    /// does nothing.
+    /// Recognizes the test's process, and stores its id and those of its ancestors in
+    /// `test_lineage`. `process` has just asked the cluster to report failures or to stop. It is
+    /// taken for the test only if it is also the process that has started the cluster.
     pub(crate) fn note_requester(&mut self, process: u32) {
         if self.owner == Some(process) {
             self.test_lineage = ancestors(process);
@@ -239,10 +242,10 @@ impl Testbed<'_> {
         });
     }
 
-    /// Returns whether the corosync of `node` is not serving clients, which excuses a process that
-    /// fails there now. `is_known` says that the daemon has recorded the connections of the
-    /// process. If not, a recent restart of corosync counts too, because the process may only just
-    /// be noticing it.
+    /// Returns whether a process that fails on `node` now is excused, because corosync is down
+    /// there or accepts no connections. `is_known` says that the simulated daemon has a record of
+    /// the process's connections. A process without such a record is also excused shortly after a
+    /// restart of corosync, which it may only just be noticing.
     fn lacks_corosync(&self, node: NodeId, is_known: bool) -> bool {
         let is_recent = |since| {
             let is_restart = since > self.observed.began_at;

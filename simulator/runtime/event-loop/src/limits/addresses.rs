@@ -19,7 +19,8 @@ use super::report_file::create_shared;
 pub(super) struct Addresses {
     file: File,
     hosts: BTreeSet<String>,
-    /// The lines, such as `host 10.0.0.1`, that have yet to be written to the file.
+    /// The lines, such as `host 10.0.0.1`, that are still to be appended to `file`, the list of
+    /// hosts to which the preload library refuses connections.
     unwritten: String,
 }
 

@@ -13,7 +13,8 @@ use quorate_scenario::{Check, NodeId};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Death {
     pub(crate) node: NodeId,
-    /// The process id, where 0 stands for every process of the node.
+    /// The id of the process that has received the signal. In a record of a signal that was sent on
+    /// purpose, 0 means any process of the node, as after a kill(2) of a process group.
     pub(crate) process: i32,
     pub(crate) signal: i32,
 }
@@ -55,16 +56,18 @@ impl Crashes {
         self.sent.insert(death);
     }
 
-    /// Forgets the crashes with this signal on a node, because a program has passed the crash on as
-    /// its own exit status, as a shell does. The crash would otherwise be reported twice.
+    /// Drops the recorded crashes of all processes on `node` that have died of `signal`. Call this
+    /// when a program exits with 128 plus that signal, as a shell does after its child has crashed.
+    /// That exit is reported already, so the crash would otherwise be reported twice.
     pub(super) fn forget(&mut self, node: NodeId, signal: i32) {
         self.deaths
             .retain(|death, _| death.node != node || death.signal != signal);
     }
 
-    /// Removes and returns the new crashes of daemons, each with a message for the user. The
-    /// candidates are the crashed processes whose parent has not collected their exit status.
-    /// `counts` gets each of them with its parent's id, and says whether the process is a daemon.
+    /// Removes and returns the new crashes of processes that have daemonized, each with a message
+    /// for the user. Only crashes whose exit status no parent has collected are considered. The
+    /// filter `counts` gets each with the id of the parent, and says whether the process is a
+    /// daemon.
     pub(crate) fn take_daemon_crashes(
         &mut self,
         counts: impl Fn(Death, u32) -> bool,

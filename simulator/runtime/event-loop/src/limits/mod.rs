@@ -49,7 +49,8 @@ enum Limit {
     /// The programs' own TCP or UDP traffic has passed between nodes that a simulated fault, such
     /// as a partition, should have separated.
     UncutTraffic,
-    /// A program has tried to use an address from corosync.conf.
+    /// A program has tried to reach or bind to a node's address from corosync.conf. Simulated nodes
+    /// do not have these addresses.
     NodeAddress,
     /// A program has found its port in use, because all nodes share the machine's network.
     SharedPorts,
@@ -111,7 +112,9 @@ pub(crate) struct Limits {
 }
 
 impl Limits {
-    /// Creates the files that the preload library uses in the cluster's directory.
+    /// Creates a tracker of what programs need and the simulation cannot do. It also creates, in
+    /// the directory `cluster`, the files that the preload library uses from inside the programs,
+    /// such as the file for its reports and the list of hosts that programs may not reach.
     pub(crate) fn new(cluster: &Path, scenario: &Scenario, pace: Pace) -> io::Result<Self> {
         create_shared(&cluster.join(DEBTS))?;
         create_shared(&cluster.join(PORTS))?;
@@ -126,16 +129,17 @@ impl Limits {
         })
     }
 
-    /// Returns the lines that the preload library has appended to its file of reports since the
-    /// last call. Also fails if the list of forbidden hosts cannot be written.
+    /// Returns the new lines of the file in which the preload library reports what programs do,
+    /// such as listening at a port or crashing. It first writes any new hosts of corosync.conf to
+    /// the file of hosts that programs may not reach, and fails if that write fails.
     pub(crate) fn read_reports(&mut self) -> io::Result<String> {
         self.addresses.flush()?;
         self.reports.read()
     }
 
-    /// Processes one thing that the preload library has seen a program on `node` do, such as
-    /// listening at a port or crashing. Records a warning if the program has needed something that
-    /// the simulation cannot do, such as an address for each node.
+    /// Records `fact`, something that the preload library has seen a program on `node` do, such as
+    /// listening at a port or crashing. If the simulation cannot model it, as when the program
+    /// binds to its node's address from corosync.conf, this stores a warning for the verdict.
     pub(crate) fn note(&mut self, node: NodeId, fact: Fact<'_>, nodes: &dyn Nodes) {
         let now = nodes.now();
         match fact {
@@ -206,9 +210,10 @@ impl Limits {
         }
     }
 
-    /// Reacts to new events of the cluster: looks for connections between programs that survive a
-    /// partition or a power cut, and records the hosts of a newly loaded corosync.conf. Must be
-    /// called before the programs of a node without power are killed.
+    /// Looks in `records`, the cluster's new log events, for a partition or a power cut, and stores
+    /// a warning if programs have a network connection of their own across it. If a node has loaded
+    /// a corosync.conf, its hosts are added to those that programs may not reach. Call this before
+    /// the programs of a node without power are killed, while their sockets still exist.
     pub(crate) fn note_events(&mut self, records: &[Record], nodes: &dyn Nodes) {
         let mut files = Vec::new();
         for record in records {
@@ -234,10 +239,10 @@ impl Limits {
         files.into_iter().for_each(|file| self.addresses.add(file));
     }
 
-    /// Updates the pending warnings after a program on `node` has exited with `status`. If the
-    /// status stands for a signal, a crash with that signal is the program's own, and is not
-    /// reported again as that of a child process. If the program has failed after finding a port in
-    /// use, the run warns that all nodes share their ports.
+    /// Uses the exit `status` of a program on `node` to decide two warnings. If the status stands
+    /// for a signal, the node's recorded crashes with that signal are dropped, because the exit
+    /// already reports them. If the program has failed after finding a port in use, this records
+    /// the warning that all nodes share the machine's ports.
     pub(crate) fn program_ended(&mut self, node: NodeId, status: i32) {
         self.crashes.forget(node, status - 128);
         let has_failed = (1..128).contains(&status) || status == 128 + Signal::SIGABRT as i32;

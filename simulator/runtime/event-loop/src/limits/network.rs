@@ -33,7 +33,8 @@ pub(super) struct ProgramNetwork {
     /// The node of each socket that has connected or sent a datagram, by the socket's inode.
     senders: BTreeMap<u32, NodeId>,
     powered_off: BTreeSet<NodeId>,
-    /// The addresses that have already been checked for a server outside the run.
+    /// The destinations of programs' traffic for which it is already known whether the server there
+    /// runs outside the test cluster. Each address is looked up only once, because that is slow.
     looked_up: BTreeSet<SocketAddr>,
 }
 

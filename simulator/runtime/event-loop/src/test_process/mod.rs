@@ -29,17 +29,17 @@ pub(crate) use watchdog::Watchdog;
 /// a program holds. The test cannot advance time itself during the call, so the cluster does.
 const LONGEST_LOCK_WAIT: Duration = Duration::from_secs(600);
 
-/// The longest real time for which the cluster waits for a background thread of libncssdk that has
-/// reported unfinished work but is asleep. The time is limited, because a callback may be waiting
-/// for the test itself.
+/// The longest real time for which virtual time is held back because a background thread of
+/// libncssdk, in a test's process, has reported unfinished work but is asleep. Without a limit that
+/// could deadlock, because the thread may be in a callback that waits for the test.
 const BUSY_LIMIT: Duration = Duration::from_secs(2);
 
 /// Tracks the tests that call libncssdk in their own process. Virtual time has to wait for the
 /// library's threads there, and has to advance while a test is inside one of the library's calls.
 #[derive(Debug, Default)]
 pub(crate) struct TestProcesses {
-    /// The connected processes by id. The value is `None` for a program under test, as opposed to a
-    /// test.
+    /// Every process that has connected to a node, by process id. The value is `Some` for a test,
+    /// and `None` for a program under test, which needs no tracking here.
     known: BTreeMap<u32, Option<TestProcess>>,
     /// The thread that runs the test, if that is not the first thread of its process.
     pub(crate) test_thread: Option<u32>,
@@ -184,8 +184,10 @@ impl TestProcesses {
         self.all().any(|(_, test)| test.work.is_busy)
     }
 
-    /// Returns how far virtual time has to advance so that the tests' calls of libncssdk can
-    /// return. `wake_up` is the next deadline of a program.
+    /// Returns how far virtual time should advance while tests are blocked in calls of libncssdk,
+    /// and so cannot advance it themselves. For a test's own thread, that is up to the scenario's
+    /// next step or to `wake_up`, the time at which a program next wakes, whichever is first.
+    /// Otherwise time advances only until the programs have finished reacting.
     pub(crate) fn time_request(&self, agenda: &Agenda, wake_up: Option<Duration>) -> TimeRequest {
         let step = match agenda.step {
             StepDue::At(at) => Some(at),

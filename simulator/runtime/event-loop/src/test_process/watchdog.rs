@@ -35,8 +35,9 @@ const LIBRARY_WAITS: [&str; 3] = ["futex", "poll", "unix_stream"];
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Clone)]
 struct PossibleHang {
     process: u32,
-    /// The virtual time at which the waiting call began, or the present virtual time if that is not
-    /// known. Two checks compare it to tell whether the process is still in the same wait.
+    /// The virtual time at which the process entered the library call in which it waits, or the
+    /// present virtual time if that is unknown. If the watchdog finds the same value twice in a
+    /// row, it takes the process to be stuck in one call.
     since: Duration,
     message: String,
 }
@@ -49,7 +50,8 @@ pub(crate) struct Watchdog {
     /// The processes that the last check has found waiting in a client library. The next check
     /// reports those that are still in the same wait.
     hangs: BTreeSet<PossibleHang>,
-    /// The waits that have been reported as hangs, and had not ended at the last check.
+    /// The stuck processes whose hang has already been explained on their standard error. An entry
+    /// stays while the process remains in the same wait, so that the message is not repeated.
     reported: BTreeSet<PossibleHang>,
 }
 
@@ -62,10 +64,10 @@ impl Watchdog {
         }
     }
 
-    /// Looks for processes that wait in a client library, if `INTERVAL` has passed since the last
-    /// check. If a process is in the same wait as then, writes the likely reason to its standard
-    /// error, once. `is_time_stopped` says that virtual time cannot advance until a test asks for
-    /// that. Returns the real time until the next check.
+    /// Detects tests that are stuck in a call of a client library, and writes the likely reason to
+    /// their standard error, once for each hang. It looks at most once per `INTERVAL`, and a test
+    /// is stuck if two looks in a row find it in the same wait. `is_time_stopped` says that virtual
+    /// time advances only when a test asks. Returns the real time until the next look.
     pub(crate) fn check(
         &mut self,
         daemons: &mut SimDaemons,

@@ -91,8 +91,10 @@ impl Debugging {
     }
 }
 
-/// Returns whether a process is worth debugging, unlike a shell that only prepares the program: its
-/// executable is outside the system's directories, or uses corosync.
+/// Returns whether `--debug` should consider this process, rather than skip it as a shell or a tool
+/// that only prepares the real program. A process qualifies if it has loaded a client library of
+/// corosync, or if its executable is neither `quorate` nor in `/bin`, `/sbin`, `/usr/bin` or
+/// `/usr/sbin`.
 fn is_worth_debugging(process: u32) -> bool {
     let Ok(file) = fs::read_link(format!("/proc/{process}/exe")) else {
         return false;
@@ -113,13 +115,15 @@ fn is_alive(process: u32) -> bool {
 enum AttachState {
     /// The virtual time at which the debugger attaches has not come.
     Early,
-    /// Virtual time has just reached the moment that `--debug` names. In this state only, the
-    /// debugger may attach to a running process that has not connected to corosync.
+    /// The run has just reached the virtual time given in `--debug`, and looks for a running
+    /// process to attach the debugger to. Unlike in `Seeking`, which follows, a running process
+    /// qualifies even if it has not connected to corosync.
     Due,
     /// The debugger will take the next suitable process that starts or connects to corosync.
     Seeking,
-    /// A process is chosen, and the debugger has yet to attach. A newly started process waits in
-    /// the preload library until `_connection` is closed.
+    /// `process` has been chosen for debugging, but the debugger has not attached to it yet. If the
+    /// process has just started, the preload library holds it until the socket `_connection` is
+    /// closed.
     Offered {
         process: u32,
         _connection: Option<UnixStream>,
@@ -186,9 +190,9 @@ impl<'a> Debugger<'a> {
         self.session.is_some()
     }
 
-    /// Checks whether `at`, the virtual time that the run is about to reach, is at or past the
-    /// moment that `--debug` names. Returns true the first time that it is, so that the debugger
-    /// can attach before time advances.
+    /// Tells the debugger that virtual time is about to advance to `at`. Returns true, once, when
+    /// that reaches the time given in `--debug`. The caller must then let the debugger attach
+    /// before time advances.
     pub(crate) fn approach(&mut self, at: Duration) -> bool {
         let is_due = matches!(self.state, AttachState::Early) && at >= self.wanted.at;
         if is_due {
@@ -307,7 +311,9 @@ impl<'a> Debugger<'a> {
         self.state = AttachState::Exited;
     }
 
-    /// Tells the user that the run is over, or warns that no process has matched `--debug`.
+    /// Prints the last message of `--debug` at the end of a run. If a debugger is running, it says
+    /// that the result follows when the debugger ends. If none was ever started, it warns why: the
+    /// run has ended too early, or no process has matched.
     pub(crate) fn conclude(&mut self, now: Duration) -> io::Result<()> {
         let Debugging { node, name, at, .. } = self.wanted;
         let message = match (&self.session, &self.state, name) {

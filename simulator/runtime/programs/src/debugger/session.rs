@@ -63,8 +63,9 @@ impl Session {
         Ok(self.child.try_wait()?.is_some())
     }
 
-    /// Makes gdb run `command`, such as `attach 4711` for a restarted program, before the user's
-    /// next `continue`. Returns false if the debugger is not gdb.
+    /// Writes a gdb command to a file that gdb executes before the user's next `continue`. For
+    /// example, `attach 4711` makes gdb follow a program that has been restarted. Returns false,
+    /// and does nothing, if the debugger is not gdb.
     pub(super) fn prepare(&self, command: &str) -> io::Result<bool> {
         let Some(next) = &self.next else {
             return Ok(false);

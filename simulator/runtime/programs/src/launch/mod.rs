@@ -61,8 +61,8 @@ pub(crate) const END: Signal = Signal::SIGURG;
 /// The path of the running `quorate` executable, which works even if its file has been replaced.
 pub const SELF: &str = "/proc/self/exe";
 
-/// What getppid(2) returns to a launcher on a node with its own PID namespace, because the parent
-/// is outside that namespace.
+/// The parent process id that `quorate launch` expects when it runs in a node's own PID namespace.
+/// Its parent is outside that namespace, so getppid(2) returns 0.
 const PARENT_OF_PRIVATE_NODE: u32 = 0;
 
 /// The name of the hidden subcommand that starts every program.
@@ -383,12 +383,13 @@ fn run(
 /// first with SIGTERM, and after a timeout with SIGKILL.
 #[derive(Default)]
 struct Remaining {
-    /// The children that have received SIGTERM, once termination has begun.
+    /// The ids of the processes, left behind by the program, to which `quorate launch` has sent
+    /// SIGTERM. It is `None` until `quorate launch` begins to end those processes.
     terminated: Option<Vec<u32>>,
     /// The seconds after which the launcher's alarm(2) makes it kill the processes that have
     /// ignored SIGTERM.
     seconds: u32,
-    /// Whether the processes have been sent SIGKILL.
+    /// Whether `quorate launch` has sent SIGKILL to the processes that its program has left behind.
     killed: bool,
 }
 

@@ -23,10 +23,10 @@ pub(super) struct Attrs {
     /// The signals that are blocked when the program starts. It leaves out those that the launcher
     /// blocks for its own use.
     pub(super) mask: SigSet,
-    /// Whether the launcher leaves its process group, in which the program stays, so that the
-    /// launcher survives a SIGKILL to that group. The launcher must leave before the program can
-    /// start a daemon. It starts a new session, because a mere new group would change whether the
-    /// old group is orphaned, which could cause a SIGHUP.
+    /// Whether `quorate launch` calls setsid(2) between forking and executing its program. The
+    /// program stays in the old process group, and `quorate launch` survives a SIGKILL to that
+    /// group. It must leave before the program can start a daemon. A mere new group would not do:
+    /// that could change whether the old group is orphaned, and so cause a SIGHUP.
     pub(super) leaves_group: bool,
 }
 

@@ -40,8 +40,9 @@ fn shell_words(command: &str) -> [OsString; 3] {
     ["sh", "-c", command].map(Into::into)
 }
 
-/// Returns the settings with which the command `words` of a check or a property is started on a
-/// node. They mark its processes, so that they are not taken for programs under test.
+/// Returns the settings for starting the command line `words` on `node` as a test of the programs'
+/// state, such as a step's `check` or an `invariant`. They set `QUORATE_CHECK` in its environment,
+/// so that its processes are not taken for programs under test.
 fn start_of<'a>(testbed: &Testbed<'_>, node: NodeId, words: &'a [OsString]) -> Start<'a> {
     Start {
         options: launch::Options::default(),
@@ -84,8 +85,9 @@ impl RunningCommand {
         Self::launch(environments, testbed, node, command, None)
     }
 
-    /// Runs a shell command on a node, with a launcher that can be [reused](Self::reuse). The
-    /// caller must call [`Self::receive`] whenever a watched descriptor is readable.
+    /// Starts a shell command on a node, under a parent process (`quorate launch`) that stays alive
+    /// to [run later commands](Self::reuse). That parent sends the exit status on a socket, so call
+    /// [`Self::receive`] whenever the event loop reports a readable descriptor.
     pub(super) fn start_repeatable(
         environments: &mut NodeEnvironments,
         testbed: &mut Testbed<'_>,
@@ -131,8 +133,9 @@ impl RunningCommand {
         })
     }
 
-    /// Runs another shell command under the `quorate launch` process of this command, which has
-    /// ended. That saves starting a process. Returns `None` if a new launcher is needed.
+    /// Starts the shell command `command` in place of this finished one, under the same parent
+    /// process (`quorate launch`). That saves starting a new parent. Returns `None` if the parent
+    /// cannot be reused, in which case `command` has not been started.
     pub(super) fn reuse(
         mut self,
         environments: &mut NodeEnvironments,
@@ -195,8 +198,9 @@ impl RunningCommand {
         self.result_with(code(status))
     }
 
-    /// Frees all but the end of the command's output, and returns the number of bytes that are cut.
-    /// The output is a file, because a full pipe would block the command and let virtual time pass.
+    /// Limits the space that the shell command's output file takes, by punching a hole over all but
+    /// its last `MAX_REPORTED` bytes. Returns the size of the hole. The output goes to a file,
+    /// because a full pipe would block the command and let virtual time pass.
     pub(super) fn trim_output(&self) -> io::Result<u64> {
         let cut = self
             .output

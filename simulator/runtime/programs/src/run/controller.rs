@@ -225,6 +225,7 @@ impl<'a, 'b> Run<'a, 'b> {
     ) -> Self {
         let scenario = testbed.state.scenario;
         let console = programs.output.borrow().console;
+        // A run begins at the scenario's steps, with no command running and nothing to report.
         Self {
             scenario,
             options,
@@ -240,6 +241,7 @@ impl<'a, 'b> Run<'a, 'b> {
             misuse: None,
             notices: Vec::new(),
             repairs: Vec::new(),
+            // The real time of `--timeout` counts from here.
             deadline: scenario
                 .timeout
                 .map(|limit| Deadline::new(limit, scenario.settle)),
@@ -250,8 +252,9 @@ impl<'a, 'b> Run<'a, 'b> {
         }
     }
 
-    /// Runs the event loop to the end of the run's present phase (`Running`, `Remainder` or
-    /// `Cleanup`), and returns the phase to [enter](Self::enter) next.
+    /// Runs the event loop until the run is ready for its next stage, for example because the main
+    /// program has ended or the scenario is over. Returns that stage, which the caller passes to
+    /// `enter`.
     pub(super) fn finish_phase(&mut self, event_loop: &mut EventLoop<'_>) -> Result<Phase> {
         event_loop.run(self)?;
         let next = self.next_phase(Moment::Pass, &event_loop.testbed);
@@ -265,21 +268,26 @@ impl<'a, 'b> Run<'a, 'b> {
     /// Collects what [`Phase::next`] needs to know about the state of the run.
     fn facts(&self, testbed: &Testbed<'_>) -> Facts {
         Facts {
+            // The exit of the main program ends the run, unless a step has caused it and the run
+            // goes on. The program then counts as absent.
             main: match self.programs.main() {
                 Some(main) if main.ended().is_none() => MainProgram::Running,
                 Some(main) if !self.may_return(main) => MainProgram::Ended,
                 _ => MainProgram::Absent,
             },
+            // A run without any programs differs from one whose programs have all ended.
             programs: match self.programs.iter().next() {
                 None => AllPrograms::None,
                 Some(_) if self.programs.have_ended() => AllPrograms::Ended,
                 Some(_) => AllPrograms::Active,
             },
+            // The remaining steps take no real time if virtual time can skip ahead to them.
             steps: match testbed.player().due() {
                 Due::Finished => Steps::Finished,
                 _ if testbed.scheduler().can_skip() => Steps::InVirtualTime,
                 _ => Steps::InRealTime,
             },
+            // `progress` and `eventually` are either done, being tried, or not yet begun.
             goals: match self.properties.awaited() {
                 None => Goals::Met,
                 Some(_) if self.properties.is_unmet() => Goals::Unmet,
@@ -290,6 +298,7 @@ impl<'a, 'b> Run<'a, 'b> {
             stops_at_end: self.options.stops_at_end,
             is_examining: self.properties.is_busy(),
             awaits_restart: self.programs.iter().any(Program::awaits_restart_after_step),
+            // The three reasons to cut the run short.
             is_abandoned: self.is_abandoned(),
             has_timed_out: self.timed_out.is_some(),
             is_interrupted: self
@@ -329,9 +338,10 @@ impl<'a, 'b> Run<'a, 'b> {
         Ok(())
     }
 
-    /// Moves the run to `phase` now that the programs have finished reacting, and sends the next
-    /// SIGTERM if the run is terminating. If a program may be about to fence a node, the run first
-    /// gives it more time instead of ending. Returns false if there was nothing to do.
+    /// Moves the run on to `phase`; call this when the programs have finished reacting. If the run
+    /// is ending its programs, the next process gets SIGTERM. If the run would end while a program
+    /// may be about to fence a node, the phase stays as it is, and the programs get more time.
+    /// Returns whether anything was done.
     fn proceed(&mut self, phase: Phase, testbed: &mut Testbed<'_>) -> Result<bool> {
         testbed.state.player.end_steps();
         if matches!(phase.part(), Part::Concluding | Part::Terminating)
@@ -348,10 +358,10 @@ impl<'a, 'b> Run<'a, 'b> {
         Ok(has_acted)
     }
 
-    /// Returns whether the run should give its programs more time before it ends, because one may
-    /// be waiting out the delay before it fences a peer. That is assumed, once, if the scenario
-    /// relies on fencing and a program seems to misuse corosync, for example by not reading its
-    /// events.
+    /// Returns whether the end of the run should be put off, because a program may be about to
+    /// fence (power off) another node. A program that sleeps before fencing can look faulty, for
+    /// example by not reading its events. So this is true if the scenario relies on fencing and a
+    /// program seems to misuse corosync. The run grants the extra time only once.
     fn may_be_fencing(&self, testbed: &mut Testbed<'_>) -> bool {
         self.scenario.relies_on_fencing
             && !testbed.state.is_fencing_awaited
@@ -359,9 +369,10 @@ impl<'a, 'b> Run<'a, 'b> {
             && !usage::failures(testbed, &self.programs.all, self.scenario, true).is_empty()
     }
 
-    /// Returns whether the run ends at once: a property has failed, a search needs no further
-    /// property, or a program could not be executed. After such a failure, the rest of the run
-    /// could only show its consequences.
+    /// Returns whether the run should end at once, without the rest of its scenario. That is so if
+    /// a program could not be executed, or an `invariant`, `progress` or `eventually` command has
+    /// failed, because the rest would only show the consequences. It is also so once `progress` has
+    /// succeeded, if `quorate search` has asked to skip `eventually`.
     pub(super) fn is_abandoned(&self) -> bool {
         self.properties.ends_run() || self.programs.has_failed_to_start()
     }
@@ -398,9 +409,9 @@ impl<'a, 'b> Run<'a, 'b> {
         }
     }
 
-    /// Runs the scenario's remaining steps without waiting for programs, as after the main program
-    /// has ended. It returns when the phase is over, or when a command or real time has to be
-    /// awaited. `--timeout` is only checked while the run waits.
+    /// Runs the scenario's remaining steps back to back, without letting programs react in between,
+    /// as after the main program has ended. Returns when the run can move to its next phase, or has
+    /// to wait for a shell command or for real time. `--timeout` is checked only at such waits.
     fn force_steps(&mut self, testbed: &mut Testbed<'_>) -> Result<()> {
         while self.interrupt.is_none() && !self.is_abandoned() {
             self.collect_command(testbed)?;
@@ -430,9 +441,9 @@ impl<'a, 'b> Run<'a, 'b> {
         Ok(())
     }
 
-    /// Returns whether the programs have an excuse for not fencing a node while the cluster is
-    /// split: the scenario's steps have ended or stopped a program, or have enabled a `[[fault]]`
-    /// that was disabled at the start.
+    /// Returns whether the scenario itself may have kept the programs from fencing (powering off) a
+    /// node in a split cluster, so that they are not to blame. That is so if its steps have ended
+    /// or stopped a program, or have enabled a `[[fault]]` that was disabled at the start.
     fn is_hindered(&self, testbed: &Testbed<'_>) -> bool {
         let faults = testbed.nodes().situation().faults;
         let mut faults = faults.iter().zip(&self.scenario.faults);
@@ -527,11 +538,12 @@ impl<'a, 'b> Run<'a, 'b> {
         steps.or(Some(rest.to_owned()))
     }
 
-    /// Returns a text for the user that says what the run has left untested because a signal has
-    /// interrupted `quorate run`, as in `progress had not held`, or `None` if nothing is missing.
-    /// That is normally what was untested when the signal came, because the signal ends the
-    /// programs and the properties. Only if a main program runs alone and without properties can
-    /// the run still test more afterwards.
+    /// Describes for the user what a signal to `quorate run`, such as SIGINT, has left untested, as
+    /// in `progress had not held`. Returns `None` if there was no signal, or nothing is missing.
+    ///
+    /// The text normally dates from the arrival of the signal, which ends all testing. It is
+    /// computed anew if a main program runs alone and the scenario has no `invariant`, `progress`
+    /// or `eventually`, because such a run can still test more after the signal.
     pub(super) fn left_unexamined(&self, testbed: &Testbed<'_>) -> Option<String> {
         let at_signal = self.interrupt.as_ref()?.unexamined.clone();
         let can_catch_up = self.lasts_as_long_as_main()
@@ -543,9 +555,10 @@ impl<'a, 'b> Run<'a, 'b> {
         at_signal
     }
 
-    /// Returns whether the run continues without its main program, although the program's exit
-    /// normally ends a run. That is so if a step of the scenario has ended the program, and the run
-    /// may start it again or does not wait for its exit status.
+    /// Returns whether the run goes on although `main`, its main program, has exited, which
+    /// normally ends a run. It goes on only if a step of the scenario has caused the exit. In
+    /// addition, the run must be one that may start the program again, or that does not wait for
+    /// its exit status.
     fn may_return(&self, main: &Program) -> bool {
         let acts = |operation: &Operation| {
             operation.target().is_some() || matches!(operation, Operation::PowerOn(_))
@@ -621,10 +634,10 @@ impl<'a, 'b> Run<'a, 'b> {
         self.follow_steps(testbed)
     }
 
-    /// Checks once, at the end of the scenario, whether the programs have connected to corosync and
-    /// read their events. Programs that still run are examined only if they `have_settled`, which
-    /// means that they have had their time to react. A run that an interrupt has left incomplete
-    /// fails without that check.
+    /// Records and logs a failure for each program that has not connected to corosync, has not
+    /// reconnected, or does not read its events. This is done once, at the end of the scenario, and
+    /// not at all if the run has ended early, as by a signal. Running programs are examined only if
+    /// they `have_settled`, that is, have had their time to react.
     pub(super) fn judge_usage(&mut self, testbed: &mut Testbed<'_>, have_settled: bool) {
         if self.misuse.is_some() || self.left_unexamined(testbed).is_some() || self.is_abandoned() {
             return;

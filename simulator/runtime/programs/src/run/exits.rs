@@ -19,7 +19,8 @@ use crate::supervisor::{Ended, Program};
 pub(super) struct RunEnd {
     /// The virtual time at which the run has ended.
     pub(super) at: Duration,
-    /// The [exit of the main program](exit_of_main), unless the run was cut short before that exit.
+    /// The exit that counts as the main program's result; see `exit_of_main`. It is `None` if there
+    /// is no main program, or if the run was cut short, as by a timeout, before that exit.
     pub(super) main_exit: Option<Ended>,
     /// Whether a timeout or a failed property has ended the run before the programs had ended.
     pub(super) is_cut_short: bool,
@@ -28,8 +29,8 @@ pub(super) struct RunEnd {
     /// A text for the user that says what the run has left untested because a signal has
     /// interrupted it, as in `progress had not held`.
     pub(super) unexamined: Option<String>,
-    /// Whether the main program should have kept running until the scenario was over, as with
-    /// `--stop-at-end`.
+    /// Whether the main program is expected to run until the scenario is over, as with
+    /// `--stop-at-end`. If it exits earlier, the user is told how many steps ran without it.
     pub(super) is_main_to_last: bool,
     /// The exit status that the scenario expects with its key `exit_code`.
     pub(super) expected_code: Option<i32>,
@@ -43,9 +44,10 @@ struct JudgedExit<'a> {
     missed_steps: Option<String>,
 }
 
-/// Returns the exit by which a run's main program is judged: its first failure, or else its last
-/// exit. `has_stopped_programs` says that the run has lasted until the scenario was over, and has
-/// then sent SIGTERM. An exit that is no failure then counts as status 0.
+/// Returns the exit that counts as the result of a run's main program, which may have been
+/// restarted: its first failure, or else its last exit. `has_stopped_programs` says that the run
+/// itself has ended the programs with SIGTERM after the scenario. In that case the status is
+/// reported as 0 unless the program has failed.
 pub(super) fn exit_of_main(main: &Program, has_stopped_programs: bool) -> Option<Ended> {
     let mut ended = main.failure.or(main.ended())?;
     if has_stopped_programs && main.failure.is_none() {
@@ -84,9 +86,9 @@ impl RunEnd {
         }
     }
 
-    /// Fails the run for each `[[program]]` that has crashed while the run was terminating it, or
-    /// whose sanitizer's report was found only then. `had_passed` says for each program whether it
-    /// had not failed before.
+    /// Adds the failures that appear only during the run's final SIGTERM to the verdict: a crash or
+    /// a sanitizer's report of a `[[program]]`. `had_passed` has a flag for each of `programs`,
+    /// which is true if the verdict listed it as successful. Only those programs are examined.
     pub(super) fn judge_cleanup(
         &self,
         programs: &[Program],
@@ -127,9 +129,9 @@ impl RunEnd {
         }
     }
 
-    /// Rewrites the message of a failed `exit_code` check, if the status comes from a process that
-    /// the main program has left in the background. The scenario player knows only the status, and
-    /// so blames the program itself.
+    /// Corrects who is blamed in the message about an unexpected exit status (the scenario's
+    /// `exit_code`). The message in `checks` names the main program. If the status came from a
+    /// process that the program has left in the background, it is rewritten to say so.
     pub(super) fn correct_subject(&self, checks: &mut [Check]) {
         let Some(subject) = self.main_exit.and_then(|ended| ended.subject()) else {
             return;
@@ -157,8 +159,9 @@ impl RunEnd {
         Some(Check::new(name, ended.at, Some(failure)))
     }
 
-    /// Decides whether the exit of the main program is a failure. Returns `None` if the program has
-    /// not ended, or if its status is left to the separate check of the scenario's `exit_code`.
+    /// Returns the exit of the run's main program, marked as a failure unless its status is 0.
+    /// Returns `None` if the program has not ended, or if the scenario's key `exit_code` expects a
+    /// status and the comparison is made elsewhere.
     fn judge_main<'a>(&self, main: &'a Program) -> Option<JudgedExit<'a>> {
         let ended = self.main_exit.or(main.failure)?;
         let is_judged_here = match self.expected_code {
@@ -175,9 +178,10 @@ impl RunEnd {
         })
     }
 
-    /// Adds a failure to the verdict if `signal` has interrupted `quorate run` before the run was
-    /// complete, and sets the exit status to 128 plus the signal. A main program that has ended by
-    /// itself still decides the exit status, unless that would make the run look successful.
+    /// Marks the run as incomplete in the verdict, because the user has interrupted `quorate run`
+    /// with `signal`. Does nothing if the main program had ended and nothing was left to test. The
+    /// exit status becomes 128 plus the signal, unless the main program had ended and the run
+    /// already has a failing status.
     fn judge_interrupt(&self, signal: Signal, verdict: &mut Verdict) {
         let has_main_ended = self.main_exit.is_some();
         let rest = match &self.unexamined {

@@ -23,9 +23,9 @@ const SHORTEST_INTERVAL: Duration = Duration::from_millis(1);
 /// is scheduled, so that virtual time can come to rest.
 const HORIZON: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// The upper bounds for the random delay from a new membership to an extra check of the invariants.
-/// The seed picks one bound for each such check, so that both quick and slow handovers between
-/// programs are caught in the middle.
+/// The possible upper bounds for the random delay between a change of membership and an extra run
+/// of the scenario's `invariant` commands. One bound is picked at random each time, so that the
+/// commands can catch both a quick and a slow failover while it is half done.
 const AFTER_CHANGE: [Duration; 3] = [
     Duration::from_millis(20),
     Duration::from_millis(300),
@@ -73,8 +73,9 @@ impl InvariantTimes {
         self.next = (passed < HORIZON).then(|| now + interval);
     }
 
-    /// Brings the next check of the invariants forward if something has happened: to now after a
-    /// step of the scenario, and with a chance of one half to shortly after a new membership.
+    /// Schedules the scenario's `invariant` commands earlier if something has happened since the
+    /// last call. After a step of the scenario, they are due at once. After a change of the
+    /// cluster's membership, a coin toss decides whether they are due after a short random delay.
     pub(super) fn observe(&mut self, scenario: &Scenario, testbed: &Testbed<'_>) {
         let now = testbed.now();
         let (steps, rings) = (testbed.player().position(), testbed.nodes().rings());

@@ -22,14 +22,15 @@
 
 use super::properties::Goal;
 
-/// The phase of a run, which says whether the run still waits for its programs and its scenario.
+/// The stages that `quorate run` goes through: running the scenario with its programs, finishing
+/// the scenario without waiting for them, and ending the programs that are left.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
     /// The programs are running, and each step waits for them to react.
     Running(Part),
-    /// The run no longer waits for its programs, because the main program has ended or the run is
-    /// cut short, as by a timeout. What is left of the scenario's steps and properties runs without
-    /// that wait.
+    /// The main program has ended, or the run is cut short, as by a timeout. The scenario's
+    /// remaining steps, and its `invariant`, `progress` and `eventually` commands, run without
+    /// giving the programs time to react. The value says how far the scenario has come.
     Remainder(Part),
     /// The verdict is known. The programs that are left get SIGTERM, and SIGKILL if they do not end
     /// in time.
@@ -69,7 +70,8 @@ pub(super) enum MainProgram {
     #[default]
     Running,
     Ended,
-    /// The run has no main program, or a step has ended it in a scenario that may start it again.
+    /// There is no main program whose exit could end the run. Either the run has none, or a step of
+    /// the scenario has ended it and the run goes on without it, for example until it is restarted.
     Absent,
 }
 
@@ -100,8 +102,8 @@ pub(super) enum Steps {
 /// which are retried after the last step until they succeed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Goals {
-    /// The run has yet to try these commands, `progress` or `eventually`, and to undo the
-    /// scenario's faults beforehand.
+    /// The run has not begun this group of commands, `progress` or `eventually`, which is next. It
+    /// will first undo faults that the scenario has injected, and then try the commands.
     Next(Goal),
     /// A `progress` or `eventually` property is being tried, and has not held yet.
     Unmet,
@@ -130,7 +132,8 @@ pub(super) struct Facts {
     pub(super) is_examining: bool,
     /// Whether a program that a step has killed is about to restart.
     pub(super) awaits_restart: bool,
-    /// Whether a property has failed, or a program could not be executed.
+    /// Whether the run is to end at once, without the rest of its scenario. That is so, for
+    /// example, if a program could not be executed or an `invariant` command has failed.
     pub(super) is_abandoned: bool,
     /// Whether the real time of `--timeout` is over.
     pub(super) has_timed_out: bool,
@@ -140,9 +143,10 @@ pub(super) struct Facts {
 }
 
 impl Phase {
-    /// Returns the phase that the run has to enter now, or `None` if the run stays as it is.
-    /// `moment` says whether the programs have just finished reacting. While the run is ending its
-    /// programs, the result can be the present phase, which makes the caller send the next SIGTERM.
+    /// The transition function of a run's state machine: returns the phase to enter now, or `None`
+    /// to change nothing. `moment` says whether the programs have just finished reacting, and
+    /// `facts` describes the run. While programs are being ended, the result can be the present
+    /// phase again, which tells the caller to send the next SIGTERM.
     pub(super) fn next(self, moment: Moment, facts: &Facts) -> Option<Self> {
         match (self, moment) {
             (Self::Running(part), Moment::Pass) => {
@@ -180,8 +184,9 @@ impl Phase {
 }
 
 impl Part {
-    /// Returns whether the run can stop waiting for its programs to react, for example because the
-    /// main program has ended.
+    /// Returns whether the run has no more reason to wait for its programs. While the run is ending
+    /// them with SIGTERM, that is once all have exited. Before that, it is once the main program
+    /// has ended, or if the run has no programs.
     fn are_programs_done(self, facts: &Facts) -> bool {
         match (self, facts.main, facts.programs) {
             // After the final SIGTERM, wait for all programs, because any of them may still fail

@@ -14,9 +14,9 @@ pub struct RunOptions {
     pub allows_no_connection: bool,
     /// Whether `--check-determinism` will compare this run with a second run.
     pub has_second_run: bool,
-    /// The number of the scenario's steps that must have run before `invariant` commands are
-    /// executed. Skipping the earlier ones saves time when `quorate search` shortens a failing
-    /// scenario. They are still scheduled, so that the run's timing stays the same.
+    /// The scenario's `invariant` commands are skipped until this many steps have run. That saves
+    /// time when `quorate search` shortens a failing scenario. The skipped commands are still
+    /// scheduled, so that the run's timing stays the same.
     pub invariants_from: usize,
     /// Whether the run ends as soon as the property `progress` has held, without trying
     /// `eventually`. That saves time when a search shrinks a failing scenario.

@@ -38,7 +38,8 @@ pub(super) enum Goal {
     /// The scenario's `progress` commands. They must succeed on the nodes that have quorum, while
     /// partitions remain and lost nodes stay down.
     Progress,
-    /// The programs must recover once the whole cluster has been repaired.
+    /// The scenario's `eventually` commands. They must succeed after the run has repaired the whole
+    /// cluster, which shows that the programs recover.
     Eventually,
 }
 
@@ -57,20 +58,24 @@ impl Goal {
 #[derive(Clone, Copy, Debug)]
 struct Task<'a> {
     property: &'a Property,
-    /// The kind of the property, or `None` for an invariant.
+    /// Says under which key the scenario lists the shell command: `progress` or `eventually`, or
+    /// `invariant` if this is `None`.
     goal: Option<Goal>,
     node: NodeId,
 }
 
 impl Task<'_> {
-    /// Returns whether the property runs only on the main program's node, which is the default for
-    /// all kinds but `progress`.
+    /// Returns whether this shell command runs on just one node, that of the run's main program.
+    /// `invariant` and `eventually` commands do so unless the scenario names their nodes, whereas
+    /// `progress` commands run on all nodes by default.
     fn is_on_main_node(&self) -> bool {
         self.property.nodes == PropertyNodes::Default && self.goal != Some(Goal::Progress)
     }
 
-    /// Returns whether the property has to hold on its node now. For example, a node without quorum
-    /// need not make progress.
+    /// Returns whether this shell command should run on its node now, or be skipped. A `progress`
+    /// command runs only where corosync is up and has quorum, and the programs are not deliberately
+    /// left stopped or ended. Other commands run on any node that has power, and always if they
+    /// default to the main program's node.
     fn applies(&self, programs: &Supervisor<'_>, testbed: &Testbed<'_>) -> bool {
         let (nodes, node) = (testbed.nodes(), self.node);
         if self.goal == Some(Goal::Progress) {
@@ -108,17 +113,20 @@ pub(super) struct Properties<'a> {
     unmet: VecDeque<Task<'a>>,
     attempts: Attempts,
     running: Option<RunningTask<'a>>,
-    /// The virtual time until which the next command of a property is postponed, so that the
-    /// programs' threads that are waiting to run can finish first.
+    /// The earliest virtual time at which the next `invariant`, `progress` or `eventually` command
+    /// may start. It is moved ahead while threads of the programs are waiting to run, so that the
+    /// command does not see a half-finished reaction.
     not_before: Duration,
     check_delay: CheckDelay,
     /// The last shell command that has ended. It is kept because its `quorate launch` process can
     /// run the next command too, which is faster than starting a new one.
     ended: Option<RunningCommand>,
-    /// For each property that has been due, by name, whether its command has run on any node.
+    /// Maps the name of each `invariant`, `progress` or `eventually` command that has been due to
+    /// whether it has run. It is false if every node was skipped, for example for lack of quorum.
     examined: BTreeMap<String, bool>,
-    /// Whether the run ends early: the command of a property has failed, or `progress` has held and
-    /// `quorate search` has asked to skip `eventually`.
+    /// Whether the run is to end now, without running further commands. This is set when an
+    /// `invariant`, `progress` or `eventually` command has failed for good. It is also set when
+    /// `progress` has succeeded and `quorate search` has asked to skip `eventually`.
     ends_run: bool,
 }
 
@@ -223,7 +231,8 @@ impl<'a> Properties<'a> {
         }
     }
 
-    /// Lists each property of one kind once for each of its nodes. `None` selects the invariants.
+    /// Returns one `Task` for each pair of a shell command and a node on which it is to run. `goal`
+    /// selects the scenario's `progress` or `eventually` commands, and `None` its `invariant`s.
     fn tasks(&self, goal: Option<Goal>) -> VecDeque<Task<'a>> {
         let of_property = |property: &'a Property| {
             let nodes = match &property.nodes {
@@ -245,9 +254,10 @@ impl<'a> Properties<'a> {
         self.due = self.tasks(None);
     }
 
-    /// Queues the scenario's `progress` or `eventually` commands, whichever are next, and starts
-    /// the time limit `within` in which they must succeed. They first run at the end of that time,
-    /// unless [`Self::attempt`] brings that forward.
+    /// Prepares to try the scenario's `progress` commands, or its `eventually` commands if
+    /// `progress` is done. It queues them, and starts the time limit (`within`) in which they must
+    /// succeed. They are scheduled for the end of that limit; call [`Self::attempt`] to run them
+    /// earlier.
     pub(super) fn begin_attempts(&mut self, now: Duration) {
         if let Some(goal) = self.goals.pop_front() {
             let next = now + self.scenario.properties.within;
@@ -351,8 +361,9 @@ impl<'a> Properties<'a> {
         Ok(())
     }
 
-    /// Returns whether the run is to end after `task`: it was the last `progress` command that had
-    /// to succeed, and the option `ends_after_progress` says to skip the `eventually` commands.
+    /// Returns whether the run should end now that the shell command `task` has succeeded. That is
+    /// so if the option `ends_after_progress` is set, and `task` was the last of the scenario's
+    /// `progress` commands that still had to succeed.
     fn was_last(&self, task: Task<'_>) -> bool {
         self.options.ends_after_progress
             && task.goal == Some(Goal::Progress)
@@ -408,8 +419,9 @@ impl<'a> Properties<'a> {
         });
     }
 
-    /// Returns a passed check for each invariant that has held, and a skipped check for each
-    /// property that no node could run. Returns nothing if a property has ended the run.
+    /// Returns entries for the verdict: a pass for each `invariant` command that has always
+    /// succeeded, and a warning for each `invariant`, `progress` or `eventually` command that was
+    /// skipped on all its nodes. The list is empty if such a command has ended the run early.
     pub(super) fn checks(&self, now: Duration) -> Vec<Check> {
         let mut checks = Vec::new();
         for goal in [None, Some(Goal::Progress), Some(Goal::Eventually)] {

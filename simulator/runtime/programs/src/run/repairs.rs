@@ -53,10 +53,10 @@ pub(super) fn repairs(
     repairs
 }
 
-/// Returns the operations that restart the programs which the scenario's steps have ended, and
-/// continue those which steps have stopped. For `progress`, the result leaves out nodes whose
-/// corosync is down, or whose programs stay away because of `progress_while_stopped` or
-/// `progress_while_ended`.
+/// Returns the operations that bring programs back before the scenario's `progress` or `eventually`
+/// commands (`goal`) are tried. They start each program that a step has ended, and send SIGCONT to
+/// each that a step has stopped. For `progress`, a node is skipped if its corosync is down, or if
+/// `progress_while_stopped` or `progress_while_ended` says to leave its programs as they are.
 pub(super) fn program_repairs(
     goal: Goal,
     cluster: &dyn Nodes,

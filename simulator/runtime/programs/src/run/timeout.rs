@@ -10,13 +10,13 @@ use std::time::{Duration, Instant};
 use super::lifecycle::Part;
 use crate::launch::TERMINATION_TIMEOUT;
 
-/// How far virtual time must advance to count as progress, which restarts the timeout of a search's
-/// run although the scenario is still at the same step.
+/// The virtual time that must pass for a run of `quorate search` to count as making progress while
+/// it stays at one step of its scenario. Such progress restarts the run's `--timeout`.
 const MIN_ADVANCE: Duration = Duration::from_secs(1);
 
-/// A run that waits at one step of its scenario for this much virtual time, in addition to the
-/// scenario's `settle`, is taken to hang. `quorate search` restarts a run's `--timeout` whenever
-/// virtual time advances, but not beyond this point.
+/// The virtual time, on top of the scenario's `settle`, after which a run that stays at one step is
+/// taken to hang. Until then, a run of `quorate search` restarts its `--timeout` whenever virtual
+/// time advances.
 const ENDLESS_AFTER: Duration = Duration::from_secs(120);
 
 /// The number of iterations of the event loop for which all programs must stay blocked after
@@ -51,13 +51,17 @@ pub(super) struct Deadline {
     endless_after: Duration,
     step: usize,
     part: Part,
-    /// The virtual time since which the run has waited at its present step without a time limit.
+    /// The virtual time at which the run reached its present step of the scenario, or was last in a
+    /// wait that the scenario limits, such as `after`. Once this is `endless_after` ago, the run is
+    /// taken to hang.
     waiting_since: Duration,
     /// The virtual time at which `--timeout` was last restarted because the run had made progress.
     /// Further progress in virtual time is measured from here.
     advanced_at: Duration,
     has_waited_too_long: bool,
-    /// For how many passes of the event loop in a row all programs have been blocked after SIGTERM.
+    /// Counts the consecutive iterations of the event loop in which all programs were asleep
+    /// although the run had begun to end them with SIGTERM. A high count means that they are
+    /// deadlocked.
     blocked_passes: u32,
 }
 
@@ -88,9 +92,10 @@ impl Deadline {
         self.end = Instant::now() + self.timeout;
     }
 
-    /// Restarts the timeout if `position` shows that the run has reached a new step of its
-    /// scenario. Another second of virtual time restarts the timeout too, unless the run has
-    /// already waited too long at its step or for its programs to exit.
+    /// Restarts the countdown of `--timeout` if the run has made progress, so that only a hanging
+    /// run times out. Progress is a new step of the scenario, or another second of virtual time.
+    /// Virtual time stops counting as progress once the run has spent too much of it at one step,
+    /// or in waiting for its programs to exit.
     pub(super) fn extend_on_advance(&mut self, position: Position) {
         let now = position.virtual_time.unwrap_or_default();
         let is_new_step = position.step != self.step || position.part != self.part;

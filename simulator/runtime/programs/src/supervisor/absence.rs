@@ -10,16 +10,17 @@ use quorate_scenario::{NodeId, Nodes};
 use super::{Program, Supervisor};
 
 impl Supervisor<'_> {
-    /// Returns whether the programs that the scenario's steps have stopped or ended on this node
-    /// stay so while the `progress` commands are tried, as `progress_while_stopped` and
-    /// `progress_while_ended` ask. `progress` is then not required on that node.
+    /// Returns whether the run leaves the programs on `node` stopped or ended, as the scenario's
+    /// steps have left them, while it tries the `progress` commands. That tests whether the other
+    /// nodes can work without them. A scenario asks for it with `progress_while_stopped` or
+    /// `progress_while_ended`. The `progress` commands do not run on such a node.
     pub(crate) fn stays_absent(&self, node: NodeId, cluster: &dyn Nodes) -> bool {
         self.stays_stopped(node) || (self.may_stay_ended(node) && self.can_spare(node, cluster))
     }
 
-    /// Cancels the pending automatic restart (`restart_after`) of each program that a step of the
-    /// scenario has ended. The run starts these programs later, when it undoes the scenario's
-    /// faults.
+    /// Cancels the automatic restart (`restart_after`) of each program that a step of the scenario
+    /// has ended, so that it stays down while the `progress` commands are tried. The run starts it
+    /// again itself, when it repairs the cluster after the last step.
     pub(crate) fn cancel_restarts_after_steps(&mut self) {
         for program in &mut self.all {
             if program.awaits_restart_after_step() {
@@ -38,9 +39,10 @@ impl Supervisor<'_> {
         self.scenario.progress_while_ended && self.programs_on(node).any(has_ended)
     }
 
-    /// Returns whether the other nodes can be expected to satisfy the property `progress` while
-    /// this node's programs stay ended. That is so if the node lacks quorum, so that its partition
-    /// is not examined, or if the members that keep their programs have a quorum among themselves.
+    /// Returns whether the cluster should be able to work without the programs on `node`, so that
+    /// the run can leave them ended while it tries the scenario's `progress` commands. That is so
+    /// if the nodes that keep their programs have enough votes for a quorum. It is also so if
+    /// `node` has no quorum, because its partition is not tested anyway.
     fn can_spare(&self, node: NodeId, cluster: &dyn Nodes) -> bool {
         let Some(status) = cluster.votequorum(node).filter(|status| status.quorate) else {
             return true;

@@ -26,9 +26,10 @@ use crate::launch::Leftovers;
 use crate::launch::reports::{Pipe, Report};
 use crate::node_environments::Role;
 
-/// What is known about a program's first process and the daemons that it has left behind, since the
-/// program's last start. It decides which of their exits counts as the program's. The process ids
-/// are those of the launcher's PID namespace.
+/// Tracks the processes of a program that may daemonize: the process that was started, and those
+/// that it leaves behind. This decides whose exit status counts as the program's. It is reset at
+/// each start. Process ids are as seen by the program's parent, `quorate launch`, which may be in
+/// another PID namespace.
 #[derive(Debug, Default)]
 pub(super) struct Background {
     /// The exit status of the program's first process, once that process has ended.
@@ -36,16 +37,17 @@ pub(super) struct Background {
     /// The exit status of a daemon that has failed. It replaces the launcher's status as the status
     /// of the program.
     pub(super) status: Option<i32>,
-    /// The successful exit of one of the program's processes that counts as the exit of the whole
-    /// program, because the remaining processes seem to be mere helpers such as `tail -f`. It is
-    /// reset to `None` if one of them turns out to use corosync.
+    /// The exit that is presumed to have ended the program, although some of its processes still
+    /// run. It is set when a process that uses corosync exits with 0, because the rest may be mere
+    /// helpers such as `tail -f`. It is reset to `None` if one of them turns out to use corosync
+    /// too.
     pub(super) last_exit: Option<Ended>,
     /// The processes that have loaded a client library, and the processes that have connected to
     /// corosync together with their ancestors.
     pub(super) clients: BTreeSet<u32>,
-    /// The children that the program's parent (`quorate launch`) had when the program was sent
-    /// SIGTERM, which include the program's daemons. A process that is orphaned later is a worker,
-    /// and not a new daemon.
+    /// The ids of the children of the program's parent (`quorate launch`) at the program's first
+    /// SIGTERM, or `None` before that. They include the program's daemons, because that parent
+    /// adopts orphans. An orphan that is not in this set is a worker whose parent has exited since.
     before_sigterm: Option<BTreeSet<u32>>,
     has_warned: bool,
 }
@@ -64,8 +66,9 @@ impl Background {
         self.last_exit = None;
     }
 
-    /// Records the children of the program's launcher (`quorate launch`) just before the program is
-    /// first sent SIGTERM. A worker that the signal orphans can then be told from a daemon.
+    /// Remembers which children the program's parent (`quorate launch`) has just before the
+    /// program's first SIGTERM. That parent adopts orphans. So a child that appears later is a
+    /// worker whose parent has exited on the signal, and is not mistaken for a daemon.
     pub(super) fn expect_sigterm(&mut self, launcher: u32) {
         self.before_sigterm
             .get_or_insert_with(|| ids_on_node(children(launcher)).collect());
@@ -73,9 +76,9 @@ impl Background {
 }
 
 impl Program {
-    /// Returns whether the program is running, and has not put itself in the background. It has
-    /// done that if its first process has exited with 0, and the run goes on with the processes
-    /// that are left.
+    /// Returns whether the program is running and has not daemonized. A program has daemonized if
+    /// the process that was started has exited with 0, and the run waits for the processes that it
+    /// has left behind.
     pub(crate) fn is_in_foreground(&self) -> bool {
         let is_followed = self.spec.leftovers == Leftovers::Follow;
         self.child.is_some() && !(is_followed && self.life.background.first_status == Some(0))
@@ -96,9 +99,10 @@ impl Program {
         }
     }
 
-    /// Returns whether the exit of an orphaned process of the program, such as a daemon that it has
-    /// forked, ends the program as a failure. Warns of some exits that are ignored. `awaits_client`
-    /// says that the program has yet to connect to corosync, so that any orphan may be its daemon.
+    /// Decides whether the exit of `process`, an orphan such as a daemon that this program has
+    /// forked, fails the whole program, and returns true if so. For some exits that do not count,
+    /// it warns the user. `awaits_client` says that no process of the program has connected to
+    /// corosync yet, so that any orphan may be its daemon.
     fn judge_orphan(
         &mut self,
         testbed: &mut Testbed<'_>,
@@ -212,9 +216,10 @@ impl Supervisor<'_> {
         }
     }
 
-    /// Processes the new exits of the programs' processes. Then, for each program that was taken to
-    /// have ended with one of those processes, undoes that if another of its processes is still
-    /// connected to corosync. Call this while the programs are blocked.
+    /// Handles the new exits of processes that programs have left in the background. A program is
+    /// presumed to have ended when such a process has used corosync and exits with 0. This function
+    /// withdraws that presumption if another of its processes is still connected to corosync. Call
+    /// it while the programs are blocked (asleep in the kernel).
     pub(crate) fn follow_background(&mut self, testbed: &mut Testbed<'_>) {
         self.read_reports(testbed);
         for program in &mut self.all {

@@ -7,16 +7,17 @@ use super::program::Ended;
 /// The exit statuses by which shells and `quorate launch` say that they cannot execute a program.
 pub(super) const NOT_EXECUTED: [i32; 2] = [126, 127];
 
-/// The facts that can excuse a program's exit: the signals that it was sent, and what the scenario
-/// permits.
+/// The facts that decide whether a program's non-zero exit status fails the run: which signals
+/// Quorate has sent to the program, and whether the scenario lets it exit with an error.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Circumstances<'a> {
     /// The signal with which a step of the scenario has ended the program, or has asked it to end.
     pub(super) step_signal: Option<Signal>,
     /// The signals that have been used to end the whole run.
     pub(super) shutdown_signals: &'a [Signal],
-    /// Whether the program may exit with an error because it will be restarted, like a service that
-    /// leaves reconnecting to systemd.
+    /// Whether an error status is excused. That is so if the program has a `restart_after`, and has
+    /// lost corosync or its disk, or if the scenario allows restarts. Such a program is like a
+    /// service that exits and lets systemd restart it instead of reconnecting.
     pub(super) may_exit: bool,
 }
 
@@ -26,8 +27,9 @@ pub(super) enum ExitKind {
     /// The program has succeeded, or has ended because of a step's SIGTERM or the end of the run.
     /// It is not restarted.
     Finished,
-    /// A step has killed the program, or the program has exited with an error that is excused. It
-    /// has not failed, and is restarted if it has `restart_after`.
+    /// The program has ended for a reason that does not fail the run: a step of the scenario has
+    /// killed it, or its error status is excused, as after losing corosync. It is restarted if the
+    /// scenario gives it a `restart_after`.
     Interrupted,
     /// The program has failed, and is restarted if it has `restart_after`.
     Failed,

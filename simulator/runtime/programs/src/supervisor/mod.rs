@@ -59,9 +59,9 @@ use crate::syslog::{Syslog, label_syslog};
 use exit_kind::NOT_EXECUTED;
 use program::Life;
 
-/// A start of a program, or a signal to it, that waits in the supervisor's queue. Either makes the
-/// program run. A deterministic run (a seeded schedule) lets only one process run at a time, and so
-/// waits until all programs are blocked (asleep in the kernel).
+/// A pending action that makes a program run: its start, or a signal to it. Such actions are
+/// queued, because a deterministic run (a seeded schedule) lets only one process run at a time. It
+/// carries out the next action only when all programs are blocked (asleep in the kernel).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Wake {
     Start,
@@ -72,7 +72,7 @@ enum Wake {
     Terminate,
     /// Sends SIGCONT to a stopped program, as a step of the scenario has requested.
     Continue,
-    /// Terminates the processes that are left after a program's daemon has failed.
+    /// Ends the program's remaining processes, because a daemon that it has forked has failed.
     End,
 }
 
@@ -97,9 +97,9 @@ pub struct Supervisor<'a> {
     /// corosync (`--real`). That has to be polled, because a real daemon does not report new
     /// clients.
     next_lookup: Duration,
-    /// Whether a step of the scenario has run an operation, such as a partition, while a program
-    /// under test was running. That shows that the run has tested something. This is updated when a
-    /// program exits.
+    /// Whether any program under test was running while a step of the scenario changed something,
+    /// for example partitioned the cluster. If so, the run has tested something. The flag is
+    /// updated whenever a program exits.
     pub(crate) has_met_operation: bool,
 }
 
@@ -219,8 +219,9 @@ impl<'a> Supervisor<'a> {
         self.running().next().is_some()
     }
 
-    /// Returns whether a process of a program is stopped, frozen or waiting for a device. Such an
-    /// outside cause could explain a timeout.
+    /// Returns whether the kernel keeps a process of any program from running, because it is
+    /// stopped, frozen or waiting for a device. A timeout of the run may then not be the program's
+    /// fault.
     pub(crate) fn is_any_held(&self) -> bool {
         with_descendants(self.running()).into_iter().any(is_held)
     }
@@ -244,9 +245,9 @@ impl<'a> Supervisor<'a> {
             .min()
     }
 
-    /// Returns the position in the queue of the first start or signal that can be carried out now.
-    /// A program's start waits until a starting corosync on its node accepts connections or has
-    /// ended, as with systemd's `After=`.
+    /// Returns the index in `self.queue`, the list of pending starts and signals of programs, of
+    /// the first entry that can be carried out now. A start is skipped while the corosync on its
+    /// node is still starting up, as with systemd's `After=`.
     fn first_ready(&self, testbed: &Testbed<'_>) -> Option<usize> {
         self.queue.iter().position(|&(index, wake)| {
             !matches!(wake, Wake::Start | Wake::AfterStart(_))
@@ -304,8 +305,8 @@ impl<'a> Supervisor<'a> {
         self.follow(testbed)
     }
 
-    /// Records which programs have newly connected, and carries out the signals and starts that
-    /// steps have requested.
+    /// Catches up with the cluster: assigns each process that has newly connected to corosync to
+    /// its program, and signals or starts programs as the scenario's steps have requested.
     pub(crate) fn follow(&mut self, testbed: &mut Testbed<'_>) -> io::Result<()> {
         for process in findings::take_new_processes(testbed) {
             let is_parent = |program: &&mut Program| {
@@ -331,8 +332,9 @@ impl<'a> Supervisor<'a> {
         Ok(())
     }
 
-    /// Applies a step's signal, start, power cut or new corosync.conf to a node and to the programs
-    /// that `target` selects.
+    /// Carries out an action that a step of the scenario has requested for the node and the
+    /// programs in `target`. It signals or starts the programs, cuts the node's power, or installs
+    /// a new corosync.conf on the node.
     fn act_on(
         &mut self,
         testbed: &mut Testbed<'_>,
@@ -369,8 +371,9 @@ impl<'a> Supervisor<'a> {
         Ok(())
     }
 
-    /// Applies a step's signal, start or power cut to one program. The testbed has already frozen a
-    /// program that is to be killed or stopped.
+    /// Signals, starts or (for a power cut) kills the program with this index, as a step of the
+    /// scenario has requested. Starts, SIGTERM and SIGCONT are only queued here. For SIGKILL,
+    /// SIGSTOP and a power cut, the event loop has already frozen the program's processes.
     fn act(
         &mut self,
         testbed: &mut Testbed<'_>,
@@ -654,8 +657,9 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Returns how many of the scenario's steps had run when the last program ended, so that no
-    /// program can have seen a later step. Returns `None` while a program is running.
+    /// Returns how many of the scenario's steps had run by the time the last program exited. Any
+    /// later step has run without programs, and so has tested nothing. Returns `None` if a program
+    /// is still running, or none was started.
     pub(crate) fn steps_seen(&self) -> Option<usize> {
         let started = self.all.iter().filter(|program| program.starts > 0);
         let seen: Option<Vec<_>> = started
@@ -733,8 +737,9 @@ fn pipe_path(testbed: &Testbed<'_>) -> PathBuf {
     testbed.directory().join("launchers")
 }
 
-/// Returns the path of a file in which a sanitizer or the preload library leaves the details of a
-/// program's failure. `subject` begins the file's name.
+/// Returns the path of the file `SUBJECT-of-program-INDEX` in the cluster's directory, for the
+/// program with the index `program`. A sanitizer or the preload library writes the details of the
+/// program's failure to such a file.
 fn file_of(testbed: &Testbed<'_>, program: usize, subject: &str) -> PathBuf {
     testbed
         .directory()

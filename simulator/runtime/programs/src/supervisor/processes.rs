@@ -27,9 +27,10 @@ pub(super) fn continue_descendants(process: u32) {
     signal_descendants(process, rustix::process::Signal::CONT);
 }
 
-/// Returns the processes of a program that get SIGTERM: the processes that have `connected` to
-/// corosync, or else the launcher's children. These processes are expected to end their helpers
-/// themselves. A wrapper script gets its signal after they have ended.
+/// Chooses which processes of a program to send SIGTERM. `launcher` is the program's parent,
+/// `quorate launch`. The result is the topmost processes that have `connected` to corosync, or the
+/// children of `launcher` if there are none. These are expected to end their own helpers. So a
+/// wrapper script gets its signal only after the daemon that it runs has ended.
 pub(super) fn to_terminate(launcher: u32, connected: &BTreeSet<u32>) -> Vec<u32> {
     let started = children(launcher);
     // Search the tree of processes from the top, and stop at the first connected process of each

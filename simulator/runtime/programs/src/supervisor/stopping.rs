@@ -28,8 +28,9 @@ impl Program {
         self.spec.stop_timeout.unwrap_or(TERMINATION_TIMEOUT)
     }
 
-    /// Returns the virtual time at which the program's `stop_timeout` is over. Returns `None`
-    /// unless the program has that key and is stopping.
+    /// Returns the virtual time by which the program must exit: the time of its SIGTERM plus its
+    /// `stop_timeout` from the scenario. Returns `None` if it has no `stop_timeout`, has had no
+    /// SIGTERM, or has already exited or been killed.
     fn stop_deadline(&self) -> Option<Duration> {
         if self.child.is_none() || self.life.has_outlasted_stop {
             return None;
@@ -45,8 +46,9 @@ impl Program {
         }
     }
 
-    /// Returns a warning if the program uses corosync, and has not exited in time after SIGTERM. A
-    /// paused corosync is an excuse, because the program cannot close its connections then.
+    /// Returns a warning if this program has used corosync, and has not exited in time after
+    /// SIGTERM. There is no warning while the corosync on its node is paused, because the program
+    /// cannot close its connections then.
     pub(crate) fn late_stop(&self, testbed: &Testbed<'_>) -> Option<Check> {
         let now = testbed.now();
         if testbed.nodes().daemon_state(self.spec.node) == Some(DaemonState::Paused) {
@@ -147,10 +149,11 @@ impl Supervisor<'_> {
         late.into_iter().for_each(Program::kill_as_late);
     }
 
-    /// Kills each program that has taken too long to exit. `is_over` gets the moment of the
-    /// program's SIGTERM and the time that it is allowed, and says whether that time has passed. A
-    /// program that has had no SIGTERM yet gets the longest time of all programs, counted from the
-    /// latest SIGTERM or else from `began`, when the run began to end its programs.
+    /// Kills each program that has not exited in time at the end of a run. The caller keeps the
+    /// clock: `is_over(since, limit)` says whether `limit` has passed since `since`. A program's
+    /// time counts from its SIGTERM. A program that has had none yet gets the longest limit of all
+    /// programs. That counts from the last SIGTERM to any program, or else from `began`, when the
+    /// run began to end its programs.
     pub(crate) fn kill_late_programs(
         &mut self,
         began: Timestamp,

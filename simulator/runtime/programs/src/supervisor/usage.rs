@@ -105,8 +105,9 @@ pub(crate) fn failures(
     failures
 }
 
-/// Returns a warning if no program under test has connected to corosync, although they run on
-/// several nodes or a test tool (a program with `client = true`) has connected.
+/// Returns a warning that the run has tested nothing, if none of the programs under test has ever
+/// connected to corosync. It warns only if they were evidently meant to: they run on several nodes,
+/// or a test tool (a program with `client = true`) has connected.
 pub(super) fn ignored_corosync(programs: &[Program], at: Duration) -> Option<Check> {
     let (clients, servers): (Vec<_>, Vec<_>) =
         programs.iter().partition(|program| program.spec.is_client);
